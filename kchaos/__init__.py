@@ -6,9 +6,9 @@ The names below are all that tests need; each is loaded when it is first used.
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from kchaos.engine.decorators import always, eventually, invariant, never
-    from kchaos.engine.machine import ClusterMachine
-    from kchaos.engine.saved import Replayed, replay
+    from kchaos.engine.inputs.decorators import always, eventually, invariant, never
+    from kchaos.engine.statemachine.machine import ClusterMachine
+    from kchaos.engine.statemachine.replay import Replayed, replay
     from kchaos.testing.cluster import SimulatedCluster
     from kchaos.testing.marks import chaos
     from kchaos.testing.run import ChaosRun
@@ -17,9 +17,9 @@ __version__ = "0.1.0"
 __all__ = ["ChaosRun", "ClusterMachine", "Replayed", "SimulatedCluster", "always", "chaos", "eventually", "invariant", "never", "replay"]
 
 _HOME = {
-    "ChaosRun": "testing.run", "ClusterMachine": "engine.machine", "Replayed": "engine.saved", "SimulatedCluster": "testing.cluster",
-    "always": "engine.decorators", "chaos": "testing.marks", "eventually": "engine.decorators", "invariant": "engine.decorators",
-    "never": "engine.decorators", "replay": "engine.saved",
+    "ChaosRun": "testing.run", "ClusterMachine": "engine.statemachine.machine", "Replayed": "engine.statemachine.replay", "SimulatedCluster": "testing.cluster",
+    "always": "engine.inputs.decorators", "chaos": "testing.marks", "eventually": "engine.inputs.decorators", "invariant": "engine.inputs.decorators",
+    "never": "engine.inputs.decorators", "replay": "engine.statemachine.replay",
 }  # fmt: skip
 
 

@@ -11,8 +11,8 @@ from typing import Any
 import click
 
 from kchaos import __version__
-from kchaos.engine.output import mute
-from kchaos.engine.signals import INTERRUPTED, TERMINATED, Terminated, deaf, listening
+from kchaos.engine.support.output import mute
+from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, deaf, listening
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
 
 
@@ -281,7 +281,7 @@ def completion(shell: str) -> int:
 
 def main(arguments: list[str] | None = None) -> None:
     """Run the command line and exit."""
-    from kchaos.engine.workers import seldom_collect
+    from kchaos.engine.support.workers import seldom_collect
 
     seldom_collect()
     code = run_cli(arguments)
@@ -334,7 +334,7 @@ def _run_cli(arguments: list[str] | None) -> int:
 
 
 def _say(error: KchaosError) -> None:
-    from kchaos.engine.output import harmless
+    from kchaos.engine.support.output import harmless
 
     for note in getattr(error, "notes", ()):
         click.echo(harmless(f"{note.level}: {note}"), err=True)

@@ -73,7 +73,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     options = config.stash[_OPTIONS]
     if options.replay is None:
         return
-    from kchaos.testing.asking import owners
+    from kchaos.testing.campaigns import owners
 
     names = {item: found[0] for item in items if (found := _name(item)) is not None}
     names |= {item: item.nodeid for item in items if _machine(item) is not None}
@@ -106,7 +106,7 @@ def run(kchaos_run: ChaosRun) -> ChaosRun:
 def _answer(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRun:
     __tracebackhide__ = True
     from kchaos.errors import InvalidScenario
-    from kchaos.testing.asking import Place, ask
+    from kchaos.testing.campaigns import Place, ask
 
     asked: Asked = mark.args[0]
     known, key = item.config.stash[_ANSWERS], (name, asked)
@@ -131,7 +131,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Hand the options to a state machine; refuse a ``@chaos`` test that would never look at its campaign."""
     machine = _machine(item)
     if machine is not None:
-        from kchaos.testing.machines import wish
+        from kchaos.testing.state_machines import wish
 
         machine.kchaos_wish = wish(item.config.stash[_OPTIONS])
     found = _name(item)
@@ -149,7 +149,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     except KeyboardInterrupt as stop:
         if _machine(item) is None:
             raise
-        from kchaos.testing.machines import plain
+        from kchaos.testing.state_machines import plain
 
         raise stopped(plain(item.nodeid, stop), item.nodeid) from None
     found = item.stash.get(_RUN, None)
@@ -168,7 +168,7 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     told = item.stash.get(_TOLD, None)
     machine = _machine(item)
     if call.when == "call" and machine is not None:
-        from kchaos.testing.machines import plain
+        from kchaos.testing.state_machines import plain
 
         told = plain(item.nodeid, call.excinfo.value if call.excinfo is not None else None, machine.kchaos_machine._kchaos_idle)
     if told is not None:
@@ -222,7 +222,7 @@ def cluster(kchaos_cluster: SimulatedCluster) -> SimulatedCluster:
 @pytest.fixture(scope="session")
 def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """A real etcd cluster with Toxiproxy between its members, one for each session (and each worker of pytest-xdist); see docs/pytest.md."""
-    from kchaos.testing.real import look_back, refused
+    from kchaos.testing.real_servers import look_back, refused
 
     asked = request.config.stash[_OPTIONS].etcd
     with refused("etcd_cluster"):
@@ -242,7 +242,7 @@ def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 @pytest.fixture(scope="session")
 def toxiproxy(request: pytest.FixtureRequest) -> Iterator[Toxiproxy]:
     """A real Toxiproxy server, one for each session (and each worker of pytest-xdist)."""
-    from kchaos.testing.real import refused
+    from kchaos.testing.real_servers import refused
 
     with refused("toxiproxy"):
         from kchaos.fixtures.etcd import toxiproxy as running

@@ -23,8 +23,7 @@ from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import Event, Store, StoreImage
 from kchaos.models.client.client import Session
 from kchaos.models.controlplane import ControlPlane, node_object
-from kchaos.models.leaders import Leaders
-from kchaos.models.members import Members
+from kchaos.models.leader_labels import Leaders
 from kchaos.models.network.admits import Gate
 from kchaos.models.network.audit import audit
 from kchaos.models.network.names import Names
@@ -32,15 +31,16 @@ from kchaos.models.network.overlay import leased, new_lease, subnet_of
 from kchaos.models.network.proxy import Backend, Proxy
 from kchaos.models.network.state import NodeNetwork
 from kchaos.models.network.traffic import Interval, Rules, Traffic
+from kchaos.models.node.api_callers import PodCalls, token_of
 from kchaos.models.node.apicall import ApiCall
 from kchaos.models.node.assumptions import DEFAULTS, Assumptions
-from kchaos.models.node.callers import PodCalls, token_of
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.machine import PodMachine
+from kchaos.models.node.pod_state import PodMachine
 from kchaos.models.security.attributes import attributes_of
 from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rbac import KINDS
 from kchaos.models.security.webhooks import WebhookTable
+from kchaos.models.serving_pods import Members
 from kchaos.models.topology import NodeSpec, Topology, capacity
 from kchaos.models.webhookbackends import PodBackends
 from kchaos.nemesis.holds import Holds

@@ -12,8 +12,8 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.data_programs import Program, program_of
 from kchaos.models.manifests.redact import hashed
-from kchaos.models.programs import Program, program_of
 
 Configs = Mapping[str, Mapping[str, str]]
 """The data of ConfigMaps of the same namespace, by name: variables may come from there."""

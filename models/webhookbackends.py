@@ -8,8 +8,8 @@ from kchaos.models.api.pods import labels, name, namespace
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Store
-from kchaos.models.members import workload_of
 from kchaos.models.security.webhooks import Backends
+from kchaos.models.serving_pods import workload_of
 
 OWNERS = ("deployments", "statefulsets", "daemonsets", "replicasets", "replicationcontrollers")
 Reach = Callable[[str, str], str]

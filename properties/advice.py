@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
-from kchaos.models.apart import kept_away, takes_port
+from kchaos.models.anti_affinity import kept_away, takes_port
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
@@ -17,9 +17,9 @@ from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.models.controllers.deployment_rolling import bounds
 from kchaos.models.datastores import Store, pod_spec, store
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
+from kchaos.properties.advice_texts import API, SCHEDULER, cause_told, remedy, told
 from kchaos.properties.common import workload_of
 from kchaos.properties.disruption import THROUGH_ALL
-from kchaos.properties.remedies import API, SCHEDULER, cause_told, remedy, told
 
 _PLURAL = {
     "Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets", "ReplicaSet": "replicasets",

@@ -11,7 +11,7 @@ from typing import Any
 
 from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
-from kchaos.models.node.static import is_mirror
+from kchaos.models.node.static_pods import is_mirror
 from kchaos.properties.advice import (
     READY_TOO_EARLY,
     UNKNOWN,
@@ -24,11 +24,11 @@ from kchaos.properties.advice import (
     only_others_end,
     spread,
 )
-from kchaos.properties.alone import BARE, BY_HAND, of_single, only_votes
+from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare, workload_of
 from kchaos.properties.disruption import BEYOND, SORTS, TOO_EARLY, Handlers, UnderFaults, fault_words
-from kchaos.properties.lasting import killed
-from kchaos.properties.remedies import remedy
+from kchaos.properties.during_faults import killed
+from kchaos.properties.single_pod import BARE, BY_HAND, of_single, only_votes
 
 ALONE = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Pod")
 """Kinds of which one pod may be all there is."""

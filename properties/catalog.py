@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from kchaos.check.property import Property
+from kchaos.properties import api_calls as calls
 from kchaos.properties import (
     api_machinery,
     availability,
-    budgets,
-    calls,
     cluster,
     corruption,
     daemonsets,
-    data,
     jobs,
-    lasting,
     network,
     nodes,
     placement,
@@ -27,6 +24,9 @@ from kchaos.properties import (
     webhooks,
     workloads,
 )
+from kchaos.properties import data_loss as data
+from kchaos.properties import disruption_budgets as budgets
+from kchaos.properties import during_faults as lasting
 
 MODULES = (
     api_machinery, pods, workloads, daemonsets, statefulsets, jobs, budgets, placement, nodes, storage, cluster, network, progress, availability, lasting, calls,

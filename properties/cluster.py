@@ -15,7 +15,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded, ident
-from kchaos.properties.sight import Sighted
+from kchaos.properties.stale_views import Sighted
 
 
 def _garbage(context: Context, entry: Write) -> Iterable[Violation]:

@@ -13,8 +13,8 @@ from kchaos.models.api.tree import get
 from kchaos.models.controllers.daemonset_decide import should_run, target_of, with_tolerations
 from kchaos.properties.advice import of_refusal
 from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, ident
-from kchaos.properties.sight import Sighted
-from kchaos.properties.waits import Refused
+from kchaos.properties.pending_reasons import Refused
+from kchaos.properties.stale_views import Sighted
 from kchaos.properties.workloads import owned
 
 REVISION = "controller-revision-hash"

@@ -11,11 +11,11 @@ from kchaos.models.api.pods import condition, controller_of, ended, is_true, not
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.node.assumptions import DEFAULTS
+from kchaos.properties.advice_texts import WAITS, remedy, told
 from kchaos.properties.common import Obj, declare, folded, ident
 from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
-from kchaos.properties.remedies import WAITS, remedy, told
-from kchaos.properties.sight import Sighted
-from kchaos.properties.waits import of_pod, together
+from kchaos.properties.pending_reasons import of_pod, together
+from kchaos.properties.stale_views import Sighted
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
 INDEX = "batch.kubernetes.io/job-completion-index"

@@ -11,7 +11,7 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.controllers.tainteviction import tolerates
 from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded, ident
-from kchaos.properties.sight import Sighted
+from kchaos.properties.stale_views import Sighted
 
 SILENCING = ("node-power-loss", "zone-power-loss", "node-pause", "network-partition", "out-of-service")
 NOTICED_S = 90.0

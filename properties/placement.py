@@ -13,7 +13,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, ident
-from kchaos.properties.sight import Sighted
+from kchaos.properties.stale_views import Sighted
 
 SCHEDULER = "kube-scheduler"
 CORDON = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}

@@ -11,7 +11,7 @@ from kchaos.models.api.pods import condition, is_true, phase, ready
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
 from kchaos.properties.common import declare, folded, ident, running_at_start
-from kchaos.properties.sight import Sighted
+from kchaos.properties.stale_views import Sighted
 
 _RANK = {"Pending": 0, "Running": 1, "Succeeded": 2, "Failed": 2}
 

@@ -12,9 +12,9 @@ from typing import NamedTuple
 from kchaos.check.property import Context, Guarantee, Property, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.pods import ended, terminating
+from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, fault_words
-from kchaos.properties.remedies import remedy
 
 RULE = "KC212"
 ZONAL = "zonal volume"

@@ -10,12 +10,12 @@ from kchaos.models.api.pods import condition, controller_of, ended, is_true, rea
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.properties.advice import all_drained, of_drain, of_placement, of_refusal, of_rollout, placement
+from kchaos.properties.advice_texts import WAITS, remedy, told
 from kchaos.properties.common import Obj, declare, folded, ident, workload_of
 from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
 from kchaos.properties.jobs import run_of_cron
+from kchaos.properties.pending_reasons import Refused, Room, of_pod, together
 from kchaos.properties.preemption import ZONAL
-from kchaos.properties.remedies import WAITS, remedy, told
-from kchaos.properties.waits import Refused, Room, of_pod, together
 
 STALLS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "ReplicaSetCreateError")
 STALLED = {

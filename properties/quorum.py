@@ -7,9 +7,9 @@ from typing import Any
 
 from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
+from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
-from kchaos.properties.remedies import remedy
 
 
 class _Together(UnderFaults):

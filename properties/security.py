@@ -14,7 +14,7 @@ from kchaos.models.api.tree import get
 from kchaos.models.security.bootstrap import bootstrap_objects
 from kchaos.properties.api_machinery import everywhere_bound
 from kchaos.properties.common import Obj, declare, folded, ident
-from kchaos.properties.rights import Rights
+from kchaos.properties.rbac_oracle import Rights
 
 REVOKED_S = 1.0
 """So long after a revocation an API server may still grant (its caches of roles trail by milliseconds)."""

@@ -10,9 +10,9 @@ from kchaos.models.api.pods import condition, controller_of, labels, ready, term
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
+from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded, ident, running_at_start, serves, stops_serving
-from kchaos.properties.remedies import remedy
-from kchaos.properties.sight import Sighted
+from kchaos.properties.stale_views import Sighted
 
 CONTROLLER = "statefulset-controller"
 POWER = ("node-power-loss", "zone-power-loss", "out-of-service")

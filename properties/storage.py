@@ -8,9 +8,9 @@ from kchaos.check.property import Context, Guarantee, Violation
 from kchaos.history.record import Write
 from kchaos.models.api.pods import ended
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.controllers.volumes import exclusive, needs_attachment
+from kchaos.models.controllers.volumes_decide import exclusive, needs_attachment
 from kchaos.properties.common import begins_deletion, declare, folded, ident
-from kchaos.properties.sight import Sighted
+from kchaos.properties.stale_views import Sighted
 
 ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
 

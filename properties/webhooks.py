@@ -9,9 +9,9 @@ from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import controller_of
 from kchaos.models.api.tree import get
+from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, fault_words
-from kchaos.properties.remedies import remedy
 
 TOLD_S = 15.0
 """A shorter time without new pods is not told."""

@@ -12,7 +12,7 @@ from kchaos.models.api.pods import active, condition, controller_of, ready, term
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded, ident
-from kchaos.properties.sight import Sighted
+from kchaos.properties.stale_views import Sighted
 
 SETS = {"ReplicaSet": "replicasets", "ReplicationController": "replicationcontrollers"}
 PATIENCE_S = 290.0

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from rich.console import Console
 from rich.text import Text
 
-from kchaos.engine.change import ChangeResult, CommandResult
+from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.models.manifests.load import visible
 from kchaos.reports.columns import seconds
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from kchaos.engine.result import BaselineResult, Cell, Result, WorkloadResult
+from kchaos.engine.results.result import BaselineResult, Cell, Result, WorkloadResult
 
 COLUMNS: tuple[tuple[str, tuple[str, ...]], ...] = (
     ("node lost", ("node-power-loss", "node-pause", "network-partition", "out-of-service", "disk-full")),

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kchaos.engine.pictures import ANSWERING, LOST
-from kchaos.engine.timeline import CONTROL, UNPLACED, Band, Curve, Lane, Timeline
+from kchaos.engine.results.timelines import ANSWERING, LOST
+from kchaos.engine.story.timeline import CONTROL, UNPLACED, Band, Curve, Lane, Timeline
 
 WIDTH = 960
 LEFT = 132

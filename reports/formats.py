@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
-from kchaos.engine.result import Result
+from kchaos.engine.results.result import Result
 from kchaos.errors import InvalidScenario
 
 

@@ -6,17 +6,17 @@ import re
 from functools import partial
 from typing import Any, NamedTuple
 
-from kchaos.engine.again import replay_command
-from kchaos.engine.pictures import TIMELINES
-from kchaos.engine.result import Result
-from kchaos.engine.timeline import Moment
-from kchaos.properties.claims import PLEASE_REPORT
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.results.result import Result
+from kchaos.engine.results.timelines import TIMELINES
+from kchaos.engine.story.timeline import Moment
+from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change, recovery
 from kchaos.reports.columns import COLUMNS, count, headline, pods, ranked, seconds, text, worst
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.matrix import table
 from kchaos.reports.offline import MOST, fill
-from kchaos.reports.pasted import pytest_file
+from kchaos.reports.pytest_snippet import pytest_file
 from kchaos.reports.topology import WIDTH as TOPOLOGY
 from kchaos.reports.topology import states, topologies
 

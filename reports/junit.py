@@ -13,8 +13,8 @@ from xml.etree import ElementTree
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.again import replay_command
-from kchaos.engine.result import Result
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.results.result import Result
 from kchaos.properties.catalog import CATALOG
 
 NAME = 250

@@ -9,10 +9,10 @@ from __future__ import annotations
 import re
 
 from kchaos.check.verdict import Finding
-from kchaos.engine.again import replay_command
-from kchaos.engine.result import Result
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.results.result import Result
 from kchaos.models.manifests.load import visible
-from kchaos.properties.claims import PLEASE_REPORT
+from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports.change import markdown as change_of
 from kchaos.reports.columns import headline
 

@@ -6,7 +6,7 @@ import math
 from collections.abc import Collection
 from typing import NamedTuple
 
-from kchaos.engine.matrix import Judged, Matrix
+from kchaos.engine.results.matrix import Judged, Matrix
 
 Z = 1.6448536269514722
 """The normal quantile of 95 %, one-sided."""

@@ -6,8 +6,8 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kchaos.engine.recovery import Recovery, together
-from kchaos.engine.result import Result
+from kchaos.engine.results.recovery import Recovery, together
+from kchaos.engine.results.result import Result
 from kchaos.reports.columns import COLUMNS, seconds
 
 QUANTILES = (0.5, 0.9, 0.99)

@@ -16,13 +16,13 @@ from urllib.parse import quote
 
 from kchaos.check.property import Property, Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.again import replay_command
-from kchaos.engine.result import PropertyResult, Result
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.results.result import PropertyResult, Result
 from kchaos.models.manifests.load import visible
 from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.properties.catalog import CATALOG
 from kchaos.reports.columns import headline
-from kchaos.reports.places import RENDERED, STDIN, Place, Places
+from kchaos.reports.source_locations import RENDERED, STDIN, Place, Places
 
 SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 ROOT = "SRCROOT"

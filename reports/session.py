@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import msgspec
 from jinja2 import Environment, StrictUndefined
 
-from kchaos.engine.result import Result
+from kchaos.engine.results.result import Result
 from kchaos.reports.columns import headline
 from kchaos.reports.html import html
 

@@ -14,10 +14,10 @@ from rich.table import Table
 from rich.text import Text
 
 from kchaos.check.verdict import Finding
-from kchaos.engine.again import replay_command
-from kchaos.engine.result import Result, WorkloadResult
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.results.result import Result, WorkloadResult
 from kchaos.models.manifests.load import visible
-from kchaos.properties.claims import PLEASE_REPORT
+from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change
 from kchaos.reports.columns import COLUMNS, headline, pods, ranked, text, worst
 

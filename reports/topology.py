@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kchaos.engine.timeline import UNPLACED, Moment, Place
+from kchaos.engine.story.timeline import UNPLACED, Moment, Place
 from kchaos.reports.diagram import Label, Rect, tail
 
 WIDTH = 306

@@ -1,6 +1,6 @@
 """A random walk over users, groups, roles, bindings, aggregation and revocation, judged by an oracle of its own.
 
-The oracle (kchaos.properties.rights) reads the stored objects as they are and knows nothing of kchaos.models.security.
+The oracle (kchaos.properties.rbac_oracle) reads the stored objects as they are and knows nothing of kchaos.models.security.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity, Impersonation, Request, service_account
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.security.bootstrap import aggregated
-from kchaos.properties.rights import Rights
+from kchaos.properties.rbac_oracle import Rights
 from kchaos.sim.world import World
 
 Obj = dict[str, Any]

@@ -8,13 +8,13 @@ from typing import Any
 
 import msgspec
 
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.campaign import BudgetOption
-from kchaos.engine.execute import Answer, Question, execute
-from kchaos.engine.kubernetes import Outcome, run
-from kchaos.engine.machines import of_numbers
-from kchaos.engine.settings import Settings
-from kchaos.engine.system import build, inputs_of
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.pipeline import Answer, Question, execute
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.manifests.load import Loaded, Text, load
 from kchaos.scenario import Scenario, Step
 

@@ -4,7 +4,7 @@
 # newest those of constraints.txt.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-TESTS=(tests/engine/test_drawn.py tests/engine/test_machine.py)
+TESTS=(tests/engine/campaign/test_random_scenarios.py tests/engine/statemachine/test_machine.py)
 CHOSEN="same_everywhere or sense or nothing_is_found or own_profile or blocks"
 
 found="$(for python in "${PYTHON:-python3}" /usr/bin/python3 python3.{11..20} "$HOME"/.pyenv/versions/3.*/bin/python /opt/pyenv/versions/3.*/bin/python; do

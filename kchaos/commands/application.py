@@ -6,12 +6,12 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kchaos.engine.again import FLAGS, again, given
-from kchaos.engine.decorators import declared_in
-from kchaos.engine.execute import Question
-from kchaos.engine.inputs import HelmOptions, check_chart_options, check_namespace, only_files, read_paths
-from kchaos.engine.machines import Machines, of_file, of_numbers
-from kchaos.engine.settings import FILE, Settings, load_settings
+from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.engine.inputs.decorators import declared_in
+from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace, only_files, read_paths
+from kchaos.engine.inputs.settings import FILE, Settings, load_settings
+from kchaos.engine.pipeline import Question
+from kchaos.engine.results.replay_command import FLAGS, again, given
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT, constants

@@ -9,7 +9,7 @@ from typing import Any
 import click
 import msgspec
 
-from kchaos.engine.output import harmless
+from kchaos.engine.support.output import harmless
 from kchaos.errors import InvalidScenario, KchaosError, Location
 from kchaos.models.conform.judge import Fact, judge
 from kchaos.models.conform.network.stories import is_network, judge_network, name_of, unheld

@@ -15,21 +15,21 @@ from rich.console import Console
 from rich.status import Status
 
 from kchaos.check.verdict import Verdict
-from kchaos.commands.extra import needed
-from kchaos.engine.campaign import BudgetOption
-from kchaos.engine.claimed import claimed
-from kchaos.engine.etcd.folder import REPORT, RESULT, refuse_foreign, save
+from kchaos.commands.extras import needed
+from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.etcd.result import EtcdResult
-from kchaos.engine.output import harmless, mute, write_all
-from kchaos.engine.signals import deaf
-from kchaos.engine.workers import not_collecting
+from kchaos.engine.etcd.run_folder import REPORT, RESULT, refuse_foreign, save
+from kchaos.engine.support.folder_lock import claimed
+from kchaos.engine.support.output import harmless, mute, write_all
+from kchaos.engine.support.signals import deaf
+from kchaos.engine.support.workers import not_collecting
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, KchaosError
 from kchaos.history.record import Run, digest_of
 from kchaos.history.record import load as load_run
 from kchaos.scenario import Budget, Scenario
 
 if TYPE_CHECKING:
-    from kchaos.engine.etcd.drive import Progress
+    from kchaos.engine.etcd.driver import Progress
     from kchaos.real.cluster import Cluster
 
 OUT = ".kchaos/etcd"
@@ -89,7 +89,7 @@ def etcd(options: dict[str, Any]) -> int:
 
 def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any]) -> int:
     """Run a scenario on a cluster that is not started yet; save, judge and tell what came of it; return the exit code."""
-    from kchaos.engine.etcd.drive import Failed, Interrupted, Load, drive
+    from kchaos.engine.etcd.driver import Failed, Interrupted, Load, drive
 
     errors = Console(stderr=True)
     kinds = tuple(scenario.inputs["faults"])

@@ -10,9 +10,9 @@ from pathlib import Path
 from rich.console import Console
 from rich.status import Status
 
-from kchaos.engine.change import ChangeResult
-from kchaos.engine.execute import Answer, Question
-from kchaos.engine.output import PATCH, Files
+from kchaos.engine.pipeline import Answer, Question
+from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.engine.support.output import PATCH, Files
 from kchaos.fix.patch import STDIN, placed
 from kchaos.fix.suggest import Places, suggest
 from kchaos.models.manifests.load import Text

@@ -11,17 +11,17 @@ import click
 from rich.console import Console
 from rich.table import Table
 
-from kchaos.engine.settings import FILE, load_settings
-from kchaos.engine.settings import schema as settings_schema
+from kchaos.engine.inputs.settings import FILE, load_settings
+from kchaos.engine.inputs.settings import schema as settings_schema
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.faults.symbols import words_for
+from kchaos.models.faults.symbolic_targets import words_for
 from kchaos.models.manifests.notes import RULES
 from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
 from kchaos.nemesis.etcd.target import SYMBOLS
 from kchaos.nemesis.fault import Kind
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
-from kchaos.properties.own.declared import Declared, property_of
+from kchaos.properties.user.declared import Declared, property_of
 
 
 def faults(as_json: bool, system: str = "kubernetes") -> int:

@@ -15,31 +15,31 @@ from rich.console import Console
 
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.commands.application import application
+from kchaos.commands.file_types import RESULT, RUN_FILE, SCENARIO_FILE, refuse, sort_of
 from kchaos.commands.lists import own_declared
 from kchaos.commands.report import read_result
-from kchaos.commands.written import RESULT, RUN_FILE, SCENARIO_FILE, refuse, sort_of
-from kchaos.engine.again import FLAGS, given
-from kchaos.engine.booting import boot
-from kchaos.engine.cases import Variants
-from kchaos.engine.corpus import Kept, cases
-from kchaos.engine.execute import prepare
-from kchaos.engine.inputs import only_files
-from kchaos.engine.kubernetes import Outcome
-from kchaos.engine.kubernetes import run as run_scenario
-from kchaos.engine.output import harmless
-from kchaos.engine.scenarios import load_system
-from kchaos.engine.settings import Accept
-from kchaos.engine.story import story
-from kchaos.engine.subject import accepted_by
+from kchaos.engine.campaign.examples import Variants
+from kchaos.engine.inputs.files import only_files
+from kchaos.engine.inputs.settings import Accept
+from kchaos.engine.pipeline import prepare
+from kchaos.engine.results.corpus import Kept, cases
+from kchaos.engine.results.replay_command import FLAGS, given
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.scenario_checks import load_system
+from kchaos.engine.simulation.session import Outcome
+from kchaos.engine.simulation.session import run as run_scenario
+from kchaos.engine.statemachine.definition import accepted_by
+from kchaos.engine.story.sentences import story
+from kchaos.engine.support.output import harmless
 from kchaos.errors import ExitCode, InvalidScenario, Location
 from kchaos.history.record import Run
 from kchaos.history.record import load as load_run
 from kchaos.models.faults.objects import ident
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.claims import remarked
 from kchaos.properties.etcd import ETCD
-from kchaos.properties.own.declared import property_of, undecided
+from kchaos.properties.model_checks import remarked
+from kchaos.properties.user.declared import property_of, undecided
 from kchaos.reports.terminal import show
 from kchaos.scenario import load as load_scenario
 

@@ -9,12 +9,12 @@ from pathlib import Path
 import click
 import msgspec
 
-from kchaos.commands.written import RESULT, refuse
-from kchaos.engine.baseline import against
-from kchaos.engine.compare import compared
-from kchaos.engine.merge import merge
-from kchaos.engine.output import harmless, whole
-from kchaos.engine.result import SCHEMA_VERSION, Result
+from kchaos.commands.file_types import RESULT, refuse
+from kchaos.engine.results.baseline import against
+from kchaos.engine.results.compare import compared
+from kchaos.engine.results.merge_shards import merge
+from kchaos.engine.results.result import SCHEMA_VERSION, Result
+from kchaos.engine.support.output import harmless, whole
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.reports.columns import headline
 from kchaos.reports.formats import FORMATS, parse

@@ -18,19 +18,19 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from kchaos.check.property import Severity
 from kchaos.commands.application import application
 from kchaos.commands.report import read_result
-from kchaos.engine.campaign import BudgetOption
-from kchaos.engine.cases import Example
-from kchaos.engine.change import ChangeResult
-from kchaos.engine.corpus import FOLDER as CORPUS
-from kchaos.engine.corpus import read as read_corpus
-from kchaos.engine.execute import Answer, Known, Listener, Question, execute
-from kchaos.engine.inputs import HelmOptions
-from kchaos.engine.output import FOLDER, UNFINISHED, Files, harmless, mute, name_of, unwritable, whole, write_all
-from kchaos.engine.replays import SUFFIX, Replay
-from kchaos.engine.result import Result, with_replays
-from kchaos.engine.runners import AUTO
-from kchaos.engine.shard import Shard
-from kchaos.engine.signals import INTERRUPTED, TERMINATED, Terminated, listening
+from kchaos.engine.campaign.examples import Example
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.campaign.runners import AUTO
+from kchaos.engine.campaign.shard import Shard
+from kchaos.engine.findings.replays import SUFFIX, Replay
+from kchaos.engine.inputs.files import HelmOptions
+from kchaos.engine.pipeline import Answer, Known, Listener, Question, execute
+from kchaos.engine.results.corpus import FOLDER as CORPUS
+from kchaos.engine.results.corpus import read as read_corpus
+from kchaos.engine.results.result import Result, with_replays
+from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.engine.support.output import FOLDER, UNFINISHED, Files, harmless, mute, name_of, unwritable, whole, write_all
+from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, listening
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.load import Loaded
 from kchaos.reports.formats import FORMATS, parse
@@ -92,7 +92,7 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
     )  # fmt: skip
     _fit_sweep(options)
     if options["sweep"] in ("writes", "stale"):
-        from kchaos.commands.writes import writes
+        from kchaos.commands.write_sweep import writes
 
         return writes(options["sweep"], question, options["as_json"], options["quiet"])
     out: Path = options["out"] or Path(FOLDER) / name_of(paths)

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import click
 
-from kchaos.commands.written import SCENARIO_FILE, refuse
-from kchaos.engine.again import replay_command
-from kchaos.engine.inputs import only_files
-from kchaos.engine.kubernetes import Outcome, run
-from kchaos.engine.output import harmless, whole
-from kchaos.engine.signals import INTERRUPTED, TERMINATED, Terminated
-from kchaos.engine.smaller import Systems, Wanted, shrink_scenario
-from kchaos.engine.story import story
+from kchaos.commands.file_types import SCENARIO_FILE, refuse
+from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
+from kchaos.engine.inputs.files import only_files
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.story.sentences import story
+from kchaos.engine.support.output import harmless, whole
+from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, Location
 from kchaos.scenario import Scenario, load
 

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from kchaos.fix import recipes as r
-from kchaos.fix.scene import Option, Scene, Weakness
 from kchaos.fix.volumes import kept_on_a_volume
+from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.properties.catalog import CATALOG
 
 Make = Callable[[str, Weakness, Scene], Iterator[Option]]

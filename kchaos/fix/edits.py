@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from kchaos.fix.surgery import EditRefused, FieldPath
+from kchaos.fix.yaml_edits import EditRefused, FieldPath
 from kchaos.models.api.tree import Obj, get
 
 FIELD = 60
@@ -86,7 +86,7 @@ def _path_words(path: FieldPath, tree: Obj) -> str:
 
 
 def _value_words(value: Any) -> str:
-    from kchaos.fix.emit import flow_text
+    from kchaos.fix.yaml_style import flow_text
 
     told = flow_text(value)
     return told if len(told) <= FIELD else told[: FIELD - 1] + "…"

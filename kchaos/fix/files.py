@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.emit import style_of
-from kchaos.fix.surgery import EditRefused, Splice, Surgeon
+from kchaos.fix.yaml_edits import EditRefused, Splice, Surgeon
+from kchaos.fix.yaml_style import style_of
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Manifest, Text, load
 from kchaos.models.manifests.yamltree import Document, parse

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.emit import Style, mapping_lines
 from kchaos.fix.files import Draft
-from kchaos.fix.surgery import EditRefused
+from kchaos.fix.yaml_edits import EditRefused
+from kchaos.fix.yaml_style import Style, mapping_lines
 from kchaos.models.api.gotypes import members, struct_of
 from kchaos.models.api.patch import strategic_merge_patch
 from kchaos.models.api.tree import Obj

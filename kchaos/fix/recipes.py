@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kchaos.fix.edits import Edit, Op, at
-from kchaos.fix.scene import WORKLOADS, Option, Scene, Weakness, containers, handler_of, labels_of, own_selector, pod_path
-from kchaos.fix.surgery import FieldPath
+from kchaos.fix.weakness import WORKLOADS, Option, Scene, Weakness, containers, handler_of, labels_of, own_selector, pod_path
+from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get

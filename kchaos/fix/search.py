@@ -9,16 +9,16 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
-from kchaos.engine.cases import Case
-from kchaos.engine.execute import Prepared
-from kchaos.engine.signals import Terminated
+from kchaos.engine.campaign.examples import Case
+from kchaos.engine.pipeline import Prepared
+from kchaos.engine.support.signals import Terminated
 from kchaos.fix.candidates import options
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import refuse_unpatchable
-from kchaos.fix.scene import Option, Scene, Weakness
-from kchaos.fix.surgery import EditRefused
 from kchaos.fix.trial import Attempt, Lab, Spent
+from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.api.tree import Obj
 
 ROUNDS = 4

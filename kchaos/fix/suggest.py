@@ -10,18 +10,18 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
-from kchaos.engine.change import ChangeResult, CommandResult
-from kchaos.engine.execute import Answer, Prepared, Question
-from kchaos.engine.signals import Terminated
+from kchaos.engine.pipeline import Answer, Prepared, Question
+from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
+from kchaos.engine.support.signals import Terminated
 from kchaos.errors import HarnessError
 from kchaos.fix.edits import Op, at
 from kchaos.fix.files import Draft, encoded
 from kchaos.fix.kustomize import kustomization
-from kchaos.fix.operator import commands
+from kchaos.fix.manual_steps import commands
 from kchaos.fix.patch import changed_lines, unified
-from kchaos.fix.scene import Option, Scene, Weakness
 from kchaos.fix.search import Outcome, Search
 from kchaos.fix.trial import Attempt, Lab, Meter, Spent
+from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.models.datastores import stores
 from kchaos.models.manifests.load import load
 

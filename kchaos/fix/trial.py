@@ -8,16 +8,16 @@ from typing import NamedTuple
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, fingerprint, prints
-from kchaos.engine.booting import Boot
-from kchaos.engine.campaign import Done, campaign
-from kchaos.engine.cases import Case, Example, Variants, example
-from kchaos.engine.execute import Prepared, Question, assemble, remarks
-from kchaos.engine.findings import accepted, of_examples, of_notes
-from kchaos.engine.order import order
-from kchaos.engine.signals import Terminated
-from kchaos.engine.sweep import Sweep, choose, sweep
+from kchaos.engine.campaign.examples import Case, Example, Variants, example
+from kchaos.engine.campaign.rounds import Done, campaign
+from kchaos.engine.campaign.sweep import Sweep, choose, sweep
+from kchaos.engine.findings.grouping import accepted, of_examples, of_notes
+from kchaos.engine.findings.order import order
+from kchaos.engine.pipeline import Prepared, Question, assemble, remarks
+from kchaos.engine.simulation.boot import Boot
+from kchaos.engine.support.signals import Terminated
 from kchaos.fix.files import Draft
-from kchaos.fix.scene import Scene, Weakness
+from kchaos.fix.weakness import Scene, Weakness
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.load import Manifest, load
 from kchaos.models.manifests.notes import Note

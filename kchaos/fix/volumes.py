@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.scene import Option, Scene, Weakness, pod_path
-from kchaos.fix.surgery import FieldPath
+from kchaos.fix.weakness import Option, Scene, Weakness, pod_path
+from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.datastores import Store, Worth, store
 from kchaos.models.datavolume import SIZE, Plan, members, own_image, plan

@@ -17,18 +17,18 @@ import msgspec
 
 from kchaos.canonical import digest
 from kchaos.check.property import Property, Severity, Violation
-from kchaos.engine.again import replay_command
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.inputs import check_namespace
-from kchaos.engine.kubernetes import Session
-from kchaos.engine.machines import Machines, of_file, of_numbers
-from kchaos.engine.output import harmless, whole
-from kchaos.engine.own import refuse_unknown_keys
-from kchaos.engine.scenarios import check_now, scope_of
-from kchaos.engine.seen import Seen
-from kchaos.engine.settings import Settings
-from kchaos.engine.story import story
-from kchaos.engine.system import build, inputs_of
+from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.engine.inputs.files import check_namespace
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.lint.user_properties import refuse_unknown_keys
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.cluster_view import Seen
+from kchaos.engine.simulation.scenario_checks import check_now, scope_of
+from kchaos.engine.simulation.session import Session
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.story.sentences import story
+from kchaos.engine.support.output import harmless, whole
 from kchaos.errors import InvalidScenario, Location
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.tree import Obj
@@ -37,7 +37,7 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import ident
 from kchaos.models.manifests.load import Text, load
 from kchaos.nemesis.fault import Evidence, bit
-from kchaos.properties.own.declared import undecided
+from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
 from kchaos.testing.arguments import check_claim, check_name, check_spans, in_words, is_number, json_tree
 from kchaos.testing.files import Files, shown, stem_of

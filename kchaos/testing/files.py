@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from kchaos.check.verdict import fingerprint
-from kchaos.engine.inputs import HelmOptions, read_paths
-from kchaos.engine.settings import FILE, Settings, load_settings
+from kchaos.engine.inputs.files import HelmOptions, read_paths
+from kchaos.engine.inputs.settings import FILE, Settings, load_settings
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.load import Text
 

@@ -125,7 +125,7 @@ def _reports(option: str, given: list[str], base: Path) -> tuple[Path, ...]:
 
 
 def _check_budget(text: str) -> None:
-    from kchaos.engine.campaign import BudgetOption
+    from kchaos.engine.campaign.rounds import BudgetOption
     from kchaos.errors import InvalidScenario
 
     try:

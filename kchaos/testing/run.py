@@ -9,10 +9,10 @@ from typing import Any, NamedTuple
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.again import replay_command
-from kchaos.engine.output import harmless
-from kchaos.engine.replays import Replay
-from kchaos.engine.result import Result
+from kchaos.engine.findings.replays import Replay
+from kchaos.engine.results.replay_command import replay_command
+from kchaos.engine.results.result import Result
+from kchaos.engine.support.output import harmless
 from kchaos.history.record import Run
 from kchaos.reports.columns import headline
 

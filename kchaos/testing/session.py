@@ -105,7 +105,7 @@ class Session:
         """Write the report, if there was any campaign."""
         if not self._entries and not self._lost:
             return
-        from kchaos.engine.output import whole
+        from kchaos.engine.support.output import whole
         from kchaos.reports.session import render
 
         for path in self._options.reports:

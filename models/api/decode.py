@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from kchaos.models.api.decode_quantities import unreadable
 from kchaos.models.api.gotypes import members, struct_of
-from kchaos.models.api.quantities import unreadable
 from kchaos.models.api.schema import misfits, shape_of
 from kchaos.models.api.tree import Obj
 

@@ -18,7 +18,7 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.client.recorder import Correlator
 from kchaos.models.conform.kubelet import Rules, StoryKubelet
-from kchaos.models.controllers.nodehealth import NOT_READY
+from kchaos.models.controllers.nodelifecycle_decide import NOT_READY
 from kchaos.models.controlplane import ControlPlane, node_object
 from kchaos.models.topology import NodeSpec
 from kchaos.sim.world import EPOCH_S, World

@@ -13,8 +13,8 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, is_true, name, terminating
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controllers.nodehealth import OUT_OF_SERVICE
-from kchaos.models.controllers.volumes import attachment_name, claim_key, claims_of, driver_of, exclusive, needs_attachment
+from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
+from kchaos.models.controllers.volumes_decide import attachment_name, claim_key, claims_of, driver_of, exclusive, needs_attachment
 
 ATTACH_S = 2.0
 """How long a cloud takes to attach a disk."""

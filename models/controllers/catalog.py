@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from kchaos.models.controllers.attachdetach import AttachDetachController, Attacher
+from kchaos.models.controllers.autoscaler import HorizontalPodAutoscalers
 from kchaos.models.controllers.base import Controller
 from kchaos.models.controllers.clusterroles import ClusterRoleAggregation
 from kchaos.models.controllers.cronjob import CronJobController
@@ -11,7 +12,6 @@ from kchaos.models.controllers.deployment import DeploymentController
 from kchaos.models.controllers.disruption import DisruptionController
 from kchaos.models.controllers.endpointslice import EndpointSliceController
 from kchaos.models.controllers.garbagecollector import GarbageCollector
-from kchaos.models.controllers.horizontal import HorizontalPodAutoscalers
 from kchaos.models.controllers.job import JobController
 from kchaos.models.controllers.namespace import NamespaceController
 from kchaos.models.controllers.nodelifecycle import NodeLifecycleController

@@ -26,7 +26,7 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.controllers import history
+from kchaos.models.controllers import revisions as history
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.daemonset_decide import (
     GENERATION_LABEL,
@@ -41,9 +41,9 @@ from kchaos.models.controllers.daemonset_decide import (
     with_tolerations,
 )
 from kchaos.models.controllers.expectations import Expectations
-from kchaos.models.controllers.history import LABEL, ordered
 from kchaos.models.controllers.ownership import claim
 from kchaos.models.controllers.podcontrol import Answer, all_of, pod_from_template, slow_start
+from kchaos.models.controllers.revisions import LABEL, ordered
 
 BURST = 250
 BACKOFF_S = (1.0, 900.0)

@@ -13,7 +13,7 @@ from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import available, labels, name, notes_of, phase, ready, terminating
 from kchaos.models.api.selectors import requirement
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.controllers.history import LABEL
+from kchaos.models.controllers.revisions import LABEL
 from kchaos.models.controllers.tainteviction import tolerates
 
 GENERATION_LABEL = "pod-template-generation"

@@ -12,7 +12,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
 from kchaos.models.client.informer import Handler
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controllers.ownergraph import MISPLACED, OwnerGraph, Place, Work, place_of_owner, refs_of, waits
+from kchaos.models.controllers.garbagecollector_graph import MISPLACED, OwnerGraph, Place, Work, place_of_owner, refs_of, waits
 
 KINDS = (
     "pods", "replicasets", "deployments", "statefulsets", "daemonsets", "jobs", "cronjobs", "replicationcontrollers",

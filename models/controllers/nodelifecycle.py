@@ -11,7 +11,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import condition, name, uid
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.controllers import nodehealth as health
+from kchaos.models.controllers import nodelifecycle_decide as health
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.runtime import Timer
 

@@ -10,7 +10,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, is_true, name, namespace, terminating, uid
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controllers.nodehealth import OUT_OF_SERVICE
+from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 
 
 class PodGarbageCollector(Controller):

@@ -11,7 +11,7 @@ from kchaos.models.api.pods import labels, name, notes_of, terminating
 from kchaos.models.api.tree import Obj, drop, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controllers.volumes import (
+from kchaos.models.controllers.volumes_decide import (
     NO_PROVISIONER,
     PROVISIONED_BY,
     SELECTED_NODE,

@@ -13,7 +13,7 @@ from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.apiserver.admission import newest_default_class
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controllers.volumes import (
+from kchaos.models.controllers.volumes_decide import (
     BETA_CLASS,
     BETA_STORAGE_PROVISIONER,
     BIND_COMPLETED,

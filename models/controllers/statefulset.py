@@ -10,7 +10,7 @@ from kchaos.models.api.pods import controller_of, labels, name, namespace, ready
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.controllers import history
+from kchaos.models.controllers import revisions as history
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.ownership import claim
 from kchaos.models.controllers.statefulset_decide import Create, Delete, Retain, decide, ordinal_of

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.pods import available, labels, name, phase, ready, terminating
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.controllers.history import LABEL
+from kchaos.models.controllers.revisions import LABEL
 
 
 class Create(NamedTuple):

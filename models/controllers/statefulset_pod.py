@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kchaos.models.api.pods import labels, name, namespace, owner_reference, uid
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.controllers.history import LABEL
+from kchaos.models.controllers.revisions import LABEL
 
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 POD_INDEX = "apps.kubernetes.io/pod-index"

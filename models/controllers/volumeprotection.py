@@ -11,7 +11,7 @@ from kchaos.models.api.pods import controller_of, ended, name, namespace, termin
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controllers.volumes import claims_of, ephemeral_claim
+from kchaos.models.controllers.volumes_decide import claims_of, ephemeral_claim
 
 PVC_FINALIZER = "kubernetes.io/pvc-protection"
 PV_FINALIZER = "kubernetes.io/pv-protection"

@@ -19,7 +19,7 @@ from kchaos.models.faults import (
     watches,
     webhooks,
 )
-from kchaos.models.faults.symbols import resolve
+from kchaos.models.faults.symbolic_targets import resolve
 from kchaos.nemesis.fault import Catalog
 
 

@@ -12,7 +12,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import pods_of, restart, selects
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.machine import PodMachine
+from kchaos.models.node.pod_state import PodMachine
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Active, Evidence, Kind, Once
 

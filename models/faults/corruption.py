@@ -22,9 +22,9 @@ from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import Event, Key, Store
 from kchaos.models.cluster import Cluster
-from kchaos.models.controllers.volumes import claims_of
+from kchaos.models.controllers.volumes_decide import claims_of
 from kchaos.models.faults.targets import parts
-from kchaos.models.members import workload_of
+from kchaos.models.serving_pods import workload_of
 from kchaos.nemesis.fault import Evidence, Kind
 
 Path = tuple[str | int, ...]

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kchaos.models.cluster import Cluster
-from kchaos.models.faults.operators import OutOfService
+from kchaos.models.faults.cordon import OutOfService
 from kchaos.nemesis.fault import Evidence, Kind
 
 

@@ -12,10 +12,10 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import controller_of, ended, name, namespace, uid
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.cluster import Cluster
-from kchaos.models.faults.operators import Cordon
+from kchaos.models.faults.cordon import Cordon
 from kchaos.models.faults.scaling import Scale
 from kchaos.models.faults.targets import owner_of, parts, plural_of, restart
-from kchaos.models.node.static import is_mirror
+from kchaos.models.node.static_pods import is_mirror
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind
 

@@ -11,7 +11,7 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
-from kchaos.models.members import workload_of
+from kchaos.models.serving_pods import workload_of
 
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
 

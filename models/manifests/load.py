@@ -13,17 +13,17 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from kchaos.models.api.decode import without_null_items
-from kchaos.models.api.quantities import unreadable
+from kchaos.models.api.decode_quantities import unreadable
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.schema import misfits
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.autoscalers import is_scaled_object
-from kchaos.models.manifests.custom import among, folders, group_of, is_custom, maker
+from kchaos.models.manifests.custom_resources import among, folders, group_of, is_custom, maker
+from kchaos.models.manifests.encrypted import SOPS, is_closed, taken, tool_of
+from kchaos.models.manifests.lookalikes import in_row, instead_of, name_of, odd_values
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.postbuild import PostBuild, post_builds
 from kchaos.models.manifests.redact import redact
-from kchaos.models.manifests.sealed import SOPS, is_closed, taken, tool_of
-from kchaos.models.manifests.signs import in_row, instead_of, name_of, odd_values
 from kchaos.models.manifests.text import decode, unwrap
 from kchaos.models.manifests.yamltree import Document, line_of, parse, text_of
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from kchaos.models.api.tree import get
-from kchaos.models.manifests.custom import among, folders
+from kchaos.models.manifests.custom_resources import among, folders
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, parse
 

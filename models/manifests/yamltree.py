@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from kchaos.models.manifests.signs import culprit
+from kchaos.models.manifests.lookalikes import culprit
 from kchaos.models.manifests.text import blank
 
 MAX_NODES = 2_000_000

@@ -18,13 +18,13 @@ from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Informer
-from kchaos.models.controllers.volumes import attachment_name, claims_of, needs_attachment
+from kchaos.models.controllers.volumes_decide import attachment_name, claims_of, needs_attachment
+from kchaos.models.node.api_callers import PodCalls
 from kchaos.models.node.assumptions import Assumptions
-from kchaos.models.node.callers import PodCalls
 from kchaos.models.node.eviction import GRACE_S, REJECTED, End, Eviction, critical
-from kchaos.models.node.machine import PodMachine, grace_s
+from kchaos.models.node.pod_state import PodMachine, grace_s
 from kchaos.models.node.runtime import LONG_S, ContainerRuntime, Mark
-from kchaos.models.node.static import StaticPods
+from kchaos.models.node.static_pods import StaticPods
 from kchaos.runtime import Runtime
 
 LEASES = "kube-node-lease"

@@ -12,9 +12,9 @@ from typing import Any
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
+from kchaos.models.node.api_callers import PodCalls
 from kchaos.models.node.assumptions import prestop_s, probe_times, uses_too_much
-from kchaos.models.node.callers import PodCalls
-from kchaos.models.node.machine import NEVER, Container, PodMachine, ended_state, grace_s, owner_kind
+from kchaos.models.node.pod_state import NEVER, Container, PodMachine, ended_state, grace_s, owner_kind
 from kchaos.runtime import Runtime
 
 LONG_S = 600.0

@@ -10,7 +10,7 @@ from kchaos.canonical import encode
 from kchaos.models.api.pods import name, notes_of, terminating, uid
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.client.informer import Informers
-from kchaos.models.controllers.volumes import SELECTED_NODE
+from kchaos.models.controllers.volumes_decide import SELECTED_NODE
 from kchaos.models.scheduler.cache import Cache
 from kchaos.models.scheduler.cycle import Cycle, enough
 from kchaos.models.scheduler.nodefilters import Refusal

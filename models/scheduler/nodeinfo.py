@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from kchaos.models.api.pods import labels, name
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.controllers.volumes import ZONE
+from kchaos.models.controllers.volumes_decide import ZONE
 from kchaos.models.scheduler.podinfo import PodInfo, Port, Resources, amounts
 
 REGION = "topology.kubernetes.io/region"

@@ -12,7 +12,7 @@ from kchaos.canonical import encode
 from kchaos.models.api.pods import labels, namespace, terminating, uid
 from kchaos.models.api.quantity import milli, value
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.controllers.volumes import claims_of
+from kchaos.models.controllers.volumes_decide import claims_of
 
 Resources = dict[str, int]
 """Amounts by resource: cpu in thousandths, all others in whole units."""

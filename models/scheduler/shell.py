@@ -20,7 +20,7 @@ from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Informers
 from kchaos.models.client.leaderelection import LeaderElector
 from kchaos.models.controllers.base import EventSink
-from kchaos.models.controllers.volumes import claims_of
+from kchaos.models.controllers.volumes_decide import claims_of
 from kchaos.models.scheduler.engine import Decision, Engine
 from kchaos.models.scheduler.volumes import VolumeAction
 from kchaos.runtime import Runtime

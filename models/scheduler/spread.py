@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj
-from kchaos.models.controllers.volumes import HOSTNAME, ZONE
+from kchaos.models.controllers.volumes_decide import HOSTNAME, ZONE
 from kchaos.models.scheduler.matches import Matches, merged_selector
 from kchaos.models.scheduler.nodefilters import Refusal, taints_tolerated
 from kchaos.models.scheduler.nodeinfo import NodeInfo

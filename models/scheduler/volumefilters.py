@@ -12,7 +12,7 @@ from kchaos.models.api.quantity import compare, exact
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.client.informer import Informers
-from kchaos.models.controllers.volumes import (
+from kchaos.models.controllers.volumes_decide import (
     BIND_COMPLETED,
     NO_PROVISIONER,
     SELECTED_NODE,

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from kchaos.check.property import Guarantee
-from kchaos.history.anomaly import Judgement, is_write
-from kchaos.history.backwards import never_back
-from kchaos.history.durable import durable, final_read
-from kchaos.history.linearize import linearizable
-from kchaos.history.members import kept_running, members_agree, recovered
-from kchaos.history.operations import Operation, Outcome
-from kchaos.history.serializable import past_reads
+from kchaos.history.etcd.anomaly import Judgement, is_write
+from kchaos.history.etcd.durability import durable, final_read
+from kchaos.history.etcd.linearize import linearizable
+from kchaos.history.etcd.members import kept_running, members_agree, recovered
+from kchaos.history.etcd.operations import Operation, Outcome
+from kchaos.history.etcd.revisions import never_back
+from kchaos.history.etcd.serializable import past_reads
 from kchaos.properties.common import declare
 from kchaos.properties.etcd.monitor import EtcdMonitor, Whole
 

@@ -11,7 +11,7 @@ from kchaos.properties.etcd.declared import PROPERTIES
 
 
 class Judged(NamedTuple):
-    """``found``: what is wrong or could not be told (``undecided`` of :mod:`kchaos.properties.own.declared`); ``exercised``: ids."""
+    """``found``: what is wrong or could not be told (``undecided`` of :mod:`kchaos.properties.user.declared`); ``exercised``: ids."""
 
     found: tuple[tuple[Property, Violation], ...]
     exercised: tuple[str, ...]

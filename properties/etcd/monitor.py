@@ -11,13 +11,13 @@ import msgspec
 
 from kchaos.check.property import BaseMonitor, Context, Severity, Violation
 from kchaos.errors import InvalidScenario
-from kchaos.history.anomaly import Anomaly, Judgement
-from kchaos.history.collected import Collected, agreed
-from kchaos.history.events import Log
-from kchaos.history.lately import Lately
+from kchaos.history.etcd.anomaly import Anomaly, Judgement
+from kchaos.history.etcd.events import Log
+from kchaos.history.etcd.member_witnesses import Lately
+from kchaos.history.etcd.run_marks import Collected, agreed
+from kchaos.history.etcd.watches import LATE, Watched, watches
 from kchaos.history.record import Mark
-from kchaos.history.watches import LATE, Watched, watches
-from kchaos.properties.own.declared import UNDECIDED
+from kchaos.properties.user.declared import UNDECIDED
 
 
 class Whole:

@@ -10,7 +10,7 @@ from kchaos.engine.etcd.result import EtcdFinding, EtcdResult, FaultLine
 from kchaos.history.record import Run
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH
 from kchaos.reports.etcd.facts import Facts, facts
-from kchaos.reports.etcd.overtime import GRAIN, Overtime, duration, overtime
+from kchaos.reports.etcd.timeline import GRAIN, Overtime, duration, overtime
 from kchaos.reports.etcd.verdict import also, around, asked, figures, headline, named
 from kchaos.reports.etcd.witness import WIDTH as DRAWN
 from kchaos.reports.etcd.witness import Shown, Witness, between, drawn, witnesses

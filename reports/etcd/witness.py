@@ -13,7 +13,7 @@ from math import hypot
 from typing import NamedTuple
 
 from kchaos.engine.etcd.result import EtcdFinding
-from kchaos.history.operations import OP, Operation, Outcome, operation_of
+from kchaos.history.etcd.operations import OP, Operation, Outcome, operation_of
 from kchaos.history.record import Mark
 from kchaos.reports.diagram import Label, Line, Rect, cut
 from kchaos.reports.etcd import words

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kchaos.history.operations import Operation, Outcome, Seen
+from kchaos.history.etcd.operations import Operation, Outcome, Seen
 
 LONGEST = 120
 """Letters of a key, a value or an error before it is cut: some stores hold a megabyte."""

@@ -21,21 +21,21 @@ from typing import NamedTuple
 import msgspec
 
 from kchaos.check.verdict import Verdict
-from kchaos.engine.booting import boot
-from kchaos.engine.campaign import campaign
-from kchaos.engine.etcd.drive import Load, drive
+from kchaos.engine.campaign.rounds import campaign
+from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.campaign.write_sweep import sweep_writes
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.etcd.driver import Load, drive
 from kchaos.engine.etcd.judge import result_of
-from kchaos.engine.kubernetes import run
-from kchaos.engine.machines import of_numbers
-from kchaos.engine.sweep import sweep
-from kchaos.engine.system import build, inputs_of
-from kchaos.engine.workers import seldom_collect
-from kchaos.engine.writes import sweep_writes
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.session import run
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.support.workers import seldom_collect
 from kchaos.models.api.request import USER, Request
 from kchaos.models.cluster import Cluster
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.topology import spread_over_zones
-from kchaos.properties.own.declared import Declared
+from kchaos.properties.user.declared import Declared
 from kchaos.real.backends import cluster_of
 from kchaos.reports.etcd.page import html
 from kchaos.scenario import At, Budget, Nth, Scenario, Step

@@ -10,11 +10,11 @@ import json
 import sys
 import time
 
-from kchaos.engine.workers import seldom_collect
-from kchaos.history.linearize import linearizable
+from kchaos.engine.support.workers import seldom_collect
+from kchaos.history.etcd.linearize import linearizable
 from kchaos.properties.etcd import ETCD, judge
 from tests.bench.memory import peak_mb
-from tests.history.long_histories import long_history, long_run
+from tests.history.etcd.long_histories import long_history, long_run
 
 TIMES = 2
 

@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.fix.candidates import OWN, TABLE, options
-from kchaos.fix.scene import Option, Scene, Weakness
+from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.models.manifests.load import Text, load
 from kchaos.properties.catalog import CATALOG
 

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.files import BOM, Draft, encoded, roots
-from kchaos.fix.surgery import EditRefused
+from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.manifests.load import Manifest, Text, load
 from tests.fix.written import Written, paths, written
 

@@ -14,7 +14,7 @@ from kchaos.cli import run_cli
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import kustomization, strategic_patch
-from kchaos.fix.surgery import EditRefused
+from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.api.patch import strategic_merge_patch
 from kchaos.models.manifests.load import Text, load
 from tests.support import ROOT, SITUATIONS, loaded

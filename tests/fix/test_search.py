@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.campaign import BudgetOption
-from kchaos.engine.change import ChangeResult
-from kchaos.engine.execute import Answer, Question, execute
-from kchaos.engine.machines import of_numbers
-from kchaos.engine.settings import Accept, Settings
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.inputs.settings import Accept, Settings
+from kchaos.engine.pipeline import Answer, Question, execute
+from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.fix.suggest import Places, suggest
 from kchaos.fix.trial import Attempt, Lab
 from kchaos.models.manifests.load import Text

@@ -12,9 +12,9 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.cli import run_cli
-from kchaos.engine.campaign import BudgetOption
-from kchaos.engine.execute import Question, execute
-from kchaos.engine.machines import of_numbers
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.pipeline import Question, execute
 from kchaos.fix.suggest import Places, suggest
 from kchaos.models.manifests.load import Text
 from tests.support import SITUATIONS

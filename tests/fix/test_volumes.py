@@ -6,8 +6,8 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.fix.files import Draft
-from kchaos.fix.scene import Scene, Weakness
 from kchaos.fix.volumes import kept_on_a_volume
+from kchaos.fix.weakness import Scene, Weakness
 from kchaos.models.manifests.load import Text, load
 from tests.support import one, step, system_of
 

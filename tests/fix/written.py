@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from hypothesis import strategies as st
 
-from kchaos.fix.emit import flow_text, scalar_text
+from kchaos.fix.yaml_style import flow_text, scalar_text
 
 WORDS = st.text(alphabet="abcxyz-", min_size=1, max_size=6).map(lambda text: f"k{text}")
 SCALARS = st.one_of(

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from kchaos.engine.execute import Question, verdict_alone
-from kchaos.engine.inputs import HelmOptions, read_paths
-from kchaos.engine.machines import of_numbers
-from kchaos.engine.result import Result
-from kchaos.engine.settings import FILE, Settings, load_settings
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.inputs.files import HelmOptions, read_paths
+from kchaos.engine.inputs.settings import FILE, Settings, load_settings
+from kchaos.engine.pipeline import Question, verdict_alone
+from kchaos.engine.results.result import Result
 from kchaos.models.manifests.load import Text
 from tests.support import ROOT
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from kchaos.models.data_programs import PROGRAMS, program_of
 from kchaos.models.datastores import Lasts, Worth, store, stores
 from kchaos.models.datavolume import words
 from kchaos.models.manifests.redact import hashed
-from kchaos.models.programs import PROGRAMS, program_of
 
 
 def workload(image, kind="Deployment", mounts=None, volumes=(), replicas=1, claims=(), **more):

@@ -8,7 +8,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver import deletion, registry
 from kchaos.models.apiserver.registry import Registry
 from kchaos.models.apiserver.watchcache import WatchCache
-from kchaos.models.node.machine import PodMachine
+from kchaos.models.node.pod_state import PodMachine
 from kchaos.scenario import At, Step
 from tests.mutants.applications import BATCH, CONSTANT, SLOW_MEMBERS, STORE, WEB
 from tests.mutants.mutant import Mutants, Patch

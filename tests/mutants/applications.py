@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from kchaos.engine.settings import Settings
+from kchaos.engine.inputs.settings import Settings
 from kchaos.models.topology import Topology, spread_over_zones
 from tests.mutants.mutant import Application
 from tests.races import world

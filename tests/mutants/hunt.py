@@ -11,13 +11,13 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity, Violation
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.campaign import BudgetOption, campaign
-from kchaos.engine.cases import Example, Variants, label_of
-from kchaos.engine.kubernetes import run
-from kchaos.engine.smaller import Systems, Wanted, shrink_scenario
-from kchaos.engine.sweep import Sweep, choose, space, sweep
-from kchaos.engine.system import build, inputs_of
+from kchaos.engine.campaign.examples import Example, Variants, label_of
+from kchaos.engine.campaign.rounds import BudgetOption, campaign
+from kchaos.engine.campaign.sweep import Sweep, choose, space, sweep
+from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import run
+from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.faults.catalog import catalog
 from kchaos.properties.catalog import CATALOG
 from kchaos.scenario import Scenario

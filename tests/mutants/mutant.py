@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import pytest
 
-from kchaos.engine.settings import Settings
+from kchaos.engine.inputs.settings import Settings
 from kchaos.models.topology import Topology, spread_over_zones
 from kchaos.scenario import Step
 

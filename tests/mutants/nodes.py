@@ -6,7 +6,7 @@ from typing import Any
 
 from kchaos.models.api.pods import terminating
 from kchaos.models.api.tree import Obj
-from kchaos.models.controllers import nodehealth, podgc, statefulset, tainteviction
+from kchaos.models.controllers import nodelifecycle_decide, podgc, statefulset, tainteviction
 from kchaos.models.controllers.statefulset import StatefulSetController
 from kchaos.scenario import At, Step
 from tests.mutants.applications import MEMBERS, TIGHT, WEB, WEB_IN_ONE_ZONE
@@ -45,15 +45,15 @@ SILENCE = (step("network-partition", "node-1"), Step(do="scale-up", args={"targe
 @MUTANTS.caught_by("KC140", WEB, "none", SILENCE)
 def silent_nodes_are_not_noticed(patch: Patch) -> None:
     """A node that is silent for longer than the grace period is marked Unknown."""
-    observed = nodehealth.observed
-    patch.setattr(nodehealth, "observed", lambda before, node, lease, now_s: observed(None, node, lease, now_s))
+    observed = nodelifecycle_decide.observed
+    patch.setattr(nodelifecycle_decide, "observed", lambda before, node, lease, now_s: observed(None, node, lease, now_s))
 
 
 @MUTANTS.caught_by("KC040", WEB)
 def taints_of_lost_nodes_stay(patch: Patch) -> None:
     """A node that is back loses the taints of its silence."""
-    swap = nodehealth.no_execute_swap
-    patch.setattr(nodehealth, "no_execute_swap", lambda node, status: swap(node, status)._replace(remove=()))
+    swap = nodelifecycle_decide.no_execute_swap
+    patch.setattr(nodelifecycle_decide, "no_execute_swap", lambda node, status: swap(node, status)._replace(remove=()))
 
 
 @MUTANTS.caught_by("KC041", WEB)
@@ -72,7 +72,7 @@ def taint_eviction_never_comes(patch: Patch) -> None:
 @MUTANTS.caught_by("KC041", TIGHT)
 def nodes_are_evicted_without_a_rate(patch: Patch) -> None:
     """One node in ten seconds is tainted NoExecute in a zone."""
-    patch.setattr(nodehealth, "eviction_rate", lambda state, nodes, constants: 1000.0)
+    patch.setattr(nodelifecycle_decide, "eviction_rate", lambda state, nodes, constants: 1000.0)
 
 
 CUT_OFF = tuple(step("network-partition", f"node-{index}") for index in (1, 2, 3))
@@ -81,4 +81,4 @@ CUT_OFF = tuple(step("network-partition", f"node-{index}") for index in (1, 2, 3
 @MUTANTS.caught_by("KC041", WEB_IN_ONE_ZONE, "none", CUT_OFF)
 def all_nodes_are_evicted_when_the_control_plane_is_cut_off(patch: Patch) -> None:
     """When all zones are down nothing is evicted."""
-    patch.setattr(nodehealth, "zone_state", lambda up, down, constants: nodehealth.ZoneState.NORMAL)
+    patch.setattr(nodelifecycle_decide, "zone_state", lambda up, down, constants: nodelifecycle_decide.ZoneState.NORMAL)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from kchaos.models.api.tree import Obj
 from kchaos.models.node import runtime
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.machine import Container, PodMachine
+from kchaos.models.node.pod_state import Container, PodMachine
 from kchaos.models.node.runtime import ContainerRuntime
 from kchaos.scenario import At, Step
 from tests.mutants.applications import ROBUST, SLOW_MEMBERS, WEB

@@ -71,7 +71,7 @@ def test_dies_before(run):
     )
     (project.path / "conftest.py").write_text("""
 import os, pytest
-import kchaos.testing.asking as asking
+import kchaos.testing.campaigns as asking
 before = asking.execute
 
 def dying(question, listener=None):
@@ -129,7 +129,7 @@ def test_ctrl_c_ends_the_session(project: Project) -> None:
     project.test(FOUR)
     (project.path / "conftest.py").write_text("""
 import msgspec
-import kchaos.testing.asking as asking
+import kchaos.testing.campaigns as asking
 before = asking.execute
 
 def interrupted(question, listener=None):

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from kchaos.history.operations import Operation, Outcome, Seen, mark_data
+from kchaos.history.etcd.operations import Operation, Outcome, Seen, mark_data
 from kchaos.history.record import Header, Mark, Run
 from kchaos.properties.etcd import ETCD, judge
 from tests.properties.planted import Found

@@ -21,7 +21,7 @@ from kchaos.properties.advice import (
     of_two,
     placement,
 )  # fmt: skip
-from kchaos.properties.alone import of_single
+from kchaos.properties.single_pod import of_single
 
 ROLLOUT = [{"name": "rollout", "args": {}}]
 NODE = [{"name": "node-power-loss", "args": {}, "planned": False}]

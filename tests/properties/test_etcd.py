@@ -7,10 +7,10 @@ from collections.abc import Callable
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.history.anomaly import ALONE
-from kchaos.history.operations import Outcome, Seen
+from kchaos.history.etcd.anomaly import ALONE
+from kchaos.history.etcd.operations import Outcome, Seen
 from kchaos.properties.etcd import ETCD, judge
-from kchaos.properties.own.declared import undecided
+from kchaos.properties.user.declared import undecided
 from tests.properties.etcd_story import EVENTS, EVENTS_7, K7, K9, MEMBERS, Story, op
 from tests.properties.planted import Case, Cases, Found
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from kchaos.history.operations import Operation, Outcome, Seen
+from kchaos.history.etcd.operations import Operation, Outcome, Seen
 from kchaos.properties.etcd import ETCD
 from tests.properties.etcd_story import EVENTS_7, K7, K9, MEMBERS, Story
 

@@ -8,10 +8,10 @@ import pytest
 
 from kchaos.check.property import Context, Monitors, Severity
 from kchaos.errors import InvalidScenario
-from kchaos.history.operations import Operation, Outcome, Seen, mark_data
+from kchaos.history.etcd.operations import Operation, Outcome, Seen, mark_data
 from kchaos.history.record import Header, Mark, Run
 from kchaos.properties.etcd import ETCD, judge
-from kchaos.properties.own.declared import undecided
+from kchaos.properties.user.declared import undecided
 from tests.properties.etcd_story import K7, Story, op
 
 
@@ -61,7 +61,7 @@ def test_without_reads_linearizability_was_not_put_to_the_test() -> None:
 
 def test_what_could_not_be_told_is_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
     """A search that was given up is neither a breach nor a pass."""
-    monkeypatch.setattr("kchaos.history.linearize.EFFORT", 0)
+    monkeypatch.setattr("kchaos.history.etcd.linearize.EFFORT", 0)
     monitors = Monitors([ETCD["KC401"]], Context())
     for entry in _ambiguous().entries:
         monitors.feed(entry)

@@ -10,7 +10,7 @@ from kchaos.check.property import Severity
 from kchaos.models.api.pods import owner_reference
 from kchaos.models.controllers import job as jobs
 from kchaos.models.controllers import job_decide
-from tests.engine.test_jobs import JOB
+from tests.engine.campaign.test_jobs import JOB
 from tests.properties.objects import condition, obj, pod
 from tests.properties.planted import Case, Cases, Found, History, Obj, about
 from tests.support import one, step, system_of

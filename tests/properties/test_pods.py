@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.models.api.tree import put
 from kchaos.models.node import runtime
-from kchaos.models.node.machine import Container, PodMachine
+from kchaos.models.node.pod_state import Container, PodMachine
 from kchaos.models.node.runtime import ContainerRuntime
 from tests.properties.objects import condition, container, node, pod
 from tests.properties.planted import MADE, Case, Cases, Found, History, about

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.settings import Settings
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Request
 from kchaos.models.cluster import Cluster
-from tests.engine.test_remarks import APP, result_of
+from tests.engine.lint.test_manifests import APP, result_of
 from tests.properties.objects import pod, replica_set
 from tests.properties.planted import Case, Cases, Found, History, about
 from tests.support import SITUATIONS, one, step, system_of

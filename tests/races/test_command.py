@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.execute import Answer
+from kchaos.engine.pipeline import Answer
 from kchaos.models.faults.catalog import catalog
 from tests.races.planted import RACES, Race
 from tests.support import ask

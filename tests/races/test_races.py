@@ -8,13 +8,13 @@ from collections.abc import Iterable
 
 import pytest
 
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.campaign import campaign
-from kchaos.engine.kubernetes import Outcome, run
-from kchaos.engine.shrink import Answer, shrink
-from kchaos.engine.story import story
-from kchaos.engine.sweep import sweep
-from kchaos.engine.triggers import together, triggered, vocabulary
+from kchaos.engine.campaign.rounds import campaign
+from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.campaign.trigger_sweep import together, triggered, vocabulary
+from kchaos.engine.findings.shrink import Answer, shrink
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.story.sentences import story
 from kchaos.models.faults.catalog import catalog
 from kchaos.scenario import Scenario, Step
 from tests.races.planted import RACES, Race

@@ -327,6 +327,6 @@ def test_what_is_wrong_is_one_sentence(
 
 
 def test_libraries_that_are_missing_are_named(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
-    monkeypatch.setattr("kchaos.commands.extra.find_spec", lambda name: None if name == "grpc" else object())
+    monkeypatch.setattr("kchaos.commands.extras.find_spec", lambda name: None if name == "grpc" else object())
     assert run_cli(["etcd"]) == 4
     assert f"packages that are not installed (grpc): {sys.executable} -m pip install 'kchaos[etcd]'" in capfd.readouterr().err

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.etcd import drive as driving
-from kchaos.engine.etcd.drive import Load, drive
+from kchaos.engine.etcd import driver as driving
+from kchaos.engine.etcd.driver import Load, drive
 from kchaos.nemesis.etcd.catalog import catalog
+from kchaos.nemesis.etcd.evidence import Traces
 from kchaos.nemesis.etcd.target import Target
-from kchaos.nemesis.etcd.traces import Traces
 from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind
 from kchaos.nemesis.shapes import isolate
 from kchaos.real.cluster import Cluster

@@ -323,7 +323,7 @@ def test_a_full_disk_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
 
 CHILD = """
 import json, sys, time
-from kchaos.engine.signals import listening
+from kchaos.engine.support.signals import listening
 from kchaos.real.processes import ProcessCluster
 size, etcd, toxiproxy, ready = int(sys.argv[1]), sys.argv[2], sys.argv[3], sys.argv[4]
 try:

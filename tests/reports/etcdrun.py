@@ -8,7 +8,7 @@ from typing import Any
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
 from kchaos.engine.etcd.result import Coverage, EtcdFinding, EtcdResult, FaultLine
-from kchaos.history.operations import Operation, Outcome, Seen, mark_data
+from kchaos.history.etcd.operations import Operation, Outcome, Seen, mark_data
 from kchaos.history.record import Header, Mark, Run
 
 MEMBERS = ("m1", "m2", "m3")

@@ -8,10 +8,10 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.pictures import timelines
-from kchaos.engine.replays import Replay
-from kchaos.engine.result import Result
-from kchaos.engine.story import numbered, sentences
+from kchaos.engine.findings.replays import Replay
+from kchaos.engine.results.result import Result
+from kchaos.engine.results.timelines import timelines
+from kchaos.engine.story.sentences import numbered, sentences
 from kchaos.history.record import Entry, Header, Mark, Run, Write
 from kchaos.reports.html import html
 from kchaos.scenario import Scenario

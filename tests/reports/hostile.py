@@ -6,14 +6,10 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine import lanes as lanes_
-from kchaos.engine import moments as moments_
-from kchaos.engine import pictures
-from kchaos.engine import timeline as data
-from kchaos.engine.change import ChangeResult, CommandResult
-from kchaos.engine.flips import Flips, Tried
-from kchaos.engine.matrix import Judged, Matrix, Violated
-from kchaos.engine.result import (
+from kchaos.engine.findings.sensitivity import Flips, Tried
+from kchaos.engine.results import timelines as pictures
+from kchaos.engine.results.matrix import Judged, Matrix, Violated
+from kchaos.engine.results.result import (
     Cell,
     CellChange,
     Comparison,
@@ -27,6 +23,10 @@ from kchaos.engine.result import (
     WorkloadChange,
     WorkloadResult,
 )  # fmt: skip
+from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
+from kchaos.engine.story import lanes as lanes_
+from kchaos.engine.story import moments as moments_
+from kchaos.engine.story import timeline as data
 from kchaos.reports.columns import COLUMNS
 
 NASTY = (

@@ -7,7 +7,7 @@ import io
 import msgspec
 from rich.console import Console
 
-from kchaos.engine.change import ChangeResult, CommandResult
+from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.reports.change import facts, headline, markdown, show
 
 FOUND = ChangeResult(

@@ -13,7 +13,7 @@ import pytest
 
 from kchaos import reports
 from kchaos.cli import run_cli
-from kchaos.engine.result import BaselineResult
+from kchaos.engine.results.result import BaselineResult
 from kchaos.reports.html import Limits, html
 from kchaos.reports.offline import MOST
 from tests.reports.events import many, report

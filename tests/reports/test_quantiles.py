@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from kchaos.engine.recovery import Recovery
-from kchaos.engine.result import Result, WorkloadResult
+from kchaos.engine.results.recovery import Recovery
+from kchaos.engine.results.result import Result, WorkloadResult
 from kchaos.reports.html import html
 from kchaos.reports.recovery import quantile, rows
 from tests.reports.hostile import result

@@ -15,11 +15,11 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.result import Result
+from kchaos.engine.results.result import Result
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.properties.catalog import CATALOG
-from kchaos.reports.places import line_hashes
 from kchaos.reports.sarif import repository, sarif
+from kchaos.reports.source_locations import line_hashes
 from tests.reports.hostile import NASTY, finding, large, result
 
 ROOT = Path("/repository")

@@ -14,7 +14,7 @@ import pytest
 from rich.console import Console
 
 from kchaos.check.property import Severity
-from kchaos.engine.result import Cell, WorkloadResult
+from kchaos.engine.results.result import Cell, WorkloadResult
 from kchaos.reports.terminal import show
 from tests.reports.hostile import NASTY, large, result
 from tests.support import ROOT, SITUATIONS

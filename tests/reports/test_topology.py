@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kchaos.engine.timeline import UNPLACED, Moment, Place
+from kchaos.engine.story.timeline import UNPLACED, Moment, Place
 from kchaos.reports.topology import ORDER, WIDTH, shape, states, topologies
 
 

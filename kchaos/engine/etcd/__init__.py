@@ -1,1 +1,4 @@
-"""Campaigns against a real etcd: workload, faults, what is recorded, the verdict."""
+"""Runs a workload and faults against a real etcd cluster, and judges what was recorded.
+
+Of the engine it may import `support`.
+"""

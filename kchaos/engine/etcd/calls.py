@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from kchaos.engine.etcd.drawing import Asked
-from kchaos.history.operations import Operation, Outcome, Seen
+from kchaos.engine.etcd.requests import Asked
+from kchaos.history.etcd.operations import Operation, Outcome, Seen
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
 from kchaos.real.messages import Answer, Compare, Delete, Get, Put, Request, Target
 
 
 class Call(NamedTuple):
-    """A request as it goes to etcd, in the terms of :class:`kchaos.history.operations.Operation`."""
+    """A request as it goes to etcd, in the terms of :class:`kchaos.history.etcd.operations.Operation`."""
 
     kind: str
     compares: tuple[tuple[str, int], ...]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, deque
 
-from kchaos.history.operations import Operation, Outcome
+from kchaos.history.etcd.operations import Operation, Outcome
 
 BUCKET_S = 0.1
 

@@ -15,10 +15,10 @@ from kchaos.check.verdict import Verdict, fingerprint
 from kchaos.engine.etcd.counters import Elections
 from kchaos.engine.etcd.result import Coverage, EtcdFinding, EtcdResult, FaultLine
 from kchaos.errors import InvalidScenario
-from kchaos.history.operations import OP, Outcome
+from kchaos.history.etcd.operations import OP, Outcome
 from kchaos.history.record import Mark, Run
 from kchaos.properties.etcd import ETCD
-from kchaos.properties.own.declared import undecided
+from kchaos.properties.user.declared import undecided
 
 FEW = 100
 """Acknowledged operations per second below which the report says that little was asked; a slow cluster is not a wrong one."""

@@ -15,7 +15,7 @@ import asyncio
 import random
 from collections.abc import Mapping, Sequence
 
-from kchaos.engine.etcd.drawing import PREFIX
+from kchaos.engine.etcd.requests import PREFIX
 from kchaos.engine.etcd.tasks import cancelled, slept
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client, Watch

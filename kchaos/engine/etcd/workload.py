@@ -13,9 +13,9 @@ from collections.abc import Callable, Mapping
 
 from kchaos.engine.etcd.calls import Call, answered, ask, filled, learn, unanswered
 from kchaos.engine.etcd.counters import Counters
-from kchaos.engine.etcd.drawing import Drawer, Mix
+from kchaos.engine.etcd.requests import Drawer, Mix
 from kchaos.engine.etcd.tasks import slept
-from kchaos.history.operations import OP, Operation, Outcome, mark_data
+from kchaos.history.etcd.operations import OP, Operation, Outcome, mark_data
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError

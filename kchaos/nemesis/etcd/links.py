@@ -8,8 +8,8 @@ from threading import Event
 from typing import Any
 
 from kchaos.nemesis.arguments import Argument
+from kchaos.nemesis.etcd.evidence import Traces
 from kchaos.nemesis.etcd.target import Target
-from kchaos.nemesis.etcd.traces import Traces
 from kchaos.nemesis.fault import Active, Evidence, Kind
 from kchaos.nemesis.shapes import Cuts, between, bridge, halves, isolate, one_way, ring
 from kchaos.real.cluster import Undo

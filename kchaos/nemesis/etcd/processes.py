@@ -8,8 +8,8 @@ from typing import Any
 
 from kchaos.errors import HarnessError
 from kchaos.nemesis.arguments import Argument
+from kchaos.nemesis.etcd.evidence import Traces
 from kchaos.nemesis.etcd.target import Target
-from kchaos.nemesis.etcd.traces import Traces
 from kchaos.nemesis.fault import Active, Evidence, Kind, Once
 from kchaos.real.cluster import MemberExited
 from kchaos.real.logs import disturbed

@@ -279,3 +279,7 @@ def unchanged(errors: Errors, new: Any, old: Any, path: str) -> None:
     """Add an error if a member that must stay has changed (ValidateImmutableField)."""
     if new is not old and new != old:
         errors.append(invalid(path, new, IMMUTABLE))
+def no_backsteps(errors: Errors, path: str, text: str) -> None:
+    """Add an error if a path has a ``..`` step."""
+    if ".." in text.split("/"):
+        errors.append(invalid(path, text, "must not contain '..'"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.field import Errors, forbidden, invalid, required, unsupported
-from kchaos.models.api.validation.names import check_selector, dns_subdomain, each_message, qualified_name, unchanged
+from kchaos.models.api.validation.names import check_selector, dns_subdomain, each_message, no_backsteps, qualified_name, unchanged
 from kchaos.models.api.validation.placement import check_node_selector
 
 _MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
@@ -111,8 +111,6 @@ def _pv_source(spec: Obj) -> Obj:
 
 def check_volume(errors: Errors, obj: Obj) -> None:
     """Add what is wrong with a PersistentVolume."""
-    from kchaos.models.api.validation.volumes import no_backsteps
-
     spec, path = obj.get("spec") or {}, "spec"
     if not spec.get("accessModes"):
         errors.append(required(f"{path}.accessModes"))

@@ -8,7 +8,8 @@ from typing import Any
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, not_found, required, unsupported
-from kchaos.models.api.validation.names import dns_label, dns_subdomain, each_message, label_value, qualified_name
+from kchaos.models.api.validation.names import dns_label, dns_subdomain, each_message, label_value, no_backsteps, qualified_name
+from kchaos.models.api.validation.storage import check_claim_spec
 
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _HOST_PATHS = ("", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket")
@@ -38,10 +39,6 @@ _CLOUD = {
 }  # fmt: skip
 
 
-def no_backsteps(errors: Errors, path: str, text: str) -> None:
-    """Add an error if a path has a ``..`` step."""
-    if ".." in text.split("/"):
-        errors.append(invalid(path, text, "must not contain '..'"))
 
 
 def descending_path(errors: Errors, path: str, text: str) -> None:
@@ -227,8 +224,6 @@ def _csi(errors: Errors, source: Obj, path: str) -> None:
 
 
 def _ephemeral(errors: Errors, source: Obj, path: str) -> None:
-    from kchaos.models.api.validation.storage import check_claim_spec
-
     claim = source.get("volumeClaimTemplate")
     if claim is None:
         errors.append(required(f"{path}.volumeClaimTemplate"))

@@ -6,7 +6,7 @@ from typing import Any
 
 from kchaos.models.api.request import USER, Request
 from kchaos.models.cluster import Cluster
-from kchaos.models.controllers.ownergraph import MISPLACED, OwnerGraph, place_of_owner
+from kchaos.models.controllers.garbagecollector_graph import MISPLACED, OwnerGraph, place_of_owner
 from kchaos.models.topology import spread_over_zones
 
 

@@ -8,9 +8,9 @@ from kchaos.models.api.pods import name, terminating
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import get
 from kchaos.models.cluster import Cluster
-from kchaos.models.controllers.nodehealth import OUT_OF_SERVICE
+from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 from kchaos.models.controllers.pvbinder import default_storage_class
-from kchaos.models.controllers.volumes import SELECTED_NODE
+from kchaos.models.controllers.volumes_decide import SELECTED_NODE
 from kchaos.models.topology import spread_over_zones
 
 

@@ -7,18 +7,18 @@ import functools
 import msgspec
 import pytest
 
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.kubernetes import Outcome, run
-from kchaos.engine.machines import of_numbers
-from kchaos.engine.settings import Settings
-from kchaos.engine.sweep import choose, sweep
-from kchaos.engine.system import build, inputs_of
+from kchaos.engine.campaign.sweep import choose, sweep
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Write
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import KLASS
 from kchaos.scenario import At, Scenario, Step
-from tests.drawn import TEXT
+from tests.random_scenarios import TEXT
 from tests.support import loaded
 
 MOVES = (

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.kubernetes import Outcome, run
-from kchaos.engine.story import story
-from kchaos.engine.sweep import sweep
+from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.story.sentences import story
 from kchaos.history.record import CORRUPTION, Write
 from kchaos.models.controllers.deployment import DeploymentController
 from kchaos.models.faults.corruption import CLASSES, at, changed, flipped
 from kchaos.scenario import Scenario, Step
-from tests.models.faults.test_symbols import API, STORE, booted, outcome
+from tests.models.faults.test_symbolic_targets import API, STORE, booted, outcome
 
 OWNED = {name for name, one in CLASSES.items() if one.repairs}
 

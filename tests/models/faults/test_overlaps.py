@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.kubernetes import Session
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import Session
 from kchaos.models.cluster import Cluster
-from kchaos.models.controllers.nodehealth import OUT_OF_SERVICE
+from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 from kchaos.models.faults.scaling import Scale
 from kchaos.models.network.overlay import lease_of
 from kchaos.scenario import Scenario, Step

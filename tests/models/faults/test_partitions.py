@@ -5,14 +5,14 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from kchaos.engine.kubernetes import Outcome
-from kchaos.engine.sweep import sweep
+from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.simulation.session import Outcome
 from kchaos.history.record import Mark, Write
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.topology import spread_over_zones
 from kchaos.scenario import At, Step
-from tests.models.faults.test_symbols import booted, outcome, step
+from tests.models.faults.test_symbolic_targets import booted, outcome, step
 
 KINDS = (
     "zone-partition",

@@ -6,12 +6,12 @@ import functools
 
 import pytest
 
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.kubernetes import Outcome, run
-from kchaos.engine.sweep import sweep
+from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import Outcome, run
 from kchaos.history.record import Write
 from kchaos.scenario import At, Scenario, Step
-from tests.drawn import WEB
+from tests.random_scenarios import WEB
 from tests.support import system_of
 
 HOOK = """---

@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.node.assumptions import Assumptions
-from kchaos.models.node.machine import PodMachine
+from kchaos.models.node.pod_state import PodMachine
 from tests.support import one, step, system_of
 
 SHIPPER: Obj = {"name": "shipper"}

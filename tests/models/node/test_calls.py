@@ -6,18 +6,18 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.booting import boot
-from kchaos.engine.settings import Settings
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.simulation.boot import boot
 from kchaos.history.record import Mark
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import AssumptionTable, Cluster
+from kchaos.models.node.api_callers import state_of
 from kchaos.models.node.apicall import ApiCall
 from kchaos.models.node.assumptions import Assumptions, assume
-from kchaos.models.node.callers import state_of
 from kchaos.models.topology import spread_over_zones
-from tests.engine.test_remarks import APP
+from tests.engine.lint.test_manifests import APP
 from tests.support import one, system_of
 
 LIST: Obj = {"verb": "list", "resource": "pods", "every_s": 2}

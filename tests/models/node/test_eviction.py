@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.booting import Boot, System, boot
-from kchaos.engine.kubernetes import Outcome, run
-from kchaos.engine.story import story
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.session import Outcome, run
+from kchaos.engine.story.sentences import story
 from kchaos.history.record import Write
 from kchaos.models.api.pods import condition
 from kchaos.models.api.tree import Obj

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.settings import Settings
+from kchaos.engine.inputs.settings import Settings
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event

@@ -1,0 +1,78 @@
+"""Jobs: what became of them while the cluster came up, and the scenarios in which they are made anew and faults meet their pods."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from kchaos.engine.campaign.examples import Example
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.api.pods import is_true
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.faults.jobs import RUN, job_of, runs
+from kchaos.scenario import At, Nth, Step
+
+AT_ITS_NODE = ("node-power-loss", "zone-power-loss", "node-pause", "network-partition", "out-of-service", "drain")
+AT_ITS_PODS = ("pod-kill", "container-kill", "oom-kill")
+BEFORE = ("image-pull-failure",)
+"""Faults that a Job's pods must find when they are made."""
+
+
+def tried(system: System, booted: Boot) -> list[str]:
+    """Return the Jobs and CronJobs that can be made anew: those that completed while the cluster came up, or left nothing behind."""
+    refused = [f"{r.obj['kind']}/{r.obj['metadata'].get('namespace')}/{r.obj['metadata'].get('name')}" for r in booted.refused]
+    jobs = booted.image.store.tables.get("jobs", {})
+    out = []
+    for target in runs(list(system.objects)):
+        job = jobs.get(target.partition("/")[2]) if target.startswith("Job/") else None
+        if target not in refused and target not in booted.workloads and (job is None or is_true(job, "Complete")):
+            out.append(target)
+    return out
+
+
+def job_scenarios(system: System, booted: Boot, faults: Sequence[str]) -> Iterator[tuple[Step, ...]]:
+    """Yield for each Job that can be made anew: its run without a fault, and with each fault while its first pod runs."""
+    zones, given = len(system.topology.zones), runs(list(system.objects))
+    for target in tried(system, booted):
+        run, job = Step(do=RUN, args={"target": target}), job_of(target)
+        chosen = [name for name in faults if name in (*AT_ITS_NODE, *AT_ITS_PODS, *BEFORE) and (name != "zone-power-loss" or zones > 1)]
+        if chosen:
+            yield (run,)
+        for name in chosen:
+            if name in BEFORE:
+                yield Step(do=name, args={"target": job}), Step(do=RUN, args={"target": target}, when=At(1.0))
+            else:
+                where = f"node-of({job})" if name in AT_ITS_NODE else job
+                yield run, Step(do=name, args={"target": where}, when=Nth(_runs(job, given[target])))
+
+
+def _runs(job: str, given: Obj) -> dict[str, str]:
+    """Return the event that the kubelet reports a pod of a Job to run."""
+    spec = get(given, "spec", "jobTemplate", "spec", default=given["spec"])
+    ending = "-*-?????" if spec.get("completionMode") == "Indexed" else "-?????"
+    return {
+        "on": "commit",
+        "type": "MODIFIED",
+        "resource": "pods",
+        "key": job.partition("/")[2] + ending,
+        "actor": "kubelet",
+        "phase": "Running",
+    }
+
+
+def met(examples: Iterable[Example]) -> list[str]:
+    """Return the Jobs and CronJobs that were made anew and met a fault in any of these examples."""
+    return list(dict.fromkeys(step.args["target"] for one in examples if len(one.steps) > 1 for step in one.steps if step.do == RUN))
+
+
+
+
+
+
+
+
+
+
+
+
+
+

@@ -1,0 +1,144 @@
+"""Violations and remarks to findings: one per root cause, with the object's file and line, and the example that shows it best."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from typing import NamedTuple
+
+from kchaos.check.property import Property, Severity, Violation
+from kchaos.check.verdict import Finding, fingerprint, prints
+from kchaos.engine.campaign.examples import Example
+from kchaos.engine.campaign.rounds import Done
+from kchaos.engine.findings.outages import FIGURE, others, outage, words
+from kchaos.engine.inputs.settings import Accept
+from kchaos.models.manifests.load import Manifest
+from kchaos.models.manifests.notes import BY_ID, Note
+from kchaos.properties.catalog import CATALOG
+from kchaos.properties.model_checks import remarked
+from kchaos.properties.released import unaltered
+
+
+class Shown(NamedTuple):
+    """A finding and the example that shows it, if any."""
+
+    finding: Finding
+    example: Example | None
+
+
+def of_examples(done: Done, manifests: Mapping[str, Manifest], accepts: Sequence[Accept], own: Sequence[Property] = ()) -> list[Shown]:
+    """Return findings of all examples, the worst first. ``own``: the properties of users."""
+    known = {**CATALOG, **{prop.id: prop for prop in own}}
+    groups: dict[tuple[str, str], list[tuple[Example, Violation]]] = {}
+    shipped = cache(unaltered)  # asked once: it looks at all of the models
+    for one in done.examples:
+        for prop, violation in remarked([(known[ident], violation) for ident, violation in one.violations], one.steps, shipped):
+            groups.setdefault((prop.id, violation.root or violation.object), []).append((one, violation))
+    return [_finding(known[ident], root, members, manifests, accepts) for (ident, root), members in groups.items()]
+
+
+def _finding(
+    prop: Property, root: str, members: list[tuple[Example, Violation]], manifests: Mapping[str, Manifest], accepts: Sequence[Accept]
+) -> Shown:
+    worst = min(violation.severity.rank for _, violation in members)
+    best_example, best = min(
+        ((e, v) for e, v in members if v.severity.rank == worst),
+        key=lambda pair: (
+            len(pair[0].steps),
+            not pair[1].figures.get("unbounded"),
+            -float(pair[1].figures.get("outage_s", pair[1].figures.get("lost_requests", 0.0))),
+            pair[0].number,
+        ),
+    )
+    affected = tuple(dict.fromkeys(violation.object for _, violation in members))
+    faults = tuple(dict.fromkeys(one.label for one, _ in members))
+    print_ = fingerprint(prop.id, root)
+    manifest = manifests.get(best.object) or next((manifests[name] for name in affected if name in manifests), None)
+    figures = dict(best.figures)
+    if "outage_s" in figures and len(best_example.steps) == 1:
+        alike = [(e.steps[0].do, outage(v.figures)) for e, v in members if len(e.steps) == 1 and v.object == best.object and "outage_s" in v.figures]
+        figures |= {FIGURE: found} if (found := others(alike, best_example.steps[0].do)) else {}
+    more = len(affected) - 1
+    summary = best.summary + words(figures) + (f" (and {more} more like it)" if more else "")
+    earlier = tuple(dict.fromkeys(one for _, v in members if v.severity is best.severity for one in prints(prop.id, v)[1:]))
+    finding = Finding(
+        id=prop.id, property=prop.name, severity=best.severity, summary=summary, object=best.object, fingerprint=print_, earlier=earlier,
+        file=prop.file or (manifest.file if manifest else ""), line=prop.line or (manifest.line if manifest else 0), fault=best_example.label, t=round(best.t, 3),
+        affected=affected, faults=faults, examples=len({one.number for one, _ in members}), advice=best.advice, figures=figures,
+        accepted=accepted(accepts, prop.id, (print_, *earlier), affected), please_report=best.please_report,
+    )  # fmt: skip
+    return Shown(finding, best_example)
+
+
+def of_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[Shown]:
+    """Return findings of the loader's and the checks' remarks that are errors, warnings or unknowns."""
+    out: list[Shown] = []
+    groups: dict[tuple[str, str], list[Note]] = {}
+    for note in notes:
+        if note.level == "info":
+            continue
+        groups.setdefault((note.rule, note.object or f"{note.file}:{note.message}"), []).append(note)
+    for (rule, root), members in groups.items():
+        note = members[0]
+        more = f" (and {len(members) - 1} more)" if len(members) > 1 else ""
+        severity = Severity.ERROR if any(m.level == "error" for m in members) else Severity.WARNING
+        if all(m.level == "unknown" for m in members):
+            severity = Severity.INFO
+        print_ = fingerprint(rule, root)
+        finding = Finding(
+            id=rule, property=BY_ID[rule].name, severity=severity, summary=note.message + more, object=note.object, fingerprint=print_,
+            file=note.file, line=note.line, affected=(note.object,) if note.object else (), advice=note.hint, examples=0,
+            accepted=accepted(accepts, rule, (print_,), (note.object,)), figures={"unknown": True} if severity is Severity.INFO else {},
+        )  # fmt: skip
+        out.append(Shown(finding, None))
+    return out
+
+
+def unknowns(findings: Iterable[Finding]) -> list[str]:
+    """Return what leaves the answer unknown, in words: what is said of several objects is said once."""
+    groups: dict[tuple[str, str], list[Finding]] = {}
+    for one in findings:
+        if one.figures.get("unknown") and not one.accepted:
+            subject, _, why = one.summary.partition(": ")
+            key = (subject.partition(" ")[0], why) if one.object and one.object.endswith(f"/{subject.partition(' ')[2]}") else ("", one.summary)
+            groups.setdefault(key, []).append(one)
+    out = []
+    for (_, why), several in groups.items():
+        names = [one.object.rpartition("/")[2] for one in several[1:]]
+        more = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+        subject = several[0].summary.partition(": ")[0]
+        out.append(f"{subject} (and so {more}): {why}" if names else several[0].summary)
+    return out
+
+
+def accepted(accepts: Sequence[Accept], ident: str, known_as: Sequence[str], affected: Sequence[str]) -> str:
+    """Return why kchaos.yaml accepts a finding, empty if it does not.
+
+    ``known_as``: its fingerprint, then those by which earlier versions told its parts: all of them accepted are as good as the whole.
+    """
+    print_, *parts = known_as or ("",)
+    reasons = _reasons(accepts, ident, print_, affected)
+    if not reasons and parts:
+        found = [_reasons(accepts, ident, one, affected) for one in parts]
+        reasons = [reason for some in found for reason in some] if all(found) else []
+    return "; ".join(dict.fromkeys(reasons))
+
+
+def _reasons(accepts: Sequence[Accept], ident: str, print_: str, affected: Sequence[str]) -> list[str]:
+    """Return why each of the affected objects is accepted; nothing if one of them is not."""
+    fit = [one for one in accepts if (not one.fingerprint or print_.startswith(one.fingerprint)) and one.id in ("", ident)]
+    found = [
+        next((f"{one.reason} ({one.date})" for one in fit if not one.object or one.object in (name, name.partition("/")[2])), "")
+        for name in affected or ("",)
+    ]
+    return found if all(found) else []
+
+
+def first_causes(shown: Sequence[Shown]) -> list[Shown]:
+    """Return findings without those that only say what comes of another: pods wait for volumes, and why these are not there is told."""
+    told = any(one.finding.id == "KC314" and one.finding.severity is Severity.ERROR for one in shown)
+    return [one for one in shown if not (told and one.finding.id == "KC201" and any(says in one.finding.summary for says in UNBOUND))]
+
+
+UNBOUND = ("unbound immediate PersistentVolumeClaims", "bound to non-existent persistentvolume")
+"""What the scheduler says of a pod whose claims have no volumes."""

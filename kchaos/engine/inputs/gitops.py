@@ -1,0 +1,299 @@
+"""A folder as people deploy from it (GitOps): kustomizations with bases, variants and patches, and charts, somewhere below it.
+
+A kustomization that only lists files is read file by file, so that findings name their lines; one that changes anything is rendered by the user's
+own tool. Patches and files for generators are no objects, and are never read as such. Of variants of one application (production, staging), which
+can't be in one cluster, one is read.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from kchaos.engine.inputs.helm_releases import DEPLOYER, Release, releases, together
+from kchaos.errors import HarnessError, InvalidScenario
+from kchaos.models.api.tree import get
+from kchaos.models.manifests.load import Text, load
+from kchaos.models.manifests.text import decode
+from kchaos.models.manifests.yamltree import Document, parse
+
+KUSTOMIZATION = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+PLAIN = frozenset([
+    "apiVersion", "kind", "metadata", "resources", "bases", "namespace", "buildMetadata", "sortOptions", "configMapGenerator", "secretGenerator",
+    "generatorOptions", "configurations", "commonAnnotations",
+])  # fmt: skip
+"""Keys of a kustomization that leaves what its objects do as it is, but for their namespace."""
+_PODS = re.compile(
+    rb"^\s*[\"']?kind[\"']?:\s*[\"']?(?:Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job|CronJob|Pod)\b", re.MULTILINE
+)
+"""Only what has pods is worth the second that rendering takes: there may be hundreds of folders."""
+RUNS = frozenset(["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod", "HelmRelease"])
+_FIRST = ("production", "prod", "prd", "live", "main", "staging", "stage")
+"""Of several variants the one with such a name is read, those before others."""
+_REMOTE = re.compile(r"[a-z]+://|git@|(?:github|gitlab|bitbucket)\.|.*[?&]ref=")
+
+
+class Tools(NamedTuple):
+    """How a file is read, and a kustomization's and a chart's folder rendered; these raise InvalidScenario or HarnessError."""
+
+    read: Callable[[Path], Text]
+    kustomize: Callable[[Path], Iterable[Text]]
+    chart: Callable[[Path, Release | None], Iterable[Text]]
+    """With what a release of the files says of it, if one does."""
+
+
+class Kustomization(NamedTuple):
+    """What one names: folders and files with objects, files that are none, and whether it changes objects."""
+
+    folder: Path
+    below: tuple[Path, ...] = ()
+    parts: tuple[Path, ...] = ()
+    """Components: changes that many kustomizations may share."""
+    files: tuple[Path, ...] = ()
+    helpers: tuple[Path, ...] = ()
+    remote: tuple[str, ...] = ()
+    made: tuple[dict[str, Any], ...] = ()
+    """ConfigMaps and Secrets that it generates, with their keys."""
+    plain: bool = True
+    component: bool = False
+    namespace: str = ""
+
+
+def read_repository(files: Sequence[Path], suffixes: Sequence[str], tools: Tools) -> Iterator[Text] | None:
+    """Yield what is deployed from a folder with these files; None if it has neither kustomizations nor charts."""
+    charts = _outermost(path.parent for path in files if path.name == "Chart.yaml")
+    own = [path for path in files if not any(chart in path.parents for chart in charts)]
+    read = (_kustomization(path) for path in own if path.name in KUSTOMIZATION)
+    found = {one.folder: one for one in read if one is not None}
+    if not charts and not found and not any(_deploys(path, tools) for path in own if path.suffix.lower() in suffixes):
+        return None
+    return with_charts(_read(own, found, suffixes, tools), charts, tools)
+
+
+def with_charts(texts: Iterable[Text], charts: Sequence[Path], tools: Tools) -> Iterator[Text]:
+    """Yield texts, and what comes of charts: once for each release among the texts, with a chart's own values if there is none.
+
+    A chart that holds releases itself (an "app of apps") comes first: they may name the others.
+    """
+    known = list(texts)
+    yield from known
+    left = {_real(one): one for one in charts}
+    for path, chart in list(left.items()):
+        if any(_deploys(file, tools) for file in (chart / "templates").glob("*.*")) and path not in {_real(one.chart) for one in releases(known)}:
+            made = list(_chart(left.pop(path), tools, [None]))
+            known += made
+            yield from made
+    wanted: dict[Path, list[Release | None]] = {path: [] for path in left}
+    for one in releases(known):
+        wanted.setdefault(_real(one.chart), []).append(one)
+    for path, several in wanted.items():
+        yield from _chart(left[path] if path in left else _shown(path, Path(known[0].name)), tools, several or [None])
+
+
+def _deploys(path: Path, tools: Tools) -> bool:
+    """Tell whether a file holds releases of charts."""
+    return path.is_file() and DEPLOYER.search(tools.read(path).data) is not None
+
+
+def _read(own: list[Path], found: dict[Path, Kustomization], suffixes: Sequence[str], tools: Tools) -> Iterator[Text]:
+    known = {_real(folder): one for folder, one in found.items()}
+    named = {below for one in found.values() for below in one.below + one.parts}
+    roots = [one for folder, one in found.items() if _real(folder) not in named and not one.component]
+    closures = {one.folder: _closure(one, known) for one in roots}
+    used = {file for one in found.values() for file in one.files + one.helpers}
+    for path in own:
+        if path.suffix.lower() not in suffixes or (path.name in KUSTOMIZATION and path.parent in found) or _real(path) in used:
+            continue
+        if path.parent in found:
+            yield Text(path.as_posix(), b"", "the kustomization beside it does not list it")
+        else:
+            yield tools.read(path)
+    texts = {one.folder: list(_rendered(one, closures[one.folder], tools)) for one in roots}
+    for folder, other in _variants(closures, texts).items():
+        texts[folder] = [
+            Text(folder.as_posix(), b"", f"another variant of what is in {other.as_posix()}; give its folder alone to judge it")
+        ]
+    seen: dict[str, None] = {}
+    for text in (text for several in texts.values() for text in several):
+        if text.name not in seen:
+            seen[text.name] = None
+            yield text
+
+
+def _real(path: Path) -> Path:
+    return Path(os.path.normpath(path.absolute()))
+
+
+def _outermost(folders: Iterable[Path]) -> list[Path]:
+    out: list[Path] = []
+    for folder in sorted(folders):
+        if not any(one in folder.parents for one in out):
+            out.append(folder)
+    return out
+
+
+# -- what a kustomization names ----------------------------------------------------------------------------------------
+
+
+def _kustomization(path: Path) -> Kustomization | None:
+    """Read one; whatever it can't be read for is told by the tool that renders it. None: an object of Flux in a file with that name."""
+    folder = path.parent
+    try:
+        text, _ = decode(path.read_bytes())
+    except OSError:
+        text = ""
+    tree = next((one.value for one in parse(text) if isinstance(one, Document)), None)
+    if not isinstance(tree, dict):
+        return Kustomization(folder, plain=False)
+    if "spec" in tree:
+        return None
+    below: list[Path] = []
+    files: list[Path] = []
+    remote: list[str] = []
+    for name in [*_texts(tree.get("resources")), *_texts(tree.get("bases"))]:
+        target = _real(folder / name)
+        if _REMOTE.match(name) and not target.exists():
+            remote.append(name)
+        else:
+            (below if target.is_dir() else files).append(target)
+    remote += [f"the chart {one.get('name', '')}" for one in _items(tree, "helmCharts")]
+    return Kustomization(
+        folder, tuple(below), tuple(_real(folder / name) for name in _texts(tree.get("components"))), tuple(files),
+        tuple(_real(folder / name) for name in _helpers(tree)), tuple(remote), tuple(_made(tree)), PLAIN.issuperset(tree),
+        tree.get("kind") == "Component", str(tree.get("namespace") or ""),
+    )  # fmt: skip
+
+
+def _texts(value: Any) -> list[str]:
+    return [one for one in value if isinstance(one, str)] if isinstance(value, list) else []
+
+
+def _items(tree: Mapping[str, Any], *keys: str) -> Iterator[dict[str, Any]]:
+    for key in keys:
+        found = tree.get(key)
+        yield from (one for one in (found if isinstance(found, list) else ()) if isinstance(one, dict))
+
+
+def _helpers(tree: Mapping[str, Any]) -> Iterator[str]:
+    """Yield names of files that are no objects: patches, and what generators and transformers read."""
+    for one in _items(tree, "patches", "patchesJson6902", "replacements"):
+        yield from _texts([one.get("path")])
+    for key in ("patchesStrategicMerge", "configurations", "crds", "generators", "transformers", "validators"):
+        yield from (name for name in _texts(tree.get(key)) if "\n" not in name)
+    for one in _items(tree, "configMapGenerator", "secretGenerator"):
+        yield from (name.rpartition("=")[2] for name in [*_texts(one.get("files")), *_texts(one.get("envs")), *_texts([one.get("env")])])
+    for one in _items(tree, "helmCharts"):
+        yield from _texts([one.get("valuesFile"), *_texts(one.get("additionalValuesFiles"))])
+
+
+def _made(tree: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield what generators make, as far as its names and keys go; a file of variables may hold any key."""
+    for key, kind in (("configMapGenerator", "ConfigMap"), ("secretGenerator", "Secret")):
+        for one in _items(tree, key):
+            keys = [name.partition("=")[0] for name in _texts(one.get("literals"))]
+            keys += [name.partition("=")[0].rpartition("/")[2] for name in _texts(one.get("files"))]
+            data = {} if one.get("envs") or one.get("env") else dict.fromkeys(keys, "")
+            yield {"apiVersion": "v1", "kind": kind, "metadata": {"name": str(one.get("name") or "")}, "data": data}
+
+
+def _closure(root: Kustomization, known: Mapping[Path, Kustomization]) -> list[Kustomization]:
+    """Return a kustomization and all below it, each once."""
+    out: dict[Path, Kustomization] = {}
+    todo = [root]
+    while todo:
+        one = todo.pop(0)
+        if one.folder not in out:
+            out[one.folder] = one
+            todo += [known[path] for path in one.below + one.parts if path in known]
+    return list(out.values())
+
+
+# -- what comes of it --------------------------------------------------------------------------------------------------
+
+
+def _rendered(root: Kustomization, closure: list[Kustomization], tools: Tools) -> Iterator[Text]:
+    why = ""
+    for one in closure:
+        for name in one.remote:
+            yield Text(
+                one.folder.as_posix(),
+                b"",
+                f"{one.folder.as_posix()} takes {name}, which lies elsewhere: what that deploys is not known",
+                unknown=True,
+            )
+            why = "a part of it lies elsewhere"
+    changes = not all(one.plain for one in closure) and _has_pods(closure, tools)
+    if changes and not why:
+        try:
+            yield from list(tools.kustomize(root.folder))
+            return
+        except (InvalidScenario, HarnessError) as error:
+            why = error.message if isinstance(error, InvalidScenario) else str(error)
+    if changes:
+        says = f"not rendered, so its files are read without its patches: {' '.join(why.split())[:300]}"
+        yield Text(root.folder.as_posix(), b"", says)
+    space = next((one.namespace for one in closure if one.namespace), "")
+    for one in closure:
+        for path in one.files:
+            if path.is_file():
+                yield tools.read(_shown(path, one.folder))._replace(namespace=space)
+        if one.made:
+            data = "\n---\n".join(json.dumps(made) for made in one.made).encode("utf-8")
+            yield Text(f"{(one.folder / KUSTOMIZATION[0]).as_posix()} (rendered)", data, namespace=space)
+
+
+def _has_pods(closure: list[Kustomization], tools: Tools) -> bool:
+    files = (path for one in closure for path in one.files if path.is_file())
+    return any(_PODS.search(data) is not None or _of_repository(data) for data in (tools.read(path).data for path in files))
+
+
+def _of_repository(data: bytes) -> bool:
+    """Tell whether a file may hold a release of a chart that lies in a repository: patches may change its values."""
+    return DEPLOYER.search(data) is not None and (b"GitRepository" in data or b"argoproj.io" in data)
+
+
+def _shown(path: Path, folder: Path) -> Path:
+    """Return a file's path as the user would write it: relative where the folder's is."""
+    return path if folder.is_absolute() else Path(os.path.relpath(path))
+
+
+def _variants(closures: Mapping[Path, list[Kustomization]], texts: Mapping[Path, list[Text]]) -> dict[Path, Path]:
+    """Return the folders that hold the same application as another one, which is read instead."""
+    out: dict[Path, Path] = {}
+    owners: dict[Path, list[Path]] = {}
+    for folder, closure in closures.items():
+        for path in {path for one in closure for path in one.below}:
+            owners.setdefault(path, []).append(folder)
+    shared = dict.fromkeys(folder for several in owners.values() if len(several) > 1 for folder in several)
+    taken: dict[str, Path] = {}
+    for folder in sorted(shared, key=_rank):
+        loaded = load(texts[folder])
+        ids = [one.id for one in (*loaded.manifests, *loaded.custom) if one.obj["kind"] in RUNS]
+        other = next((taken[ident] for ident in ids if ident in taken), None)
+        if other is not None:
+            out[folder] = other
+        else:
+            taken.update(dict.fromkeys(ids, folder))
+    return out
+
+
+def _rank(folder: Path) -> tuple[int, str]:
+    parts = [part.lower() for part in re.split(r"[\\/_.-]", folder.as_posix())]
+    return next((place for place, word in enumerate(_FIRST) if word in parts), len(_FIRST)), folder.as_posix()
+
+
+def _chart(folder: Path, tools: Tools, several: Iterable[Release | None]) -> Iterator[Text]:
+    """Render a chart for each of its releases (None: with its own values); a library has nothing to render."""
+    text, _ = decode((folder / "Chart.yaml").read_bytes())
+    if any(isinstance(one, Document) and get(one.value, "type") == "library" for one in parse(text)):
+        return
+    try:
+        yield from together(text for one in several for text in tools.chart(folder, one))
+    except (InvalidScenario, HarnessError) as error:
+        why = error.message if isinstance(error, InvalidScenario) else str(error)
+        says = f"the chart {folder.as_posix()} was not rendered, so what it deploys is not known: {' '.join(why.split())[:300]}"
+        yield Text(folder.as_posix(), b"", says, unknown=True)

@@ -1,0 +1,254 @@
+"""What can be said of the objects without running them, after the boot: selectors that match nothing, pods nobody knows, refusals."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Iterable, Iterator
+from types import MappingProxyType
+
+from kchaos.engine.lint.cluster_classes import classes
+from kchaos.engine.lint.custom_resources import operators
+from kchaos.engine.lint.external_pods import Makers, makers
+from kchaos.engine.lint.network_policies import policy_notes
+from kchaos.engine.lint.rbac import roles
+from kchaos.engine.lint.references import references
+from kchaos.engine.lint.webhooks import Said, not_asked, unknown_answers
+from kchaos.engine.simulation.boot import Boot
+from kchaos.models.api.selectors import compile_selector, from_map
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.manifests.custom_resources import maker
+from kchaos.models.manifests.load import Loaded, Manifest, placeholder
+from kchaos.models.manifests.notes import Note
+
+_SCALES = "they hold their minimum and maximum; load, and what they do under it, is not simulated"
+NOT_MODELLED = {
+    "HorizontalPodAutoscaler": _SCALES, "ScaledObject": _SCALES,
+    "Ingress": "requests go to the Services directly",
+    "ValidatingAdmissionPolicy": "it is not evaluated", "APIService": "its API is not served",
+    "Role": "of the requests of pods to the API, only those in kchaos.yaml (calls) are sent",
+    "ClusterRole": "of the requests of pods to the API, only those in kchaos.yaml (calls) are sent", "RuntimeClass": "its overhead is not added",
+}  # fmt: skip
+"""Kinds that are stored and do nothing here, and what that means."""
+
+
+def checks(loaded: Loaded, booted: Boot, context: Iterable[Obj] = (), webhooks: Said = MappingProxyType({})) -> list[Note]:
+    """Return remarks on the objects. ``webhooks``: what kchaos.yaml says of them."""
+    context = list(context)
+    by_id = {one.id: one for one in loaded.manifests}
+    out = list(_refused(booted, by_id))
+    templates = [*_templates(one.obj for one in loaded.manifests), *_templates(context)]
+    templates += _templates(booted.image.store.tables.get("pods", {}).values())  # with labels that the application itself has set
+    unknown = [one for one in loaded.custom if one.pods]
+    others = makers(loaded, context, booted.image.store.tables)
+    if not others.anywhere and _unread(loaded):
+        others = others._replace(anywhere="what could not be read may have them")
+    out += _selectors(loaded.manifests, templates, others, {f"{r.obj['kind']}/{r.obj['metadata'].get('name')}" for r in booted.refused})
+    out += classes(loaded.manifests, booted)
+    out += _gates(loaded.manifests)
+    out += _nowhere(loaded.manifests, booted)
+    refused = [_ident(one.obj) for one in booted.refused]
+    out += references(loaded, context, refused)
+    out += roles([one for one in loaded.manifests if one.id not in refused], context)
+    out += policy_notes(loaded.manifests, context, not unknown)
+    out += operators(unknown)
+    out += unknown_answers(loaded.manifests, context, webhooks)
+    return out
+
+
+def _refused(booted: Boot, by_id: dict[str, Manifest]) -> Iterator[Note]:
+    for refusal in booted.refused:
+        obj = refusal.obj
+        meta = obj["metadata"]
+        ident = _ident(obj)
+        manifest = by_id.get(ident)
+        file, line = (manifest.file, manifest.line) if manifest is not None else ("", 0)
+        hint = ""
+        if manifest is not None:
+            path = _path_in(refusal.message)
+            if path:
+                line = manifest.at(path)
+        if found := placeholder(refusal.message):
+            hint = f"{found} is an unrendered placeholder: render the template first"
+        yield Note(
+            "KC309",
+            "error",
+            file,
+            line,
+            f"the API server refuses {obj['kind']} {meta.get('name', '')}: {_short(refusal.message)}",
+            hint,
+            ident,
+        )
+
+
+def _ident(obj: Obj) -> str:
+    meta = obj["metadata"]
+    return f"{obj['kind']}/{meta.get('namespace', '')}/{meta.get('name') or meta.get('generateName', '')}"
+
+
+def _short(message: str) -> str:
+    """Return a server's message without the part that repeats which object it is about."""
+    head, sep, rest = message.partition(" is invalid: ")
+    return rest if sep and len(head) < 200 else message
+
+
+def _path_in(message: str) -> str:
+    import re
+
+    found = re.search(
+        r"((?:spec|metadata|data|rules|subjects|roleRef|webhooks)(?:[.\[][^\s:]*)?): (?:Required|Invalid|Unsupported|Forbidden|Duplicate|Not found|Too)",
+        message,
+    )
+    return found[1] if found else ""
+
+
+def _templates(objects: Iterable[Obj]) -> list[tuple[str, dict[str, str], str]]:
+    out = []
+    for obj in objects:
+        space = get(obj, "metadata", "namespace", default="")
+        if obj["kind"] == "Pod":
+            out.append((space, get(obj, "metadata", "labels", default={}), f"Pod {get(obj, 'metadata', 'name', default='')}"))
+            continue
+        if obj["kind"] == "StatefulSet":
+            out += _numbered(obj, space)
+        template = get(obj, "spec", "jobTemplate", "spec", "template") if obj["kind"] == "CronJob" else get(obj, "spec", "template")
+        if isinstance(template, dict):
+            out.append((space, get(template, "metadata", "labels", default={}), f"{obj['kind']} {obj['metadata'].get('name', '')}"))
+    return out
+
+
+def _numbered(owner: Obj, space: str) -> list[tuple[str, dict[str, str], str]]:
+    """Return the labels of each pod of a StatefulSet: they carry its name and number."""
+    name = owner["metadata"].get("name", "")
+    count = get(owner, "spec", "replicas", default=1)
+    first = get(owner, "spec", "ordinals", "start", default=0)
+    labels = get(owner, "spec", "template", "metadata", "labels", default={})
+    return [
+        (
+            space,
+            {**labels, "statefulset.kubernetes.io/pod-name": f"{name}-{n}", "apps.kubernetes.io/pod-index": str(n)},
+            f"StatefulSet {name}",
+        )
+        for n in range(first, first + (count if isinstance(count, int) else 1))
+    ]
+
+
+def _gates(manifests: Iterable[Manifest]) -> Iterator[Note]:
+    """Say which pods wait for somebody to open their scheduling gates."""
+    for one in manifests:
+        path = "spec.schedulingGates" if one.obj["kind"] == "Pod" else "spec.template.spec.schedulingGates"
+        gates = get(one.obj, *path.split("."))
+        if isinstance(gates, list) and gates:
+            names = ", ".join(str(get(gate, "name", default="")) for gate in gates)
+            text = f"the pods wait until something removes their scheduling gates ({names}); nothing here does, so what becomes of them is not known"
+            yield Note("KC316", "unknown", one.file, one.at(path), text, "leave the gates out of what you give to kchaos", one.id)
+
+
+def _nowhere(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
+    """Say which DaemonSets run on no node: without a word of anybody, nothing comes of them."""
+    stored = booted.image.store.tables.get("daemonsets", {})
+    for one in manifests:
+        daemon = stored.get(f"{get(one.obj, 'metadata', 'namespace', default='')}/{one.obj['metadata'].get('name')}")
+        if one.obj["kind"] != "DaemonSet" or daemon is None or get(daemon, "status", "desiredNumberScheduled", default=0):
+            continue
+        spec = get(one.obj, "spec", "template", "spec", default={})
+        labels = ", ".join(f"{key}: {value or chr(34) * 2}" for key, value in (spec.get("nodeSelector") or {}).items())
+        path = "nodeSelector" if labels else "affinity" if spec.get("affinity") else "tolerations"
+        asks = f" (nodeSelector {labels})" if labels else ""
+        text = f"DaemonSet {one.obj['metadata'].get('name', '')} runs on no node: none has what it selects{asks} and only taints that it tolerates"
+        hint = "give your nodes: --topology with the output of `kubectl get nodes -o yaml`"
+        if "node-role.kubernetes.io/master" in labels:
+            hint = "since Kubernetes 1.24 the label and the taint are node-role.kubernetes.io/control-plane: select and tolerate that"
+        yield Note("KC322", "warning", one.file, one.at(f"spec.template.spec.{path}"), text, hint, one.id)
+
+
+def _selectors(
+    manifests: Iterable[Manifest], templates: list[tuple[str, dict[str, str], str]], others: Makers, refused: set[str]
+) -> Iterator[Note]:
+    """Say which selectors match nothing. ``others``: who may have the pods; then only a slip is held against the selector."""
+    manifests = list(manifests)
+    endpoints = {
+        (get(m.obj, "metadata", "namespace", default=""), m.obj["metadata"].get("name")) for m in manifests if m.obj["kind"] == "Endpoints"
+    }
+    for one in manifests:
+        kind, meta = one.obj["kind"], one.obj["metadata"]
+        space = meta.get("namespace", "")
+        if f"{kind}/{meta.get('name')}" in refused:
+            continue
+        if kind == "Service":
+            selector = get(one.obj, "spec", "selector")
+            if not selector or get(one.obj, "spec", "type") == "ExternalName" or (space, meta.get("name")) in endpoints:
+                continue
+            fits = from_map(selector)
+        elif kind == "PodDisruptionBudget":
+            selector = get(one.obj, "spec", "selector")
+            if selector is None or not (selector.get("matchLabels") or selector.get("matchExpressions")):
+                continue
+            fits = compile_selector(selector)
+        else:
+            continue
+        if any(space == where and fits(labels) for where, labels, _ in templates):
+            continue
+        line = one.at("spec.selector")
+        what = f"{kind} {meta.get('name', '')} selects no pod of these files"
+        elsewhere = next((f"{owner} in namespace {where or 'default'}" for where, labels, owner in templates if fits(labels)), "")
+        pairs: dict[str, str] = selector if kind == "Service" else selector.get("matchLabels") or {}
+        near, slip = _near(pairs, space, templates)
+        who = others.of(space, pairs.values())
+        if elsewhere:
+            hint = f"{elsewhere} has such labels: put both in one namespace"
+        else:
+            hint = near or "check the labels of the pod template"
+        if who and not slip and not elsewhere:
+            yield Note("KC311", "info", one.file, line, f"{what}: {who}", "", one.id)
+        elif kind == "PodDisruptionBudget":
+            yield Note("KC310", "warning", one.file, line, f"{what}: it protects nothing", hint, one.id)
+        elif near or elsewhere:
+            yield Note("KC310", "error", one.file, line, f"{what}: it never has an endpoint", hint, one.id)
+        else:
+            yield Note(
+                "KC310", "warning", one.file, line, f"{what}: unless they come from elsewhere, it never has an endpoint", hint, one.id
+            )
+
+
+def _unread(loaded: Loaded) -> bool:
+    """Tell whether something with pods may be among what could not be read."""
+    return any(note.level == "error" and note.rule in ("KC301", "KC302", "KC303", "KC305", "KC308") for note in loaded.notes)
+
+
+def _near(selector: dict[str, str], space: str, templates: list[tuple[str, dict[str, str], str]]) -> tuple[str, bool]:
+    """Return how a workload's labels nearly match, all but one pair, and whether that one looks like a slip: a value or key with a letter off."""
+    first = ""
+    for where, labels, owner in templates:
+        if where != space:
+            continue
+        off = [key for key, value in selector.items() if labels.get(key) != value]
+        if len(off) == 1 and (len(selector) > 1 or _alike(selector[off[0]], labels.get(off[0], ""))):
+            have = f"{off[0]}: {labels[off[0]]}" if off[0] in labels else f"no label {off[0]}"
+            keys = difflib.get_close_matches(off[0], [key for key, value in labels.items() if value == selector[off[0]]], n=1, cutoff=0.75)
+            says = f"{owner} has {have}, the selector asks for {off[0]}: {selector[off[0]]}"
+            if keys or _alike(selector[off[0]], labels.get(off[0], "")):
+                return says, True
+            first = first or says
+    return first, False
+
+
+def _alike(one: str, other: str) -> bool:
+    swapped = sorted(one) == sorted(other)  # two letters changed places
+    return bool(one and other) and (swapped or difflib.SequenceMatcher(None, one, other).ratio() >= 0.75)
+
+
+def not_modelled(loaded: Loaded, webhooks: Said = MappingProxyType({})) -> list[str]:
+    """Return in words which kinds of the input do nothing here, and which webhooks are not asked."""
+    counts: dict[str, int] = {}
+    for one in loaded.manifests:
+        counts[one.obj["kind"]] = counts.get(one.obj["kind"], 0) + 1
+    out = [f"{kind} ({count}): {NOT_MODELLED[kind]}" for kind, count in sorted(counts.items()) if kind in NOT_MODELLED]
+    out += not_asked(loaded, webhooks)
+    for one in loaded.custom:
+        if not one.pods:
+            counts[f"*{one.obj['kind']}"] = counts.get(f"*{one.obj['kind']}", 0) + 1
+    customs = [(kind[1:], count) for kind, count in sorted(counts.items()) if kind.startswith("*")]
+    deploying = {one.obj["kind"] for one in loaded.custom if (how := maker(one.obj["apiVersion"], one.obj["kind"])) is not None and how.deploys}
+    says = {**NOT_MODELLED, **dict.fromkeys(deploying, "what it deploys is read from these files")}
+    out += [f"{kind} ({count}): {says.get(kind, 'a custom resource that makes no pods')}" for kind, count in customs]
+    return out

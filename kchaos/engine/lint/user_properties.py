@@ -1,0 +1,33 @@
+"""Refuse user properties that name objects which are not in the input."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Sequence
+
+from kchaos.check.property import Context
+from kchaos.engine.simulation.boot import Boot
+from kchaos.errors import InvalidScenario, Location
+from kchaos.history.view import View
+from kchaos.properties.user.declared import Declared
+from kchaos.properties.user.expression import compiled, keys_of
+from kchaos.properties.user.state import State
+
+KNOWN = 6
+"""Names that are told of what there is."""
+def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
+    """Raise InvalidScenario if an expression names a workload or a Service that is not in the input: it could never be evaluated."""
+    state = State(Context(View(booted.image.store.tables)))
+    what = {"workloads": "workload", "endpoints": "Service"}
+    state.need(what)
+    for one in declared:
+        expressions = [compiled(source) for source in (one.says, one.when) if isinstance(source, str) and source]
+        for table in what:
+            names = sorted(state.tables[table].rows)
+            for key in keys_of(expressions, table):
+                if key in names:
+                    continue
+                near = difflib.get_close_matches(key, names, n=1)
+                there = f"known: {', '.join(names[:KNOWN])}{' …' if len(names) > KNOWN else ''}" if names else "the input has none"
+                hint = f"did you mean {near[0]}?" if near else there
+                raise InvalidScenario(f"{one.id}: no {what[table]} {key} in the input", location=Location(one.file, one.line), hint=hint)

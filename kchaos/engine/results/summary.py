@@ -1,0 +1,94 @@
+"""What a campaign came to, in figures: workload by workload, fault by fault."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from kchaos.check.property import Severity
+from kchaos.engine.campaign.examples import Sort
+from kchaos.engine.campaign.rounds import Done
+from kchaos.engine.campaign.shard import Shard
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.results.recovery import recoveries
+from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, WorkloadResult
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.faults.catalog import catalog
+
+
+def counts(done: Done) -> Counts:
+    """Return how much ran."""
+    return Counts(
+        run=len(done.examples), level1_done=done.level1[0], level1=done.level1[1], pairs_done=done.pairs[0], pairs=done.pairs[1],
+        drawn=done.count(Sort.DRAWN), triggered=done.triggers[0], triggers=done.triggers[1], corpus=done.count(Sort.CORPUS), interrupted=done.interrupted,
+    )  # fmt: skip
+
+
+def coverage(done: Done, shard: Shard) -> CoverageResult:
+    """Return what was exercised."""
+    found = done.coverage
+    return CoverageResult(
+        faults=found.faults, pairs=found.pairs, transitions=found.transitions, by_component=dict(found.by_component), never=found.never,
+        pairs_seen=() if shard.whole else found.pairs_seen, transitions_seen=() if shard.whole else found.transitions_seen,
+    )  # fmt: skip
+
+
+def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[WorkloadResult, ...]:
+    """Return each workload, with the worst single fault of each kind."""
+    cells: dict[str, dict[str, Cell]] = {workload: {} for workload in booted.workloads}
+    for one in done.examples:
+        if len(one.steps) != 1:
+            continue
+        fault = one.steps[0].do
+        bit = any(line["status"] == "bit" for line in one.report)
+        severities = {v.object: (v.severity, rule) for rule, v in sorted(one.violations, key=lambda pair: -pair[1].severity.rank)}
+        lost_by: dict[str, float] = {}
+        for service, lost in one.figures.lost.items():
+            for workload in booted.backing.get(service, ()):
+                lost_by[workload] = max(lost_by.get(workload, 0.0), lost)
+        for workload, row in cells.items():
+            target = one.steps[0].args.get("target")
+            if "/" in str(target) and target != workload and workload not in one.figures.outage_s:
+                continue
+            before = row.get(fault, Cell())
+            severity, rule = severities.get(workload, (None, ""))
+            worse = severity is not None and (not before.severity or severity.rank < Severity(before.severity).rank)
+            row[fault] = Cell(
+                outage_s=max(before.outage_s, one.figures.outage_s.get(workload, 0.0)), examples=before.examples + bit,
+                lost_requests=max(before.lost_requests, lost_by.get(workload, 0.0)),
+                severity=severity.value if worse and severity is not None else before.severity,
+                rule=rule if worse else before.rule,
+                unbounded=before.unbounded or any(v.object == workload and bool(v.figures.get("unbounded")) for _, v in one.violations),
+            )  # fmt: skip
+    out, times = [], recoveries(done.examples)
+    for workload in sorted(cells):
+        manifest = manifests.get(workload)
+        out.append(WorkloadResult(
+            workload=workload, replicas=booted.workloads[workload].replicas, ready=booted.ready_before.get(workload, 0), file=manifest.file if manifest else "",
+            line=manifest.line if manifest else 0, faults=cells[workload], recovery=times.get(workload, {}),
+        ))  # fmt: skip
+    return tuple(out)
+
+
+def faults(done: Done) -> tuple[FaultResult, ...]:
+    """Return each kind of fault that was exercised."""
+    found: dict[str, list[int]] = {}
+    for one in done.examples:
+        for line in one.report:
+            row = found.setdefault(line["name"], [0, 0, 0])
+            row[0] += 1
+            row[1] += line["status"] == "bit"
+            row[2] += line["status"] == "inert"
+    kinds = catalog()
+    return tuple(
+        FaultResult(name=kind.name, summary=kind.summary, exercised=row[0], bit=row[1], inert=row[2])
+        for kind in kinds
+        if (row := found.get(kind.name, []))
+    )
+
+
+def assumptions(system: System, booted: Boot, settings: Settings) -> dict[str, Any]:
+    """Return what was assumed where YAML does not tell."""
+    base = msgspec.to_builtins(system.assumptions.default)
+    return {"defaults": base, "workloads": settings.workloads, "storage_class": "standard: a zonal disk, made where its first pod goes"}

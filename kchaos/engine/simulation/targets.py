@@ -1,0 +1,81 @@
+"""The targets that each fault can be applied to in a booted system."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.errors import InvalidScenario
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.store import Store
+from kchaos.models.cluster import Cluster
+from kchaos.models.faults.controlplane import COMPONENTS
+from kchaos.models.faults.corruption import applies
+from kchaos.models.faults.jobs import RUN
+from kchaos.models.faults.objects import KLASS
+from kchaos.models.security.webhooks import place_of
+from kchaos.nemesis.fault import Catalog
+
+ROLLED = ("Deployment", "StatefulSet", "DaemonSet")
+SCALED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
+FIXED = {
+    "component": COMPONENTS, "cluster": ("cluster",), "resource": ("pods", "replicasets", "endpointslices"),
+    "actor": (
+        "deployment-controller", "replicaset-controller", "statefulset-controller", "endpointslice-controller",
+        "kube-scheduler", "kubelet",
+    ),
+}  # fmt: skip
+"""Targets of a sort that does not hang on the application: components, kinds whose watches go wrong, who asks."""
+SEVERAL_MASTERS = ("apiserver-partition", "apiserver-each", "masters-apart")
+GENTLE = ("rollout", "rollback", "slow-start", "image-pull-failure")
+def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster]) -> Iterator[str]:
+    """Yield the targets on which the named fault is worth trying."""
+    kind = kinds.get(name)
+    nodes = booted.placed
+    if kind.klass == KLASS:
+        return  # it needs more than a target
+    if kind.target == "node":
+        yield from (node.name for node in system.topology.nodes if node.name in nodes)
+    elif kind.target == "zone" and len(system.topology.zones) < 2:
+        return  # the loss of the only zone is the loss of the cluster
+    elif kind.target == "zone":
+        yield from dict.fromkeys(
+            node.zone for node in sorted(system.topology.nodes, key=lambda n: n.zone) if node.zone and node.name in nodes
+        )
+    elif kind.klass == "corruption":
+        store = Store.from_image(booted.image.store)
+        yield from (workload for workload in booted.workloads if applies(name, workload, store))
+    elif kind.target == "workload":
+        yield from (workload for workload in booted.workloads if relevant(name, workload, booted))
+    elif name in SEVERAL_MASTERS and system.topology.masters < 2:
+        return  # with one API server, its loss is network-partition's and apiserver-crash's question
+    elif kind.target == "master":
+        yield from (f"master-{i}" for i in range(system.topology.masters))
+    elif kind.target == "client":
+        yield from (*(node.name for node in system.topology.nodes if node.name in nodes), "user")
+    elif kind.target == "webhook":
+        yield from webhook_places(system.objects)
+    elif kind.target in FIXED:
+        yield from FIXED[kind.target]
+    else:
+        raise InvalidScenario(f"{name} has targets of a sort that the sweep does not know: {kind.target}")
+def webhook_places(objects: Iterable[Obj]) -> list[str]:
+    """Return the services (or URLs) behind the admission webhooks among some objects."""
+    kinds = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
+    hooks = (hook for obj in objects if obj["kind"] in kinds for hook in obj.get("webhooks") or ())
+    return list(dict.fromkeys(place_of(hook) for hook in hooks))
+def relevant(fault: str, workload: str, booted: Boot) -> bool:
+    """Tell whether a fault can mean anything to a workload: what it can't must not count as survived."""
+    kind = workload.partition("/")[0]
+    facts = booted.workloads[workload]
+    if fault == RUN:
+        return False  # Jobs have scenarios of their own
+    if fault in GENTLE:
+        return kind in ROLLED
+    if fault == "scale-up":
+        return kind in SCALED
+    if fault == "scale-down":
+        return kind in SCALED and facts.replicas >= 2
+    if fault == "probe-flap":
+        return facts.probed
+    return kind != "Job"

@@ -1,0 +1,22 @@
+"""The exception that a state machine raises when a property is violated."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+from kchaos.check.property import Property, Violation
+from kchaos.scenario import Scenario
+
+
+class Broken(AssertionError):
+    """Something that must hold does not: the property, how it was broken, and the scenario up to there."""
+
+    def __init__(self, prop: Property, violation: Violation, scenario: Scenario) -> None:
+        self.property = prop
+        self.violation = violation
+        self.scenario = scenario
+        super().__init__(f"{prop.id} {violation.object}: {violation.summary}")
+@lru_cache(maxsize=256)
+def type_for(ident: str) -> type[Broken]:
+    """Return an exception type of its own for each property: Hypothesis tells failures apart by type and place."""
+    return type(f"Broken_{ident}", (Broken,), {})

@@ -1,0 +1,203 @@
+"""Data outlasts the pods of a workload: what a program writes is still there after a drain, an update, a lost node.
+
+Which programs keep data, and where, is said by :mod:`kchaos.models.datastores`; whether a run really took a pod away from its data is judged here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple
+
+from kchaos.check.property import Context, Severity, Violation
+from kchaos.history.record import Mark, Write
+from kchaos.models.api.pods import ended, uid
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.datastores import Lasts, Store, Worth, pod_spec, store
+from kchaos.models.datavolume import words
+from kchaos.properties.advice_texts import remedy
+from kchaos.properties.common import begins_deletion, declare, workload_of
+from kchaos.properties.disruption import Handlers, UnderFaults
+
+PLURALS = {
+    "Deployment": "deployments", "StatefulSet": "statefulsets", "ReplicaSet": "replicasets", "ReplicationController": "replicationcontrollers",
+    "Pod": "pods",
+}  # fmt: skip
+"""Kinds whose data should outlast their pods: a DaemonSet's belongs to its node, a Job's ends with it."""
+MANY = 3
+"""Above so many workloads it is one finding: an application that was never meant to keep its data."""
+DURING = ("chaos", "heal", "settle")
+
+
+class _Keeper(NamedTuple):
+    """A workload as it was when it lost its first pod, and what it keeps."""
+
+    obj: Obj
+    store: Store
+
+
+class _Kept(UnderFaults):
+    """Remembers which workloads lost a pod, or a container, that had their data."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._made: dict[str, None] = {}
+        """Pods that were made while faults lasted: what they hold is no older than the loss."""
+        self._known: dict[str, _Keeper | None] = {}
+        self._many = False
+        """So many workloads keep their data in their pods that nobody wants a finding for each."""
+        self._lost: dict[str, dict[str, float]] = {}
+        """Workload -> the pods whose data is gone, and since when."""
+        self._left: dict[str, tuple[str, float]] = {}
+        """What keeps data on a node: which node its pod left, and when."""
+
+    def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
+        """Follow pods."""
+        return {"pods": self._pod}
+
+    def marks(self) -> Handlers:
+        """Follow containers too."""
+        return {**super().marks(), "container": self._container}
+
+    def _phase(self, mark: Mark) -> Iterable[Violation]:
+        """Look at what is there before the first fault: a bare Pod is gone after it."""
+        super()._phase(mark)
+        if self.phase == "chaos":
+            tables = {kind: self.context.view.table(plural) for kind, plural in PLURALS.items()}
+            tops = [
+                f"{kind}/{key}"
+                for kind, table in tables.items()
+                for key, obj in table.items()
+                if not get(obj, "metadata", "ownerReferences")
+            ]
+            self._many = sum(found is not None and found.store.lost for found in map(self._keeper, tops)) > MANY
+        return ()
+
+    def _pod(self, entry: Write) -> Iterable[Violation]:
+        if self.phase not in DURING:
+            return ()
+        if entry.type == "ADDED":
+            self._made[uid(entry.obj)] = None
+        elif entry.prev is not None and uid(entry.prev) not in self._made and entry.prev["spec"].get("nodeName"):
+            if begins_deletion(entry) or (ended(entry.obj) and not ended(entry.prev)):
+                self._gone(entry.t, entry.prev)
+        elif get(entry.prev, "spec", "nodeName") is None and (node := entry.obj["spec"].get("nodeName")):
+            before = self._left.get(self._place(entry.obj))
+            if before is not None and before[0] != node:
+                self._loses(workload_of(self.context, entry.obj), entry.obj, entry.t)
+        return ()
+
+    def _loses(self, workload: str, pod: Obj, t: float) -> None:
+        self._lost.setdefault(workload, {}).setdefault(pod["metadata"]["name"], t)
+
+    def _gone(self, t: float, pod: Obj) -> None:
+        workload = workload_of(self.context, pod)
+        found = self._keeper(workload)
+        if found is None or found.store.worth is Worth.NOTHING:
+            return
+        if found.store.lasts <= Lasts.POD:
+            self._loses(workload, pod, t)
+        elif self._on_its_node(pod, found.store):
+            self._left.setdefault(self._place(pod), (pod["spec"]["nodeName"], t))
+
+    def _container(self, mark: Mark) -> Iterable[Violation]:
+        """Notice a container that starts again in a pod that was there before."""
+        data = mark.data
+        if data["event"] != "started" or self.phase not in DURING or data["uid"] in self._made:
+            return ()
+        pod = self.context.view.get("pods", data["pod"])
+        if pod is not None and uid(pod) == data["uid"]:
+            workload = workload_of(self.context, pod)
+            found = self._keeper(workload)
+            if (
+                found is not None
+                and found.store.container == data["container"]
+                and found.store.worth
+                and found.store.lasts is Lasts.CONTAINER
+            ):
+                self._loses(workload, pod, mark.t)
+        return ()
+
+    def _place(self, pod: Obj) -> str:
+        """Return whose data a pod goes on with: a StatefulSet's pods have their own."""
+        workload = workload_of(self.context, pod)
+        return f"{workload}/{pod['metadata']['name']}" if workload.startswith("StatefulSet/") else workload
+
+    def _on_its_node(self, pod: Obj, found: Store) -> bool:
+        """Tell whether data is on the disk of one node while nothing ties the pod to that node."""
+        if found.lasts is Lasts.NODE:
+            return self.replicas(workload_of(self.context, pod)) == 1
+        volume: Obj = next((one for one in pod["spec"].get("volumes") or () if one["name"] == found.volume), {})
+        space, claim = pod["metadata"].get("namespace", ""), get(volume, "persistentVolumeClaim", "claimName", default="")
+        bound = get(self.context.view.get("persistentvolumeclaims", f"{space}/{claim}") or {}, "spec", "volumeName", default="")
+        spec = (self.context.view.get("persistentvolumes", bound) or {}).get("spec", {})
+        return "hostPath" in spec and not spec.get("nodeAffinity")
+
+    def _keeper(self, workload: str) -> _Keeper | None:
+        if workload not in self._known:
+            kind, _, key = workload.partition("/")
+            obj: Obj | None = self.context.view.get(PLURALS[kind], key) if kind in PLURALS else None
+            found = store(obj, self._configs(workload)) if obj is not None else None
+            self._known[workload] = _Keeper(obj, found) if obj is not None and found is not None else None
+        return self._known[workload]
+
+    def _configs(self, workload: str) -> dict[str, Any]:
+        space = workload.split("/")[1] + "/"
+        table = self.context.view.table("configmaps")
+        return {key.removeprefix(space): one.get("data") or {} for key, one in table.items() if key.startswith(space)}
+
+    def finish(self, t: float) -> Iterable[Violation]:
+        """Say what was lost; of what its users have deleted or resized nothing is claimed."""
+        for workload, pods in self._lost.items():
+            found = self._keeper(workload)
+            if workload in self.context.facts.get("resized", ()) or found is None:
+                continue
+            begun = min(pods.values())
+            if found.store.worth is Worth.AGAIN:
+                yield Violation(
+                    t=begun, object=workload, severity=Severity.INFO, root="cache", summary=f"{found.store.program.name} begins empty {_when(found)}",
+                    advice=remedy("a cache", how=words(*found)),
+                )  # fmt: skip
+                continue
+            some = len(pods) < get(found.obj, "spec", "replicas", default=1) and not found.store.single
+            yield Violation(
+                t=begun, object=workload, severity=Severity.INFO if some else Severity.WARNING, root="data of many" if self._many else f"data {workload}",
+                summary=_summary(found, some), advice=remedy("data in its pod", how=words(*found) + _or_accept(found.store)),
+            )  # fmt: skip
+
+
+def _or_accept(found: Store) -> str:
+    return f". If {found.program.unless}, accept it in kchaos.yaml" if found.program.unless else ""
+
+
+def _when(found: _Keeper) -> str:
+    return f"after each {_drain(found)}, update" + (", lost node and crash" if found.store.lasts is Lasts.CONTAINER else " and lost node")
+
+
+def _drain(found: _Keeper) -> str:
+    """Return ``drain``, with the flag that kubectl asks for where the data's emptyDir goes with the pod."""
+    volume: Obj = next((one for one in pod_spec(found.obj).get("volumes") or () if one.get("name") == found.store.volume), {})
+    return "drain (--delete-emptydir-data)" if "emptyDir" in volume else "drain"
+
+
+def _summary(found: _Keeper, some: bool) -> str:
+    """Return what is lost, and why: where the program writes, and what is there."""
+    one, replicas = found.store, get(found.obj, "spec", "replicas", default=1)
+    name, path = one.program.name, one.path
+    if one.lasts >= Lasts.NODE:
+        return f"{name} begins empty when its pod comes to another node: {path} is a folder of the node that it was on"
+    where = f"{path} is on the emptyDir {one.volume}" if one.volume else f"{path} is on no volume"
+    if one.beside is not None:
+        where = f"it writes to {path}, and the volume {one.beside[0]} is mounted at {one.beside[1]}"
+    if some:
+        return f"a member of {name} begins empty {_when(found)}, and has to copy all data from the others: {where}"
+    if replicas > 1 and not one.single:
+        return f"each member of {name} begins empty {_when(found)}: what the others have not copied by then is lost ({where})"
+    parts = f"; its {replicas} pods are {replicas} databases, each with a part of the data" if replicas > 1 else ""
+    crash = ", lost node or crash" if one.lasts is Lasts.CONTAINER else " or lost node"
+    return f"{name} loses all its data with each {_drain(found)}, update, scale-down{crash}: {where}{parts}"
+
+
+K8S = "https://kubernetes.io/docs/"
+PROPERTIES = (
+    declare("KC213", "", "data-kept", "What a database writes outlasts its pods.", K8S + "concepts/storage/volumes/#background", _Kept),
+)  # fmt: skip

@@ -1,0 +1,140 @@
+"""Where a finding stands in the repository: the line of a file that people edit, also for objects that helm or kustomize rendered.
+
+Code scanning shows a result only at a line of a file that the repository has, and knows it again by the hash of that line:
+https://docs.github.com/en/code-security/code-scanning/integrating-with-code-scanning/sarif-support-for-code-scanning
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import yaml
+
+from kchaos.check.verdict import Finding
+from kchaos.engine.inputs.files import KUSTOMIZATION, SUFFIXES
+from kchaos.models.manifests.load import Manifest, Text, load
+
+STDIN = "-"
+"""What is read from standard input has no place in a repository."""
+RENDERED = " (rendered)"
+_LISTED = ("resources", "bases", "components")
+"""Fields of a kustomization that name files and folders with objects."""
+_WINDOW = 100
+_ASTRAL = re.compile("[\U00010000-\U0010ffff]")
+
+
+class Place(NamedTuple):
+    """A file, one of its lines, and the hash of that line ("" if the file is not there to be read)."""
+
+    path: Path
+    line: int
+    hash: str = ""
+
+
+class Places:
+    """Finds the places of findings whose paths count from ``folder``; ``inputs``: the files that were judged."""
+
+    def __init__(self, folder: Path, inputs: Iterable[str]) -> None:
+        self._folder = folder
+        self._inputs = [name for name in inputs if name != STDIN]
+        self._hashes: dict[Path, tuple[str, ...]] = {}
+        self._declared: dict[Path, list[tuple[Path, Manifest]]] = {}
+
+    def of(self, finding: Finding) -> Place | None:
+        """Return where a finding stands; what no file declares stands at the first input. None: it came from standard input."""
+        if finding.file == STDIN or not (finding.file or self._inputs):
+            return None
+        name = finding.file or self._inputs[0]
+        path = self.path(name)
+        line = max(finding.line, 1)
+        if path.is_dir():
+            path, line = self._source(path, finding.object)
+        elif name.endswith(RENDERED):
+            path, line = _template(path, finding.object)
+        return Place(path, line, self._hash(path, line))
+
+    def path(self, name: str) -> Path:
+        """Return the path of an input, without ``.`` and ``..``."""
+        return Path(os.path.normpath(self._folder / name.replace("\0", "\ufffd").removesuffix(RENDERED)))
+
+    def _source(self, folder: Path, ident: str) -> tuple[Path, int]:
+        """Return the file below a kustomization that declares an object, whose name may have got a prefix and a suffix; else the kustomization."""
+        if folder not in self._declared:
+            self._declared[folder] = list(_declared(folder, set()))
+        kind, _, rest = ident.partition("/")
+        name = rest.rpartition("/")[2]
+        found = [(path, one) for path, one in self._declared[folder] if one.obj["kind"] == kind and _name(one) in name]
+        if found:
+            path, one = max(found, key=lambda pair: len(_name(pair[1])))
+            return path, one.line
+        return next((folder / name for name in KUSTOMIZATION if (folder / name).is_file()), folder / KUSTOMIZATION[0]), 1
+
+    def _hash(self, path: Path, line: int) -> str:
+        if path not in self._hashes:
+            self._hashes[path] = line_hashes(path.read_text(encoding="utf-8", errors="replace")) if path.is_file() else ()
+        hashes = self._hashes[path]
+        return hashes[line - 1] if line <= len(hashes) else ""
+
+
+def _name(one: Manifest) -> str:
+    return str(one.obj["metadata"].get("name", ""))
+
+
+def _declared(folder: Path, seen: set[Path]) -> Iterator[tuple[Path, Manifest]]:
+    """Yield the objects in the files that a kustomization names, and in those of the kustomizations below it."""
+    file = next((folder / name for name in KUSTOMIZATION if (folder / name).is_file()), None)
+    if file is None or folder in seen:
+        return
+    seen.add(folder)
+    tree: Any = yaml.safe_load(file.read_bytes())  # kustomize has read it before
+    for name in [str(one) for key in _LISTED for one in tree.get(key) or ()]:
+        path = Path(os.path.normpath(folder / name))
+        if path.is_dir():
+            yield from _declared(path, seen)
+        elif path.is_file() and path.suffix in SUFFIXES:
+            found = load([Text(path.as_posix(), path.read_bytes())])
+            yield from ((path, one) for one in (*found.manifests, *found.custom))
+
+
+def _template(path: Path, ident: str) -> tuple[Path, int]:
+    """Return the line of a chart's template that names the kind of an object; of a chart that is packed in another, the latter's Chart.yaml."""
+    if not path.is_file():
+        chart = next((one / "Chart.yaml" for one in path.parents if (one / "Chart.yaml").is_file()), None)
+        return (path, 1) if chart is None else (chart, 1)
+    kind = re.compile(rf"\s*kind:\s*[\"']?{re.escape(ident.partition('/')[0])}\b")
+    rows = path.read_text(encoding="utf-8", errors="replace").splitlines()
+    return path, next((number for number, row in enumerate(rows, 1) if kind.match(row)), 1)
+
+
+def line_hashes(text: str) -> tuple[str, ...]:
+    """Return the hash of each line as the upload action computes it, so that it finds nothing to warn of.
+
+    A polynomial over the first 100 UTF-16 units from the line's beginning on, without blanks, and how often it came so far:
+    https://github.com/github/codeql-action/blob/main/src/fingerprints.ts
+    """
+    plain = text.replace("\r\n", "\n").replace("\r", "\n").replace(" ", "").replace("\t", "")
+    units = _ASTRAL.sub(lambda found: _pair(ord(found[0]) - 0x10000), plain) + "\uffff"
+    starts = [0, *(found.end() for found in re.finditer("\n", units))]
+    seen: Counter[str] = Counter()
+    out = []
+    for start in starts:
+        window = units[start : start + _WINDOW]
+        seen[window] += 1
+        out.append(f"{_polynomial(window):x}:{seen[window]}")
+    return tuple(out)
+
+
+def _pair(rest: int) -> str:
+    return chr(0xD800 + (rest >> 10)) + chr(0xDC00 + (rest & 0x3FF))
+
+
+def _polynomial(window: str) -> int:
+    value = 0
+    for unit in window.ljust(_WINDOW, "\0"):
+        value = value * 37 + ord(unit)
+    return value % 2**64

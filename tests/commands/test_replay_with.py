@@ -1,0 +1,86 @@
+"""`kchaos replay --with`: an old failure on today's files."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from kchaos.cli import run_cli
+from kchaos.engine.results.replay_command import again, read
+from kchaos.scenario import load
+from tests.support import SITUATIONS
+
+ONE = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: nginx}]}
+"""
+
+
+def files(folder: Path, name: str) -> None:
+    """Let the application be another."""
+    (folder / "k8s").mkdir(exist_ok=True)
+    (folder / "k8s" / "shop.yaml").write_bytes((SITUATIONS / f"{name}.yaml").read_bytes())
+
+
+def test_an_old_failure_on_todays_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+    """The command that a run prints shows the same failure with the same digest, until the files are mended; without --with it stays."""
+    monkeypatch.chdir(tmp_path)
+    files(tmp_path, "budget-blocks-drain")
+    assert run_cli(["run", "k8s", "--faults", "drain", "--budget", "10", "--nodes", "4", "--corpus", "none"]) == 1
+    printed = re.search(r"the same again: kchaos (.*)", capfd.readouterr().out)
+    assert printed is not None
+    command = shlex.split(printed[1])
+    assert command[2:] == ["--with", "k8s", "--nodes", "4"]
+    assert run_cli(command) == 1
+    same = capfd.readouterr().out
+    assert run_cli(command[:2]) == 1
+    assert same.splitlines()[-1] == capfd.readouterr().out.splitlines()[-1], "the digest"
+
+    files(tmp_path, "budget-blocks-drain.healthy")
+    assert run_cli(command) == 0
+    assert "no violation\n" in capfd.readouterr().out
+    assert run_cli(command[:2]) == 1
+
+    (tmp_path / "k8s" / "kchaos.yaml").write_text("accept:\n  - {id: KC203, reason: we wait, date: 2026-01-01}\n", encoding="utf-8")
+    files(tmp_path, "budget-blocks-drain")
+    capfd.readouterr()
+    assert run_cli(command) == 0
+    assert "accepted KC203" in capfd.readouterr().out
+
+
+def test_what_can_not_be_tried_is_no_pass(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+    """A node that has no pods any more shows nothing; a workload that is gone is named; options about files need files."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "web.yaml").write_text(ONE, encoding="utf-8")
+    run_cli(["run", "web.yaml", "--faults", "drain,rollout", "--budget", "3", "--corpus", "none", "--quiet"])
+    drain, rollout = (
+        next(one for one in sorted(Path(".kchaos/web").glob("*.scenario.json")) if [step.do for step in load(one).steps] == [name])
+        for name in ("drain", "rollout")
+    )
+    (tmp_path / "web.yaml").write_text(ONE.replace("replicas: 1", "replicas: 0"), encoding="utf-8")
+    capfd.readouterr()
+    assert run_cli(["replay", str(drain), "--with", "web.yaml"]) == 3
+    assert "had no effect here" in capfd.readouterr().out
+    (tmp_path / "web.yaml").write_text(ONE.replace("name: web}", "name: api}", 1), encoding="utf-8")
+    assert run_cli(["replay", str(rollout), "--with", "web.yaml"]) == 2
+    assert "Deployment/default/web" in capfd.readouterr().err
+    assert run_cli(["replay", str(drain), "--nodes", "3"]) == 2
+    assert "--nodes is for --with" in capfd.readouterr().err
+
+
+def test_what_is_needed_again() -> None:
+    """Defaults are left out, names are quoted, and what has no path can't be read again."""
+    text = again(["k8s dir", "*.yaml"], {"nodes": 3, "namespace": "default", "values": ("a.yaml", "b.yaml"), "config": None})
+    assert text == "--with 'k8s dir' --with '*.yaml' --nodes 3 --values a.yaml --values b.yaml"
+    assert read(text) == {"--with": ["k8s dir", "*.yaml"], "--nodes": ["3"], "--values": ["a.yaml", "b.yaml"]}
+    assert again(["-"]) == again(["k8s"], {"beside": ("-",)}) == again(["kind: Pod\n"]) == again([]) == "" and read("") == {}

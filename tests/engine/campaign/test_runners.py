@@ -1,0 +1,95 @@
+"""Who runs the examples: the number of processes follows from the machine and the work, and changes nothing in what is found."""
+
+from __future__ import annotations
+
+import os
+from functools import cache, partial
+from pathlib import Path
+
+import pytest
+
+from kchaos.engine.campaign import runners
+from kchaos.engine.campaign.rounds import BudgetOption, Done, campaign
+from kchaos.engine.campaign.runners import AUTO
+from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.support import workers
+from kchaos.engine.support.cpu_count import processors
+from tests.support import SITUATIONS, system_of
+
+
+def group(folder: Path, **files: str) -> None:
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, text in files.items():
+        (folder / name.replace("__", ".")).write_text(text)
+
+
+@pytest.mark.parametrize(("said", "allowed"), [("max 100000", 8), ("150000 100000", 2), ("50000 100000", 1), ("1600000 100000", 8)])
+def test_a_container_limits_the_processors(said: str, allowed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Also a group above the own one, and in both versions of control groups."""
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: set(range(8)), raising=False)
+    (own := tmp_path / "own").write_text("0::/a/b\n")
+    group(tmp_path / "v2" / "a" / "b", cpu__max="max 100000")
+    group(tmp_path / "v2" / "a", cpu__max=said)
+    assert processors(tmp_path / "v2", own) == allowed
+    own.write_text("5:memory:/x\n4:cpu,cpuacct:/a\n")
+    quota, _, period = said.partition(" ")
+    group(tmp_path / "v1" / "cpu" / "a", cpu__cfs_quota_us=quota.replace("max", "-1"), cpu__cfs_period_us=period)
+    assert processors(tmp_path / "v1", own) == allowed
+    assert processors(tmp_path / "none", tmp_path / "none") == 8
+
+
+def ran(jobs: int) -> Done:
+    system = system_of((SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8"))
+    booted = boot(system)
+    return campaign(system, booted, sweep(system, booted), budget=BudgetOption(examples=12), jobs=jobs)
+
+
+alone = cache(partial(ran, 1))
+
+
+def test_more_processes_are_started_once_it_pays(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Not for a small run; with as many processors as there are, never on one; the answers are those of one process."""
+    started: list[int] = []
+
+    class Counted(workers.Workers):
+        def __init__(self, count: int, *rest: object) -> None:
+            started.append(count)
+            super().__init__(count, *rest)  # type: ignore[arg-type]
+
+    monkeypatch.setattr(runners, "Workers", Counted)
+    monkeypatch.setattr(runners, "processors", lambda: 2)
+    monkeypatch.setattr(runners, "WORTH_S", 10**9)
+    assert ran(AUTO) == alone()
+    assert started == []
+    monkeypatch.setattr(runners, "WORTH_S", 0)
+    monkeypatch.setattr(runners, "EACH", 3)
+    together = ran(AUTO)
+    assert started == [2]
+    assert together == alone()
+    monkeypatch.setattr(runners, "processors", lambda: 1)
+    assert ran(AUTO) == alone() and started == [2]
+
+
+def test_where_no_process_can_be_started_this_one_does_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A limit on processes, or a sandbox."""
+
+    def refused(*_: object) -> None:
+        raise BlockingIOError(11, "Resource temporarily unavailable")
+
+    monkeypatch.setattr(workers.Workers, "_start", refused)
+    assert ran(2) == alone()
+
+
+def test_what_a_lost_process_had_to_do_is_done_here(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The system ends one when memory is short."""
+    real = workers.Workers.answers
+
+    def answers(self, questions):  # type: ignore[no-untyped-def]
+        for number, one in enumerate(real(self, questions)):
+            if number == 3:
+                next(iter(self._pipes.values())).kill()
+            yield one
+
+    monkeypatch.setattr(workers.Workers, "answers", answers)
+    assert ran(2) == alone()

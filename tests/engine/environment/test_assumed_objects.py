@@ -1,0 +1,141 @@
+"""What belongs to the cluster: classes and claims that nobody gives are taken to exist; what a topology shows to be missing is missing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+import pytest
+
+from kchaos.engine.environment.assumed_objects import assumed
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.volume_claims import SHOWN
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.lint.cluster_classes import classes
+from kchaos.engine.lint.references import references
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.models.api.tree import get
+from kchaos.models.manifests.load import Text, load
+from kchaos.models.storageclasses import Sort, sort_given
+
+STATEFUL = """\
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{name: db}}
+spec:
+  selector: {{matchLabels: {{app: db}}}}
+  template:
+    metadata: {{labels: {{app: db}}}}
+    spec: {{containers: [{{name: db, image: example.com/db:1}}]}}
+  volumeClaimTemplates:
+  - metadata: {{name: data}}
+    spec: {{accessModes: [ReadWriteOnce], storageClassName: {name}, resources: {{requests: {{storage: 1Gi}}}}}}
+"""
+JOB = """\
+apiVersion: batch/v1
+kind: Job
+metadata: {{name: backup}}
+spec:
+  template:
+    spec:
+      {more}
+      restartPolicy: Never
+      containers: [{{name: c, image: example.com/backup:1}}]
+"""
+MOUNT = "volumes: [{{name: v, persistentVolumeClaim: {{claimName: {name}}}}}]"
+
+
+def objects_of(text: str) -> list[dict[str, Any]]:
+    """Return the objects of a text."""
+    return [one.obj for one in load([Text("app.yaml", text.encode())]).manifests]
+
+
+def booted(text: str, context: Sequence[dict[str, Any]] = ()) -> tuple[dict[str, int], list[tuple[str, str]]]:
+    """Boot a text. Return how many pods of each workload are ready, and what is said of classes: level and message."""
+    loaded = load([Text("app.yaml", text.encode())])
+    objects = [one.obj for one in loaded.manifests]
+    machines = msgspec.to_builtins(of_numbers(3, 3, objects).topology)
+    found = boot(build(machines, inputs_of(objects, list(context), Settings(), "1.34")))
+    pods = found.image.store.tables.get("pods", {}).values()
+    placed = sum(1 for pod in pods if get(pod, "spec", "nodeName"))
+    return {"placed": placed, "of": len(pods), "refused": len(found.refused)}, [(one.level, one.message) for one in classes(loaded.manifests, found)]
+
+
+@pytest.mark.parametrize(
+    ("name", "sort"),
+    [
+        ("managed-csi", Sort.ZONAL), ("gp3", Sort.ZONAL), ("standard-rwo", Sort.ZONAL), ("premium-rwo", Sort.ZONAL), ("ebs-sc", Sort.ZONAL),
+        ("local-path", Sort.NODE), ("hostpath", Sort.NODE), ("csi-hostpath-sc", Sort.NODE), ("openebs-hostpath", Sort.NODE), ("do-block-storage", Sort.NETWORK),
+        ("longhorn", Sort.NETWORK), ("rook-ceph-block", Sort.NETWORK), ("azurefile-csi", Sort.SHARED), ("standard-rwx", Sort.SHARED), ("efs-sc", Sort.SHARED),
+        ("nfs-client", Sort.SHARED), ("rook-cephfs", Sort.SHARED),
+    ],
+)  # fmt: skip
+def test_what_a_name_says(name: str, sort: Sort) -> None:
+    """A disk of one zone, unless the name says otherwise."""
+    found = {one["metadata"]["name"]: one for one in assumed(objects_of(STATEFUL.format(name=name)), [])}
+    assert list(found) == ["standard", name] and sort_given(found[name]) is sort
+
+
+@pytest.mark.parametrize("name", ["managed-csi", "local-path", "azurefile-csi", "longhorn"])
+def test_faults_meet_a_pod_that_runs(name: str) -> None:
+    """The claim gets its volume, and that is said once."""
+    pods, said = booted(STATEFUL.format(name=name))
+    assert pods == {"placed": 1, "of": 1, "refused": 0}
+    assert [level for level, _ in said] == ["info"] and f"StorageClass {name} (" in said[0][1]
+
+
+def test_what_the_topology_shows_to_be_missing() -> None:
+    """Then the cluster has no such class, and the pod waits."""
+    shown = {
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "ebs.csi.aws.com",
+        "metadata": {"name": "gp3", "annotations": {SHOWN: "true"}},
+    }  # fmt: skip
+    pods, said = booted(STATEFUL.format(name="gp2"), [shown])
+    assert pods["placed"] == 0 and [level for level, _ in said] == ["error"]
+    assert booted(STATEFUL.format(name="gp3"), [shown]) == ({"placed": 1, "of": 1, "refused": 0}, [])
+
+
+def test_priority_classes() -> None:
+    """One that is not given has the priority of pods without one; one that the topology does not show is refused."""
+    job = JOB.format(more="priorityClassName: batch")
+    pods, said = booted(job)
+    assert pods["placed"] == 1 and "PriorityClass batch (no higher than other pods)" in said[0][1]
+    shown = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "value": 5, "metadata": {"name": "other", "annotations": {SHOWN: "true"}}}
+    assert booted(job, [shown])[0]["of"] == 0
+
+
+@pytest.mark.parametrize(
+    ("claim", "is_there"),
+    [("data-postgres-0", True), ("data-db-0", False), ("shared-cahe", False)],
+)
+def test_claims_of_others(claim: str, is_there: bool) -> None:
+    """The claim of a StatefulSet that a HelmRelease makes exists; one that is made here comes by itself, and a mistyped one is a mistake."""
+    own = "---\napiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: shared-cache}\nspec: {accessModes: [ReadWriteOnce]}\n"
+    text = JOB.format(more=MOUNT.format(name=claim)) + own + "---\n" + STATEFUL.format(name="gp3")
+    found = [one["metadata"]["name"] for one in assumed(objects_of(text), []) if one["kind"] == "PersistentVolumeClaim"]
+    assert found == ([claim] if is_there else [])
+
+
+def test_a_job_that_mounts_it_runs() -> None:
+    """It is placed, as it is in a cluster."""
+    assert booted(JOB.format(more=MOUNT.format(name="data-postgres-0")))[0] == {"placed": 1, "of": 1, "refused": 0}
+
+
+RELEASE = "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: postgres}\nspec: {interval: 5m}\n"
+
+
+@pytest.mark.parametrize(("more", "level", "says"), [(RELEASE, "info", "HelmRelease postgres may make it"), ("", "warning", "assumed to exist")])
+def test_whose_claim_it_is(more: str, level: str, says: str) -> None:
+    """What a release of the files may make is no more than a remark."""
+    loaded = load([Text("app.yaml", (JOB.format(more=MOUNT.format(name="data-postgres-0")) + more).encode())])
+    found = list(references(loaded, [], []))
+    assert [(one.rule, one.level) for one in found] == [("KC319", level)] and says in found[0].message
+
+
+def test_a_secret_may_be_encrypted() -> None:
+    """Nobody can tell without the key: a remark."""
+    loaded = load([Text("app.yaml", JOB.format(more="volumes: [{name: v, secret: {secretName: token}}]").encode())])
+    found = list(references(loaded._replace(encrypted=("secrets.enc.yaml",)), [], []))
+    assert [(one.rule, one.level) for one in found] == [("KC319", "info")] and "secrets.enc.yaml, which is encrypted" in found[0].message

@@ -1,0 +1,99 @@
+"""One cause is one finding, whatever faults show it; what was stored or accepted when it was several goes on to fit."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from kchaos.check.verdict import fingerprint
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.findings.grouping import accepted
+from kchaos.engine.findings.outages import others, words
+from kchaos.engine.inputs.settings import Accept
+from kchaos.engine.pipeline import Question, execute
+from kchaos.engine.results.baseline import against
+from kchaos.engine.results.compare import compared
+from kchaos.engine.results.merge_shards import merge
+from kchaos.engine.results.result import Result
+from kchaos.models.manifests.load import Text
+
+APP = """\
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: c, image: registry.example/app, readinessProbe: {tcpSocket: {port: 80}}}]}
+"""
+UNPLANNED, PLANNED = (fingerprint("KC202", f"single replica {manner}") for manner in ("unplanned", "planned"))
+
+
+@pytest.fixture(scope="module")
+def found() -> Result:
+    question = Question(
+        texts=[Text("app.yaml", APP.encode())], machines=lambda objects: of_numbers(3, 3, objects), faults="node-pause,drain,pod-kill",
+        budget=BudgetOption.of("10"), jobs=1,
+    )  # fmt: skip
+    return execute(question).result
+
+
+def test_the_longest_outage_stands_for_all(found: Result) -> None:
+    """Also what only two faults at once show is no remark of its own."""
+    (one,) = found.findings
+    assert one.summary.startswith("its only pod was away for 3") and "during node-" in one.summary
+    assert "; also during drain (" in one.summary and "pod-kill (" in one.summary
+
+
+def stored(now: Result, *prints: str) -> Result:
+    """Return a result of an earlier version: the same as several findings."""
+    return msgspec.structs.replace(now, findings=tuple(msgspec.structs.replace(now.findings[0], fingerprint=one, earlier=()) for one in prints))
+
+
+@pytest.mark.parametrize(("prints", "known"), [((UNPLANNED, PLANNED), True), ((PLANNED,), False)])
+def test_an_older_baseline(found: Result, prints: tuple[str, ...], known: bool) -> None:
+    """It knows the finding if it has all parts of it; none of them counts as mended."""
+    before = stored(found, *prints)
+    now = against(found, before, "before.json")
+    assert [one.known for one in now.findings] == [known]
+    assert now.baseline is not None and not now.baseline.mended and not now.baseline.untried
+    beside = compared(found, before, "before.json").comparison
+    assert beside is not None and (len(beside.still), len(beside.new), beside.mended) == (int(known), int(not known), ())
+
+
+@pytest.mark.parametrize(("prints", "reason"), [((UNPLANNED, PLANNED), "known (2026-11-01)"), ((PLANNED,), "")])
+def test_older_accepted_findings(found: Result, prints: tuple[str, ...], reason: str) -> None:
+    accepts = [Accept(fingerprint=one[:8], reason="known", date="2026-11-01") for one in prints]
+    (one,) = found.findings
+    assert accepted(accepts, one.id, (one.fingerprint, *one.earlier), one.affected) == reason
+
+
+@pytest.mark.parametrize(("names", "reason"), [(("web", "api"), "web (2026-11-01); api (2026-11-01)"), (("web",), "")])
+def test_each_object_may_be_accepted_alone(names: tuple[str, ...], reason: str) -> None:
+    accepts = [Accept(id="KC202", object=f"Deployment/d/{name}", reason=name, date="2026-11-01") for name in names]
+    assert accepted(accepts, "KC202", ("0123456789abcdef",), ("Deployment/d/web", "Deployment/d/api")) == reason
+
+
+def test_shards_tell_the_same(found: Result) -> None:
+    """One has seen the longest outage, the other the rest."""
+    (one,) = found.findings
+    rest = one.figures["others"]
+    first = msgspec.structs.replace(one, figures={**one.figures, "others": {}}, summary=one.summary.partition("; also")[0], earlier=(UNPLANNED,))
+    second = msgspec.structs.replace(
+        first, fault="drain of node-1", figures={"outage_s": rest["drain"], "others": {"pod-kill": rest["pod-kill"]}}, earlier=(PLANNED,)
+    )
+    parts = [msgspec.structs.replace(found, shard=f"{n}/2", findings=(part,)) for n, part in enumerate((first, second), start=1)]
+    (merged,) = merge(parts).findings
+    assert merged.summary == one.summary and set(merged.earlier) == set(one.earlier)
+
+
+def test_other_faults_in_words() -> None:
+    """One of each sort, what has no end first; of many only how many."""
+    outages = [("node-pause", 90.0), ("drain", 6.0), ("pod-kill", 5.0), ("oom-kill", 7.0), ("rollout", None)]
+    rest = others(outages, "node-power-loss")
+    assert rest == {"rollout": None, "drain": 6.0, "oom-kill": 7.0} and list(rest) == ["rollout", "oom-kill", "drain"]
+    assert words({"others": rest}) == "; also during rollout, oom-kill (7 s) and drain (6 s)"
+    assert words({"others": {**rest, "scale-down": 2.0}}) == "; also during rollout, oom-kill (7 s) and 2 more"
+    assert words({}) == ""
