@@ -11,8 +11,6 @@ from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj, get
 
-SCALED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
-"""Kinds with a scale subresource that autoscalers set."""
 SCALED_OBJECT = "scaledobject.keda.sh/name"
 """Label of what KEDA makes: the name of its ScaledObject."""
 PAUSED, PAUSED_AT = "autoscaling.keda.sh/paused", "autoscaling.keda.sh/paused-replicas"
@@ -51,10 +49,6 @@ class Autoscaler(NamedTuple):
         return min(max(replicas, self.minimum), self.maximum)
 
 
-def ident(obj: Obj) -> str:
-    """Return ``Kind/namespace/name`` of a workload, as autoscalers name their targets."""
-    meta = obj["metadata"]
-    return f"{obj['kind']}/{meta.get('namespace', 'default')}/{meta.get('name', '')}"
 
 
 def autoscaler(obj: Obj) -> Autoscaler:

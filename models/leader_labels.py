@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import labels, name, namespace, terminating, uid
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
 from kchaos.models.node.assumptions import Assumptions
-from kchaos.models.serving_pods import workload_of
 
 RETRY_S = 1.0
 
@@ -72,7 +72,7 @@ class Leaders:
     def _pods(self, key: str) -> list[Obj]:
         space = key.partition("/")[0]
         pods = (pod for at, pod in self._store.table("pods").items() if at.startswith(space + "/") and pod["spec"].get("nodeName"))
-        return [pod for pod in pods if workload_of(self._store, pod).partition("/")[2] == key]
+        return [pod for pod in pods if workload_id(pod, self._store.get).partition("/")[2] == key]
 
     def look(self) -> None:
         """See who serves, and let the pods label themselves accordingly."""

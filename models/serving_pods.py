@@ -4,23 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from kchaos.models.api.pods import controller_of, name, namespace, ready, terminating
+from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Event, Store
-
-
-def workload_of(store: Store, pod: Obj) -> str:
-    """Return ``Kind/namespace/name`` of the workload a pod belongs to: the Deployment rather than its ReplicaSet, the pod itself if it has none."""
-    ref = controller_of(pod)
-    space = namespace(pod)
-    if ref is None or ref["kind"] == "Node":  # a static pod is its node's, and nobody else's
-        return f"Pod/{space}/{name(pod)}"
-    if ref["kind"] == "ReplicaSet":
-        owner = store.get("replicasets", f"{space}/{ref['name']}")
-        above = controller_of(owner) if owner is not None else None
-        if above is not None:
-            return f"{above['kind']}/{space}/{above['name']}"
-    return f"{ref['kind']}/{space}/{ref['name']}"
 
 
 class Members:
@@ -41,7 +28,7 @@ class Members:
                 self._place(key, pod)
 
     def _place(self, key: str, pod: Obj) -> None:
-        workload, node = workload_of(self._store, pod), pod["spec"]["nodeName"]
+        workload, node = workload_id(pod, self._store.get), pod["spec"]["nodeName"]
         self._home[key] = (workload, node)
         self._counts.setdefault(workload, (0, 0))
         self._dirty[key] = None

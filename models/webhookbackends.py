@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 from kchaos.models.api.pods import labels, name, namespace
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
 from kchaos.models.security.webhooks import Backends
-from kchaos.models.serving_pods import workload_of
 
 OWNERS = ("deployments", "statefulsets", "daemonsets", "replicasets", "replicationcontrollers")
 Reach = Callable[[str, str], str]
@@ -52,7 +52,7 @@ class PodBackends(Backends):
         space = workload.split("/")[1]
         for key, pod in sorted(self._store.table("pods").items()):
             node = pod["spec"].get("nodeName")
-            if node and key.startswith(space + "/") and workload_of(self._store, pod) == workload and not self._pod(key, node):
+            if node and key.startswith(space + "/") and workload_id(pod, self._store.get) == workload and not self._pod(key, node):
                 return True
         return False
 

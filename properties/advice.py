@@ -16,18 +16,17 @@ from kchaos.models.autoscalers import autoscaler_of
 from kchaos.models.controllers.daemonset_decide import node_fits
 from kchaos.models.controllers.deployment_rolling import bounds
 from kchaos.models.datastores import Store, pod_spec, store
+from kchaos.models.faults.catalog import faults_with
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
+from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import API, SCHEDULER, cause_told, remedy, told
 from kchaos.properties.common import workload_of
-from kchaos.properties.disruption import THROUGH_ALL
 
 _PLURAL = {
     "Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets", "ReplicaSet": "replicasets",
     "ReplicationController": "replicationcontrollers", "Pod": "pods",
 }  # fmt: skip
 
-NODES = {"zone-power-loss", "node-power-loss", "drain", "node-pause", "network-partition", "out-of-service"}
-ROLLS = {"rollout", "rollback", "slow-start", "image-pull-failure"}
 TWO_AT_ONCE = "two faults at once are more than is claimed"
 SEVERAL_NODES = "a cut through the whole cluster takes several nodes at once, which is more than is claimed"
 LEAVING_S = 5.0
@@ -229,33 +228,33 @@ def of_outage(context: Context, workload: str, faults: Iterable[dict[str, Any]],
     """Return what to change for a workload of two or more of which none served. ``before``: how its pods were spread."""
     names = {one["name"] for one in faults}
     obj = workload_object(context, workload)
-    if obj is not None and names & ROLLS:
+    if obj is not None and names & faults_with(Trait.ROLLS):
         if why := lets_all_go(context, obj):
             return why
         return "" if all("readinessProbe" in one for one in containers_of(obj)) else READY_TOO_EARLY
-    if obj is not None and names & NODES and (claim := one_node(context, obj)):
+    if obj is not None and names & faults_with(Trait.TAKES_NODE) and (claim := one_node(context, obj)):
         return remedy("one disk for all", claim=claim)
-    if obj is not None and names & NODES and (place := only_place(context, obj, names)):
+    if obj is not None and names & faults_with(Trait.TAKES_NODE) and (place := only_place(context, obj, names)):
         return remedy("kept in one place", place=place, more=BORNE)
-    return _of_nodes(names, before) if names & NODES else ""
+    return _of_nodes(names, before) if names & faults_with(Trait.TAKES_NODE) else ""
 
 
 def of_quorum(context: Context, workload: str, faults: list[dict[str, Any]], before: Spread = UNKNOWN) -> str:
     """Return what to change for a workload of which fewer than a quorum served."""
     names = {one["name"] for one in faults}
-    if names & set(THROUGH_ALL):
+    if names & faults_with(Trait.SPLITS_CLUSTER):
         return SEVERAL_NODES
     if len(faults) > 1 and names != {"drain"}:
         return TWO_AT_ONCE
     if len(faults) > 1:
         return _of_drains(context, workload)
     obj = workload_object(context, workload) or {}
-    if names & NODES and (place := only_place(context, obj, names)):
+    if names & faults_with(Trait.TAKES_NODE) and (place := only_place(context, obj, names)):
         return remedy("kept in one place", place=place, more=BORNE)
     if "zone-power-loss" in names:
         return remedy("members in few zones") if before.zones < 3 else ""
     want = int(get(obj, "spec", "replicas", default=1))
-    return remedy("members on few nodes") if names & NODES and before.nodes < want else ""
+    return remedy("members on few nodes") if names & faults_with(Trait.TAKES_NODE) and before.nodes < want else ""
 
 
 def _of_drains(context: Context, workload: str) -> str:
@@ -273,7 +272,7 @@ def _of_drains(context: Context, workload: str) -> str:
 
 def of_two(context: Context, workload: str, faults: list[dict[str, Any]], want: int) -> str:
     """Return what to change where only two faults at once take all of ``want`` pods."""
-    if any(one["name"] in THROUGH_ALL for one in faults):
+    if any(one["name"] in faults_with(Trait.SPLITS_CLUSTER) for one in faults):
         return SEVERAL_NODES
     if want >= 2 and all(one["name"] == "drain" for one in faults):
         return "; ".join(one for one in (TWO_AT_ONCE, _of_drains(context, workload)) if one)

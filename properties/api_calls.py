@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import object_id
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, fault_words
@@ -266,7 +267,7 @@ def _role(binding: Obj) -> str:
 def _place(context: Context, account: str, workload: str, role: Obj | None) -> str:
     """Return where the remedy belongs: the role that comes nearest, else the service account, else the workload."""
     if role is not None:
-        return f"{role['kind']}/{role['metadata'].get('namespace', '')}/{role['metadata']['name']}"
+        return object_id(role)
     if not account.endswith("/default") and context.view.get("serviceaccounts", account) is not None:
         return f"ServiceAccount/{account}"
     return workload

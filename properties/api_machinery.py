@@ -6,10 +6,11 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Violation
 from kchaos.history.record import Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import declare, everywhere, folded, ident
+from kchaos.properties.common import declare, everywhere, folded
 
 
 class _Versions(BaseMonitor):
@@ -25,14 +26,14 @@ class _Versions(BaseMonitor):
     def _check(self, entry: Write) -> Iterable[Violation]:
         if entry.rv <= self._last:
             text = f"resourceVersion went from {self._last} to {entry.rv}"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="versions")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="versions")
         self._last = entry.rv
         if entry.type == "MODIFIED" and entry.prev is not None:
             before = {**entry.prev, "metadata": {**entry.prev["metadata"], "resourceVersion": ""}}
             after = {**entry.obj, "metadata": {**entry.obj["metadata"], "resourceVersion": ""}}
             if before == after:
                 text = f"{entry.actor} wrote it without changing anything, and its version rose"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root=f"no-op {entry.resource}")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root=f"no-op {entry.resource}")
 
 
 def _generation(context: Context, entry: Write) -> Iterable[Violation]:
@@ -45,13 +46,13 @@ def _generation(context: Context, entry: Write) -> Iterable[Violation]:
     deleted = bool(new["metadata"].get("deletionTimestamp")) and not old["metadata"].get("deletionTimestamp")
     if spec and new.get("status") != old.get("status") and not deleted:
         text = f"one write by {entry.actor} changed spec and status"
-        yield Violation(t=entry.t, object=ident(new), summary=text, root="spec and status")
+        yield Violation(t=entry.t, object=short_id(new), summary=text, root="spec and status")
     # the controller writes its revision annotation through the status, which counts nothing; everybody else's annotations count
     counts = noted and entry.actor != "deployment-controller" and new.get("status") == old.get("status")
     expected = 1 if spec or deleted or counts else 0
     if grown != expected and not (noted and grown == 1):
         text = f"metadata.generation grew by {grown}, expected {expected} (written by {entry.actor})"
-        yield Violation(t=entry.t, object=ident(new), summary=text, root="generation")
+        yield Violation(t=entry.t, object=short_id(new), summary=text, root="generation")
 
 
 def _deletion(context: Context, entry: Write) -> Iterable[Violation]:
@@ -65,14 +66,14 @@ def _deletion(context: Context, entry: Write) -> Iterable[Violation]:
         ]
         if held:
             text = f"removed by {entry.actor} while finalizers were left: {', '.join(held)}"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="finalizers")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="finalizers")
         return
     old, new = before.get("deletionTimestamp"), after.get("deletionTimestamp")
     if old and not new:
-        yield Violation(t=entry.t, object=ident(entry.obj), summary="deletion was taken back", root="undeleted")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary="deletion was taken back", root="undeleted")
     elif old and new and parse(new) > parse(old):
         text = f"the grace period was lengthened from {old} to {new}"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="grace")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="grace")
 
 
 def _immutable(context: Context, entry: Write) -> Iterable[Violation]:
@@ -81,7 +82,7 @@ def _immutable(context: Context, entry: Write) -> Iterable[Violation]:
     changed = [field for field in ("data", "binaryData", "stringData", "immutable") if entry.prev.get(field) != entry.obj.get(field)]
     if changed:
         text = f"is immutable, and {entry.actor} changed its {changed[0]}"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="immutable")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="immutable")
 
 
 class _Uids(BaseMonitor):
@@ -97,10 +98,10 @@ class _Uids(BaseMonitor):
     def _check(self, entry: Write) -> Iterable[Violation]:
         uid = entry.obj["metadata"].get("uid", "")
         if entry.type == "DELETED":
-            self._gone[uid] = ident(entry.obj)
+            self._gone[uid] = short_id(entry.obj)
         elif uid in self._gone:
             text = f"uid {uid} was used before by {self._gone[uid]}"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="uid")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="uid")
 
 
 def everywhere_bound(

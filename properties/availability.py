@@ -11,6 +11,7 @@ from typing import Any
 
 from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
+from kchaos.models.faults.catalog import weakness_of
 from kchaos.models.node.static_pods import is_mirror
 from kchaos.properties.advice import (
     READY_TOO_EARLY,
@@ -26,7 +27,7 @@ from kchaos.properties.advice import (
 )
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare, workload_of
-from kchaos.properties.disruption import BEYOND, SORTS, TOO_EARLY, Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import BEYOND, TOO_EARLY, Handlers, UnderFaults, fault_words
 from kchaos.properties.during_faults import killed
 from kchaos.properties.single_pod import BARE, BY_HAND, of_single, only_votes
 
@@ -164,7 +165,7 @@ class _Outage(UnderFaults):
         return bool(self.settings_of(workload).get("manual_start"))
 
     def _class(self) -> str:
-        return "+".join(sorted({SORTS.get(one["name"], one["name"]) for one in self.faults}))
+        return "+".join(sorted({weakness_of(one["name"]) for one in self.faults}))
 
     def _held(self, start: float, end: float) -> bool:
         """Tell whether a time ended because the fault was healed: it has no end of its own. What only starts slowly starts in the end."""

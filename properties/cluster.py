@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import Context, Guarantee, Violation
 from kchaos.history.record import Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import ended, labels, ready, terminating
 from kchaos.models.api.quantity import canonical, milli
 from kchaos.models.api.resources import BY_PLURAL, by_kind
@@ -14,7 +15,7 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
 from kchaos.models.apiserver.quota import pod_resources
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded, ident
+from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded
 from kchaos.properties.stale_views import Sighted
 
 
@@ -29,7 +30,7 @@ def _garbage(context: Context, entry: Write) -> Iterable[Violation]:
         owner = context.view.get(kind.plural, f"{space}/{ref['name']}" if kind.namespaced else ref["name"])
         if owner is not None and owner["metadata"]["uid"] == ref["uid"] and not terminating(owner):
             text = f"was collected as garbage while its owner {ref['kind']} {ref['name']} is alive"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="living owner")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="living owner")
 
 
 class _Collected(Sighted):
@@ -47,10 +48,10 @@ class _Collected(Sighted):
                 held = one["metadata"].get("finalizers") or ()
                 if refs and len(known) == len(refs) and not any(ref["uid"] in alive for ref in refs) and not terminating(one):
                     text = f"is left although its owner {refs[0]['kind']} {refs[0]['name']} has gone"
-                    yield Violation(t=t, object=ident(one), summary=text, root="left over")
+                    yield Violation(t=t, object=short_id(one), summary=text, root="left over")
                 elif terminating(one) and held and all(name in (FOREGROUND, ORPHAN) for name in held):
                     text = f"is still being deleted: nobody took its finalizer {held[0]} away"
-                    yield Violation(t=t, object=ident(one), summary=text, root="left over")
+                    yield Violation(t=t, object=short_id(one), summary=text, root="left over")
 
 
 def _namespaces(context: Context, entry: Write) -> Iterable[Violation]:
@@ -59,7 +60,7 @@ def _namespaces(context: Context, entry: Write) -> Iterable[Violation]:
     namespace = context.view.get("namespaces", entry.obj["metadata"]["namespace"])
     if namespace is not None and terminating(namespace):
         text = f"was created by {entry.actor} in a namespace that is being deleted"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="terminating namespace")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="terminating namespace")
 
 
 def _quota(context: Context, entry: Write) -> Iterable[Violation]:
@@ -72,7 +73,7 @@ def _quota(context: Context, entry: Write) -> Iterable[Violation]:
         grew = milli(used.get(name, 0)) > milli(before.get(name, 0))
         if grew and milli(used.get(name, 0)) > milli(limit) and entry.actor == "kube-apiserver":
             text = f"{name}: {used[name]} used of {limit}"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="quota")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="quota")
 
 
 def _namespaces_go(context: Context, t: float) -> Iterable[Violation]:
@@ -82,8 +83,8 @@ def _namespaces_go(context: Context, t: float) -> Iterable[Violation]:
             continue
         left = [(plural, one) for plural in BY_PLURAL for key, one in context.view.table(plural).items() if key.startswith(name + "/")]
         if not any(one["metadata"].get("finalizers") for _, one in left):
-            told = f"{len(left)} objects are left in it, such as {ident(left[0][1])}" if left else "nothing is left in it"
-            yield Violation(t=t, object=ident(namespace), summary=f"is still being deleted; {told}", root="namespace stays")
+            told = f"{len(left)} objects are left in it, such as {short_id(left[0][1])}" if left else "nothing is left in it"
+            yield Violation(t=t, object=short_id(namespace), summary=f"is still being deleted; {told}", root="namespace stays")
 
 
 class _Used(Sighted):
@@ -121,7 +122,7 @@ class _Used(Sighted):
             for name, limit in (quota["spec"].get("hard") or {}).items():
                 if total.get(name, 0) > milli(limit):
                     text = f"was made, and {name} is then {canonical(total[name])}; quota {quota['metadata']['name']} allows {limit}"
-                    yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="quota")
+                    yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="quota")
 
     def _charged(self, pod: Obj, t: float) -> bool:
         """Tell whether a pod counts: it has not ended, nor is it past its grace period (QuotaV1Pod)."""
@@ -165,7 +166,7 @@ class _Written(Sighted):
             if since is None or entry.t - since > SEEN_S:
                 state = "is not ready" if same else "has gone"
                 text = f"its endpoints were written with {ref['name']} as ready, which {state}"
-                yield Violation(t=entry.t, object=ident(found), summary=text, root="endpoint conditions")
+                yield Violation(t=entry.t, object=short_id(found), summary=text, root="endpoint conditions")
 
 
 def _endpoints(context: Context, t: float) -> Iterable[Violation]:
@@ -195,7 +196,7 @@ def _endpoints(context: Context, t: float) -> Iterable[Violation]:
             missing = [name for name in want if name not in have]
             extra = [name for name in have if name not in want]
             text = f"endpoints are not the ready pods: missing {missing or 'none'}, too many {extra or 'none'}"
-            yield Violation(t=t, object=ident(service), summary=text, root="endpoints")
+            yield Violation(t=t, object=short_id(service), summary=text, root="endpoints")
 
 
 K8S = "https://kubernetes.io/docs/concepts/"

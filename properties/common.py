@@ -7,8 +7,9 @@ from typing import Any
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Property, Violation
 from kchaos.history.record import Write
-from kchaos.models.api.pods import controller_of, phase, ready, terminating
+from kchaos.models.api.pods import phase, ready, terminating
 from kchaos.models.api.resources import BY_PLURAL
+from kchaos.models.api.workloads import workload_id
 
 SEEN_S = 5.0
 """After this long a component has seen a change (schedule noise holds a message for two seconds at most)."""
@@ -18,25 +19,11 @@ Check = Callable[[Context, Write], Iterable[Violation]]
 End = Callable[[Context, float], Iterable[Violation]]
 
 
-def ident(obj: Obj) -> str:
-    """Return ``Deployment/shop/web``, or ``Node/node-1``."""
-    meta = obj["metadata"]
-    space = meta.get("namespace")
-    return f"{obj['kind']}/{space}/{meta['name']}" if space else f"{obj['kind']}/{meta['name']}"
 
 
 def workload_of(context: Context, pod: Obj) -> str:
     """Return the user's own object behind a pod: its Deployment rather than its ReplicaSet."""
-    ref = controller_of(pod)
-    if ref is None or ref["kind"] == "Node":  # a static pod is its node's, and nobody else's
-        return ident(pod)
-    space = pod["metadata"].get("namespace", "")
-    if ref["kind"] == "ReplicaSet":
-        owner = context.view.get("replicasets", f"{space}/{ref['name']}")
-        above = controller_of(owner) if owner else None
-        if above is not None:
-            return f"{above['kind']}/{space}/{above['name']}"
-    return f"{ref['kind']}/{space}/{ref['name']}"
+    return workload_id(pod, context.view.get)
 
 
 def begins_deletion(entry: Write) -> bool:

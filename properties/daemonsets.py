@@ -6,13 +6,14 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import active, condition, controller_of, labels, ready, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.controllers.daemonset_decide import should_run, target_of, with_tolerations
 from kchaos.properties.advice import of_refusal
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, ident
+from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare
 from kchaos.properties.pending_reasons import Refused
 from kchaos.properties.stale_views import Sighted
 from kchaos.properties.workloads import owned
@@ -47,11 +48,11 @@ class _Daemons(BaseMonitor):
             placed = min(status.get("currentNumberScheduled", 0), len(per_node))
             twice = [node for node, count in sorted(per_node.items()) if count > 1]
             if twice:
-                yield Violation(t=t, object=ident(daemon), summary=f"two pods on {twice[0]}", root="two per node")
+                yield Violation(t=t, object=short_id(daemon), summary=f"two pods on {twice[0]}", root="two per node")
             elif placed < want:
-                cause = self._told.why(ident(daemon))
+                cause = self._told.why(short_id(daemon))
                 text = f"runs on {placed} of {want} eligible nodes ({have} available)" + (f": {cause}" if cause else "")
-                yield Violation(t=t, object=ident(daemon), summary=text, root="eligible nodes", advice=of_refusal(cause))
+                yield Violation(t=t, object=short_id(daemon), summary=text, root="eligible nodes", advice=of_refusal(cause))
 
 
 class _Steps(Sighted):
@@ -132,7 +133,7 @@ class _Steps(Sighted):
             text = (
                 f"an update takes the pod on {node} away, which leaves {left} of {desired} nodes an available one (maxUnavailable {most})"
             )
-            yield Violation(t=entry.t, object=ident(owner), summary=text, root="daemons at once")
+            yield Violation(t=entry.t, object=short_id(owner), summary=text, root="daemons at once")
 
     def _lately(self, pod: Obj, t: float) -> bool:
         """Tell whether a pod became ready, or ceased to be, so short a time ago that the controller may not know."""
@@ -154,7 +155,7 @@ def _tolerates(entry: Write, owner: Obj) -> Iterable[Violation]:
     missing = [f"{key}:{effect}" for key, effect in TOLERATED.items() if (f"node.kubernetes.io/{key}", effect) not in have]
     if missing and (None, None) not in have:
         text = f"{entry.obj['metadata']['name']} was made without tolerating {', '.join(missing)}"
-        yield Violation(t=entry.t, object=ident(owner), summary=text, root="daemon tolerations")
+        yield Violation(t=entry.t, object=short_id(owner), summary=text, root="daemon tolerations")
 
 
 DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/daemonset/"

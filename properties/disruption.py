@@ -9,6 +9,8 @@ from typing import Any
 from kchaos.check.property import BaseMonitor, Context, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.tree import get
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
 
 Handlers = Mapping[str, Callable[[Mark], Iterable[Violation]]]
 
@@ -20,26 +22,9 @@ TOO_EARLY = "ready too early"
 
 FELT_S = 180.0
 """For so long a fault is felt after it was healed: pods are made anew, placed, started. What comes later comes alone."""
-AT_ONCE = (
-    "rollout", "pod-kill", "container-kill", "oom-kill", "probe-flap", "scale-up", "scale-down", "apply", "patch", "delete", "taint", "scale",
-)  # fmt: skip
-"""What is done at once; what follows is felt from then on. Other faults last until they are healed."""
-
-SORTS = {
-    "node-power-loss": "node lost", "node-pause": "node lost", "network-partition": "node lost", "out-of-service": "node lost", "disk-full": "node lost",
-    "rollout": "rollout", "rollback": "rollout", "slow-start": "rollout", "image-pull-failure": "rollout",
-    "pod-kill": "crash", "container-kill": "crash", "oom-kill": "crash", "probe-flap": "crash", "scale-up": "scaling", "scale-down": "scaling",
-    "apply": "rollout", "patch": "rollout", "delete": "crash", "scale": "scaling",
-    "overlay-loss": "network", "stale-fdb": "network", "proxy-stopped": "network", "dns-replica-dead": "network", "lease-lost": "network", "zone-partition": "network",
-    "partition-halves": "network", "partition-bridge": "network", "partition-ring": "network",
-}  # fmt: skip
-"""Faults that show one weakness of an application."""
 
 
-THROUGH_ALL = ("partition-halves", "partition-bridge", "partition-ring")
-"""Cuts through the whole cluster: they take several nodes at once, as several faults would."""
-STAGING = ("run-job",)
-"""Steps that only bring about what a fault is to meet."""
+
 
 
 def fault_words(faults: list[dict[str, Any]]) -> str:
@@ -77,13 +62,13 @@ class UnderFaults(BaseMonitor):
         return ()
 
     def _fault(self, mark: Mark) -> Iterable[Violation]:
-        if mark.data["name"] in STAGING:
+        if mark.data["name"] in faults_with(Trait.STAGING):
             return ()
         step = mark.data.get("step", -1)
         if mark.data["action"] == "injected":
-            self._together |= mark.data["name"] in THROUGH_ALL or any(until > mark.t for until in self._felt.values())
+            self._together |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER) or any(until > mark.t for until in self._felt.values())
             self.faults.append(mark.data)
-            lasts = mark.data["name"] not in AT_ONCE
+            lasts = mark.data["name"] not in faults_with(Trait.AT_ONCE)
             self._felt[step] = math.inf if lasts else mark.t + FELT_S
         elif mark.data["action"] == "healed" and self._felt.get(step) == math.inf:
             self._felt[step] = mark.t + FELT_S

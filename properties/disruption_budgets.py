@@ -6,11 +6,12 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, labels, phase, ready, terminating, uid
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, ident, stops_serving
+from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, stops_serving
 from kchaos.properties.stale_views import Sighted
 
 CONTROLLER = "disruption-controller"
@@ -47,11 +48,11 @@ class _Budgets(BaseMonitor):
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "ADDED" or (entry.prev is not None and labels(entry.prev) != labels(entry.obj)):
             for budget in self._of(entry.obj):
-                key = ident(budget)
+                key = short_id(budget)
                 self._most[key] = max(self._most.get(key, 0), self._living(budget, entry.obj))
         elif entry.type == "DELETED" or begins_deletion(entry):
             for budget in self._of(entry.obj):
-                key = ident(budget)
+                key = short_id(budget)
                 if key not in self._most:
                     self._most[key] = self._living(budget)
         if entry.prev is not None and entry.type == "MODIFIED":
@@ -71,7 +72,7 @@ class _Budgets(BaseMonitor):
             if not ready(prev) and (always or healthy >= wanted > 0):
                 continue  # what is not ready takes no availability away (KEP-3017)
             text = f"was evicted although {budget['metadata']['name']} allows {status.get('disruptionsAllowed', 0)} disruptions"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="budget")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="budget")
 
     def _status(self, entry: Write) -> Iterable[Violation]:
         if entry.prev is None or entry.type != "MODIFIED" or entry.obj.get("status") == entry.prev.get("status"):
@@ -82,10 +83,10 @@ class _Budgets(BaseMonitor):
         """A pod whose eviction was granted is not healthy any more, until it is seen to go."""
         status = entry.obj["status"]
         healthy, granted = status.get("currentHealthy", 0), len(status.get("disruptedPods") or ())
-        most = max(self._most.get(ident(entry.obj), 0), self._living(entry.obj))
+        most = max(self._most.get(short_id(entry.obj), 0), self._living(entry.obj))
         if granted and healthy + granted > most:
             text = f"counts {healthy} healthy pods beside {granted} whose eviction it granted, and there were never more than {most}"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="granted")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="granted")
 
 
 class _Counted(Sighted):
@@ -115,12 +116,12 @@ class _Counted(Sighted):
         most = len({uid(pod): None for pod in (*fell, *(pod for pod in mine if self._well(pod, entry.t)))})
         if healthy > most:
             text = f"counts {healthy} healthy pods, and {most} are ready"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="healthy")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="healthy")
         failed = (condition(entry.obj, "DisruptionAllowed") or {}).get("reason") == "SyncFailed"
         right = 0 if failed or not status.get("expectedPods", 0) else max(0, healthy - desired)
         if status.get("disruptionsAllowed", 0) != right:
             text = f"allows {status.get('disruptionsAllowed', 0)} disruptions with {healthy} healthy pods of {desired} that it wants"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="allowed")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="allowed")
 
     def _well(self, pod: Obj, t: float) -> bool:
         """Tell whether a pod is ready and stays, or was and did a moment ago."""
@@ -141,7 +142,7 @@ def _charged(entry: Write, prev: Obj) -> Iterable[Violation]:
     fresh = [name for name in after.get("disruptedPods") or () if name not in (before.get("disruptedPods") or {})]
     if fresh and before.get("disruptionsAllowed", 0) < len(fresh):
         text = f"granted the eviction of {', '.join(fresh)} while it allowed {before.get('disruptionsAllowed', 0)} disruptions"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="budget")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="budget")
 
 
 PROPERTIES = (

@@ -7,12 +7,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, ended, is_true, notes_of, phase, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.node.assumptions import DEFAULTS
 from kchaos.properties.advice_texts import WAITS, remedy, told
-from kchaos.properties.common import Obj, declare, folded, ident
+from kchaos.properties.common import Obj, declare, folded
 from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
 from kchaos.properties.pending_reasons import of_pod, together
 from kchaos.properties.stale_views import Sighted
@@ -97,10 +98,10 @@ class _Counts(BaseMonitor):
         active, most = _active(self.context, job), int(job["spec"].get("parallelism", 1))
         if len(active) >= most:
             text = f"a pod was made while {len(active)} were active; parallelism is {most}"
-            yield Violation(t=entry.t, object=ident(job), summary=text, root="parallelism")
+            yield Violation(t=entry.t, object=short_id(job), summary=text, root="parallelism")
         index = notes_of(entry.obj).get(INDEX)
         if index is not None and any(notes_of(pod).get(INDEX) == index for pod in active):
-            yield Violation(t=entry.t, object=ident(job), summary=f"two active pods have the index {index}", root="index")
+            yield Violation(t=entry.t, object=short_id(job), summary=f"two active pods have the index {index}", root="index")
 
     def _job(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "DELETED":
@@ -109,14 +110,14 @@ class _Counts(BaseMonitor):
         count, had = int(status.get("succeeded", 0)), int(get(entry.prev, "status", "succeeded", default=0)) if entry.prev else 0
         seen = len(self._good.get(uid(job), {})) + self._before.get(uid(job), 0)
         if count < had:
-            yield Violation(t=entry.t, object=ident(job), summary=f"status.succeeded falls from {had} to {count}", root="falls")
+            yield Violation(t=entry.t, object=short_id(job), summary=f"status.succeeded falls from {had} to {count}", root="falls")
         if count > seen:
             text = f"status.succeeded is {count}, and only {seen} pods have succeeded"
-            yield Violation(t=entry.t, object=ident(job), summary=text, root="counted twice")
+            yield Violation(t=entry.t, object=short_id(job), summary=text, root="counted twice")
         want = job["spec"].get("completions")
         before = entry.prev is not None and is_true(entry.prev, "Complete")
         if is_true(job, "Complete") and not before and want is not None and count < want and not job["spec"].get("successPolicy"):
-            yield Violation(t=entry.t, object=ident(job), summary=f"Complete with {count} of {want} completions", root="too few")
+            yield Violation(t=entry.t, object=short_id(job), summary=f"Complete with {count} of {want} completions", root="too few")
 
     def finish(self, t: float) -> Iterable[Violation]:
         """At rest every pod that has ended was counted: its finalizer has gone (KEP-2307)."""
@@ -124,7 +125,7 @@ class _Counts(BaseMonitor):
             job = _job_of(self.context, pod)
             if job is not None and ended(pod) and FINALIZER in (pod["metadata"].get("finalizers") or ()) and not _made_late(job, pod):
                 text = f"{pod['metadata']['name']} has ended and is not counted: it still has the finalizer {FINALIZER}"
-                yield Violation(t=t, object=ident(job), summary=text, root="not counted")
+                yield Violation(t=t, object=short_id(job), summary=text, root="not counted")
 
 
 def _retries(context: Context, entry: Write) -> Iterable[Violation]:
@@ -139,7 +140,7 @@ def _tried_again(context: Context, entry: Write) -> Iterable[Violation]:
     failed, limit = int(get(job, "status", "failed", default=0)), int(job["spec"].get("backoffLimit", 6))
     if failed > limit:
         yield Violation(
-            t=entry.t, object=ident(job), summary=f"a pod was made after {failed} failures; backoffLimit is {limit}", root="retries"
+            t=entry.t, object=short_id(job), summary=f"a pod was made after {failed} failures; backoffLimit is {limit}", root="retries"
         )
 
 
@@ -155,7 +156,7 @@ def _gives_up(context: Context, entry: Write) -> Iterable[Violation]:
     failed, limit = int(get(job, "status", "failed", default=0)), int(job["spec"].get("backoffLimit", 6))
     if failed <= limit:
         text = f"given up after {failed} failures; backoffLimit is {limit}"
-        yield Violation(t=entry.t, object=ident(job), summary=text, root="gives up")
+        yield Violation(t=entry.t, object=short_id(job), summary=text, root="gives up")
 
 
 def _runs_of(context: Context, cron_uid: str, space: str) -> Iterator[Obj]:
@@ -252,7 +253,7 @@ class _Ends(UnderFaults):
     def _run_s(self, job: Obj) -> float:
         """Return how long one of its pods runs."""
         table = self.context.settings.get("workloads", {})
-        names = (ident(job).partition("/")[2], self._object(job).partition("/")[2], "*")
+        names = (short_id(job).partition("/")[2], self._object(job).partition("/")[2], "*")
         return float(next((table[one]["run_s"] for one in names if "run_s" in table.get(one, {})), DEFAULTS.run_s))
 
     def _late(self, job: Obj) -> Iterable[Violation]:
@@ -276,7 +277,7 @@ class _Ends(UnderFaults):
         """Return the user's own object: the CronJob of a Job that was made from one."""
         refs = job["metadata"].get("ownerReferences") or ()
         owner = next((ref["name"] for ref in refs if ref["kind"] == "CronJob"), None)
-        return f"CronJob/{job['metadata']['namespace']}/{owner}" if owner is not None else ident(job)
+        return f"CronJob/{job['metadata']['namespace']}/{owner}" if owner is not None else short_id(job)
 
     def _failed(self, job: Obj, failed: Obj, since: float) -> Violation:
         reason, limit = failed.get("reason", ""), int(job["spec"].get("backoffLimit", 6))
@@ -314,7 +315,7 @@ class _Ends(UnderFaults):
         if found is not None and found["status"] == "False":
             return str(found.get("message", ""))
         meta = pod["metadata"]
-        return self._told.get(f"{meta['namespace']}/{meta['name']}") or of_pod(self.context, pod, ident(pod))
+        return self._told.get(f"{meta['namespace']}/{meta['name']}") or of_pod(self.context, pod, short_id(pod))
 
 
 _KILLED = re.compile(r"exit code (?:137|143)\b")

@@ -14,9 +14,10 @@ from typing import Any
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import labels, ready
 from kchaos.models.api.selectors import compile_selector
-from kchaos.properties.common import Obj, declare, ident
+from kchaos.properties.common import Obj, declare
 from kchaos.properties.disruption import UnderFaults
 
 SERVICE = "kubernetes.io/service-name"
@@ -118,11 +119,11 @@ class _Addresses(_Packets):
                 continue
             theirs = other["spec"]
             for address in sorted(ips & set(theirs.get("clusterIPs") or [theirs.get("clusterIP")])):
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=f"has {address}, which is {key}'s", root="cluster IP")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"has {address}, which is {key}'s", root="cluster IP")
             held = {(port.get("protocol", "TCP"), port.get("nodePort")) for port in theirs.get("ports") or ()}
             for protocol, port in sorted(ports & held):
                 text = f"has node port {port}/{protocol}, which is {key}'s"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="node port")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="node port")
 
     def judge(self, t: float, data: Mapping[str, Any]) -> Iterable[Violation]:
         if not data["local"]:
@@ -174,12 +175,12 @@ class _Leases(BaseMonitor):
         if mine == before or not mine:
             return
         if before is not None:
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=f"had the pod subnet {before}, now {mine}", root="moved lease")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"had the pod subnet {before}, now {mine}", root="moved lease")
         self._held[entry.key] = mine
         for key, other in self._held.items():
             if key != entry.key and ip_network(mine).overlaps(ip_network(other)):
                 text = f"has the pod subnet {mine}, which overlaps {key}'s {other}"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="overlapping leases")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="overlapping leases")
 
     def _overlay(self, mark: Mark) -> Iterable[Violation]:
         self._wrong[mark.data["node"]] = mark.data["wrong"]

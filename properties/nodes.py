@@ -6,14 +6,16 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from kchaos.check.property import Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, ended, is_true, labels, terminating
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.controllers.tainteviction import tolerates
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded, ident
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
+from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded
 from kchaos.properties.stale_views import Sighted
 
-SILENCING = ("node-power-loss", "zone-power-loss", "node-pause", "network-partition", "out-of-service")
 NOTICED_S = 90.0
 """Longer than the grace period (50 s since 1.32), a renewal of the lease (10 s) before it and a pass of the monitor (5 s) after it."""
 APART_S = 9.5
@@ -45,7 +47,7 @@ class _Noticed(Sighted):
     def fault(self, mark: Mark) -> Iterable[Violation]:
         yield from super().fault(mark)
         data, step = mark.data, mark.data.get("step", -1)
-        if data["action"] == "injected" and data["name"] in SILENCING:
+        if data["action"] == "injected" and data["name"] in faults_with(Trait.SILENCES_NODE):
             target = data["args"]["target"]
             nodes = self.context.view.table("nodes")
             self._silent[step] = (tuple(name for name in nodes if target in (name, labels(nodes[name]).get(ZONE))), mark.t)
@@ -58,7 +60,7 @@ class _Noticed(Sighted):
             node = self.context.view.get("nodes", name)
             if node is not None and is_true(node, "Ready"):
                 text = f"is Ready although it has said nothing for {t - since:.0f} s"
-                yield Violation(t=t, object=ident(node), summary=text, root="silent node")
+                yield Violation(t=t, object=short_id(node), summary=text, root="silent node")
 
 
 def _evicting(node: Obj | None) -> list[Obj]:
@@ -121,10 +123,10 @@ class _Evictions(Sighted):
         last, other = self._tainted.get(zone, (-APART_S - entry.t, ""))
         if entry.t - last < APART_S and other != entry.key:
             text = f"was tainted NoExecute {entry.t - last:.1f} s after {other} of the same zone; one in ten seconds may be"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="eviction rate")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="eviction rate")
         if self._down_s is not None and entry.t - self._down_s > 2 * SEEN_S:
             text = f"was tainted NoExecute although no node has been ready for {entry.t - self._down_s:.0f} s"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="all zones down")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="all zones down")
         self._tainted[zone] = (entry.t, entry.key)
 
     # -- pods ----------------------------------------------------------------------------------------------------------
@@ -145,7 +147,7 @@ class _Evictions(Sighted):
             if due and due[0][1]
             else "no taint asks for it"
         )
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=f"was evicted from {name}: {told}", root="evicted too early")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"was evicted from {name}: {told}", root="evicted too early")
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         if mark.data["name"] == "heal":
@@ -166,7 +168,7 @@ class _Evictions(Sighted):
                 begun = max(since, stamp - self.context.facts.get("epoch_s", 0.0))
                 if stays is not None and t > begun + stays + LATE_S:
                     text = f"is still on {name}, {t - begun:.0f} s after {taint['key']}, which it tolerates for {stays:g} s"
-                    yield Violation(t=t, object=ident(pod), summary=text, root="evicted too late")
+                    yield Violation(t=t, object=short_id(pod), summary=text, root="evicted too late")
 
 
 def _node_conditions(context: Context, t: float) -> Iterable[Violation]:
@@ -175,9 +177,9 @@ def _node_conditions(context: Context, t: float) -> Iterable[Violation]:
         left = [taint["key"] for taint in node["spec"].get("taints") or () if taint["key"] in OURS]
         if found is not None and found["status"] != "True":
             text = f"is still not ready after healing: Ready is {found['status']}"
-            yield Violation(t=t, object=ident(node), summary=text, root="node recovery")
+            yield Violation(t=t, object=short_id(node), summary=text, root="node recovery")
         elif left:
-            yield Violation(t=t, object=ident(node), summary=f"is ready again, and still has the taint {left[0]}", root="node recovery")
+            yield Violation(t=t, object=short_id(node), summary=f"is ready again, and still has the taint {left[0]}", root="node recovery")
 
 
 K8S = "https://kubernetes.io/docs/concepts/"

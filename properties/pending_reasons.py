@@ -7,12 +7,13 @@ from collections.abc import Iterable
 
 from kchaos.check.property import Context, Violation
 from kchaos.history.record import Mark
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import controller_of, ended
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.node.assumptions import DEFAULTS, probe_times
-from kchaos.properties.common import Obj, ident, workload_of
+from kchaos.properties.common import Obj, workload_of
 
 PATIENCE_S = 600
 """Nobody means a container to wait longer than this before it is asked whether it is ready."""
@@ -110,7 +111,7 @@ class Refused:
         if data["type"] == "Warning" and data["reason"] in CREATES and "already exists" not in data["message"]:
             obj = self._context.view.get(MAKERS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
             if obj is not None:
-                self._told[workload_of(self._context, obj) if controller_of(obj) else ident(obj)] = data["message"]
+                self._told[workload_of(self._context, obj) if controller_of(obj) else short_id(obj)] = data["message"]
         return ()
 
     def why(self, workload: str) -> str:

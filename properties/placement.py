@@ -6,13 +6,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import ended, labels, terminating, uid
 from kchaos.models.api.quantity import canonical, milli
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.controllers.daemonset_decide import node_fits
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, ident
+from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare
 from kchaos.properties.stale_views import Sighted
 
 SCHEDULER = "kube-scheduler"
@@ -64,11 +65,11 @@ class _Fit(BaseMonitor):
             total = self._used[node["metadata"]["name"]][name]
             if name in free and asked[name] and total > milli(free[name]):
                 text = f"was bound to {node['metadata']['name']}, which then has {canonical(total)} {name} of {free[name]} requested"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="over-commit")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="over-commit")
         for taint in node["spec"].get("taints") or ():
             if taint["effect"] == "NoSchedule" and not _tolerated(entry.obj, taint) and not _fresh(taint):
                 text = f"was bound to {node['metadata']['name']} in spite of taint {taint['key']}"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="taint")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="taint")
 
 
 def _fresh(taint: Obj) -> bool:
@@ -124,7 +125,7 @@ class _Rules(Sighted):
         found = (*self._own(pod, node, entry.t), *self._ports(pod, node), *self._apart(pod, node), *self._spread(pod, node))
         for root, why in found:
             text = f"was bound to {node['metadata']['name']}, {why}"
-            yield Violation(t=entry.t, object=ident(pod), summary=text, root=root)
+            yield Violation(t=entry.t, object=short_id(pod), summary=text, root=root)
 
     def _own(self, pod: Obj, node: Obj, t: float) -> Iterator[tuple[str, str]]:
         """Yield what the node object itself speaks against."""
@@ -210,7 +211,7 @@ def _host_ports(pod: Obj) -> Iterator[tuple[str, int]]:
 def _gates(context: Context, entry: Write) -> Iterable[Violation]:
     if _bound(entry) and entry.obj["spec"].get("schedulingGates"):
         text = f"was bound although gate {entry.obj['spec']['schedulingGates'][0]['name']} is closed"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="gates")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="gates")
 
 
 class _Preemption(Sighted):
@@ -236,7 +237,7 @@ class _Preemption(Sighted):
         waiting += [priority for t, priority in self._waited.values() if entry.t - t <= SEEN_S]
         if not any(priority > mine for priority in waiting):
             text = f"was preempted (priority {mine}), and no pod of a higher priority waits"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="preemption")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="preemption")
 
 
 def _waits(pod: Obj) -> bool:

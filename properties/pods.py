@@ -7,10 +7,13 @@ from typing import Any, NamedTuple
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, is_true, phase, ready
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
-from kchaos.properties.common import declare, folded, ident, running_at_start
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
+from kchaos.properties.common import declare, folded, running_at_start
 from kchaos.properties.stale_views import Sighted
 
 _RANK = {"Pending": 0, "Running": 1, "Succeeded": 2, "Failed": 2}
@@ -21,10 +24,10 @@ def _one_node(context: Context, entry: Write) -> Iterable[Violation]:
         return
     before, after = entry.prev["spec"].get("nodeName"), entry.obj["spec"].get("nodeName")
     if before and before != after:
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=f"moved from {before} to {after}", root="moved")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"moved from {before} to {after}", root="moved")
     old, new = phase(entry.prev), phase(entry.obj)
     if _RANK.get(new, 0) < _RANK.get(old, 0) or (old != new and _RANK.get(old) == 2):
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=f"phase went from {old} back to {new}", root="phase")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"phase went from {old} back to {new}", root="phase")
 
 
 def _restart_counts(context: Context, entry: Write) -> Iterable[Violation]:
@@ -35,7 +38,7 @@ def _restart_counts(context: Context, entry: Write) -> Iterable[Violation]:
         for one in (entry.obj.get("status") or {}).get(key) or ():
             if one.get("restartCount", 0) < old.get(one["name"], 0):
                 text = f"container {one['name']}: restartCount fell from {old[one['name']]} to {one.get('restartCount', 0)}"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="restarts")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="restarts")
 
 
 def _ready_means_ready(context: Context, entry: Write) -> Iterable[Violation]:
@@ -46,10 +49,10 @@ def _ready_means_ready(context: Context, entry: Write) -> Iterable[Violation]:
     gates = [g["conditionType"] for g in entry.obj["spec"].get("readinessGates") or () if not is_true(entry.obj, g["conditionType"])]
     if late or gates:
         text = f"Ready although {', '.join([*late, *gates])} is not"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="ready")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="ready")
     found = condition(entry.obj, "ContainersReady")
     if found is not None and found["status"] != "True":
-        yield Violation(t=entry.t, object=ident(entry.obj), summary="Ready although ContainersReady is not", root="ready")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary="Ready although ContainersReady is not", root="ready")
 
 
 def _init_first(context: Context, entry: Write) -> Iterable[Violation]:
@@ -66,7 +69,7 @@ def _init_first(context: Context, entry: Write) -> Iterable[Violation]:
             continue
         if (state.get("terminated") or {}).get("exitCode", 1) != 0:
             text = f"{started[0]} runs although init container {one['name']} has not succeeded"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="init")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="init")
 
 
 class _Lives(BaseMonitor):
@@ -157,7 +160,7 @@ class _BackOff(Sighted):
         return {**super().marks(), "container": self._seen, "pod": self._anew}
 
     def fault(self, mark: Mark) -> Iterable[Violation]:
-        if mark.data["name"] in REBOOTS:
+        if mark.data["name"] in faults_with(Trait.CUTS_POWER):
             self._lives.clear()  # a kubelet remembers back-offs while it runs
         return super().fault(mark)
 
@@ -190,7 +193,6 @@ class _Life(NamedTuple):
 
 
 FIRST_S, LONGEST_S, RESET_S = 10.0, 300.0, 600.0
-REBOOTS = ("node-power-loss", "zone-power-loss", "out-of-service")
 SAFETY = "https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/"
 PROPERTIES = (
     declare("KC012", "12", "one-node", "A pod is bound to one node for life and its phase only advances.",

@@ -6,12 +6,13 @@ from collections.abc import Iterable
 
 from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, ended, is_true, ready, terminating
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.properties.advice import all_drained, of_drain, of_placement, of_refusal, of_rollout, placement
 from kchaos.properties.advice_texts import WAITS, remedy, told
-from kchaos.properties.common import Obj, declare, folded, ident, workload_of
+from kchaos.properties.common import Obj, declare, folded, workload_of
 from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
 from kchaos.properties.jobs import run_of_cron
 from kchaos.properties.pending_reasons import Refused, Room, of_pod, together
@@ -116,7 +117,7 @@ class _Rollouts(UnderFaults):
             return ()
         obj = self.context.view.get(STALLED.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
         if obj is not None:
-            owner = ident(obj) if data["kind"] == "Deployment" else workload_of(self.context, obj)
+            owner = short_id(obj) if data["kind"] == "Deployment" else workload_of(self.context, obj)
             self._told.setdefault(owner, {})[data["reason"]] = data["message"]
         return ()
 
@@ -280,7 +281,7 @@ class _ComesUp(UnderFaults):
         for plural in ("deployments", "statefulsets", "replicasets", "replicationcontrollers"):
             for obj in self.context.view.table(plural).values():
                 if controller_of(obj) is None and not terminating(obj) and not obj["spec"].get("paused"):
-                    yield ident(obj)
+                    yield short_id(obj)
 
 
 def _unplaced(context: Context) -> list[Obj]:

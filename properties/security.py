@@ -9,11 +9,12 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.tree import get
 from kchaos.models.security.bootstrap import bootstrap_objects
 from kchaos.properties.api_machinery import everywhere_bound
-from kchaos.properties.common import Obj, declare, folded, ident
+from kchaos.properties.common import Obj, declare, folded
 from kchaos.properties.rbac_oracle import Rights
 
 REVOKED_S = 1.0
@@ -54,7 +55,7 @@ class _InOrder(BaseMonitor):
         self._users[data["actor"]] = data["user"]
         if write is not None and data["code"] in (401, 403) and write.t == mark.t:
             text = f"{_asked(mark)} was refused with {data['code']} at {data['stage']}, and {write.resource} {write.key} is written"
-            yield Violation(t=mark.t, object=ident(write.obj), summary=text, root="written")
+            yield Violation(t=mark.t, object=short_id(write.obj), summary=text, root="written")
         if data["code"] < 400 and data["stage"] != "complete":
             text = f"{_asked(mark)} was answered at {data['stage']}"
             yield Violation(t=mark.t, object=f"User/{data['user']}", summary=text, root="stage")
@@ -63,7 +64,7 @@ class _InOrder(BaseMonitor):
         for actor, write in self._last.items():
             if actor in self._users:
                 text = f"{self._users[actor]} wrote it, and no audit entry tells of that"
-                yield Violation(t=write.t, object=ident(write.obj), summary=text, root="unseen")
+                yield Violation(t=write.t, object=short_id(write.obj), summary=text, root="unseen")
 
 
 def _builtin() -> dict[str, dict[str, Obj]]:
@@ -115,7 +116,7 @@ class _NoEscalation(_Judging):
     def _written(self, entry: Write) -> Iterable[Violation]:
         self._last = entry
         if entry.type == "MODIFIED" and entry.prev is not None and entry.prev.get("roleRef") != entry.obj.get("roleRef"):
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=f"{entry.actor} changed its roleRef", root="roleRef")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"{entry.actor} changed its roleRef", root="roleRef")
 
     def _audited(self, mark: Mark) -> Iterable[Violation]:
         write, data = self._last, mark.data
@@ -132,7 +133,7 @@ class _NoEscalation(_Judging):
         space = write.obj["metadata"].get("namespace", "")
         if not self.rights(write).may_write(data["user"], data["groups"], write.resource, space, path, write.obj, write.prev):
             text = f"{data['user']} gave away more than it held: it may neither do all of this nor escalate or bind"
-            yield Violation(t=mark.t, object=ident(write.obj), summary=text, root="escalation")
+            yield Violation(t=mark.t, object=short_id(write.obj), summary=text, root="escalation")
 
 
 class _Granted(_Judging):
@@ -194,7 +195,7 @@ def _pods(context: Context, entry: Write) -> Iterable[Violation]:
     wrong += list(_restricted(spec)) if level == "restricted" else []
     if wrong:
         text = f"namespace {space} enforces {level}, and the pod was taken with {', '.join(wrong)}"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="pod security")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="pod security")
     for key, limits in context.view.table("limitranges").items():
         if key.startswith(space + "/"):
             for limit in limits["spec"].get("limits") or ():
@@ -209,14 +210,14 @@ def _bounds(entry: Write, limit: Obj, spec: Obj) -> Iterable[Violation]:
             mine = get(one, "resources", "limits", name)
             if mine is None or milli(mine) > milli(most):
                 text = f"container {one['name']} was taken with {name} limit {mine}, and at most {most} are allowed"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="limits")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="limits")
 
 
 def _nodes(context: Context, entry: Write) -> Iterable[Violation]:
     if entry.type != "MODIFIED" or entry.actor != "kubelet" or entry.prev is None:
         return
     if (get(entry.prev, "spec", "taints") or []) != (get(entry.obj, "spec", "taints") or []):
-        yield Violation(t=entry.t, object=ident(entry.obj), summary="a kubelet changed the taints of a Node", root="node restriction")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary="a kubelet changed the taints of a Node", root="node restriction")
 
 
 _DOCS = "https://kubernetes.io/docs/reference/access-authn-authz/"

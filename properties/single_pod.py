@@ -12,10 +12,11 @@ from kchaos.check.property import Context
 from kchaos.models.api.tree import Obj
 from kchaos.models.controllers.tainteviction import stay_s
 from kchaos.models.datastores import pod_spec
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import (
     BORNE,
     READY_TOO_EARLY,
-    ROLLS,
     can_surge,
     containers_of,
     database,
@@ -30,8 +31,6 @@ from kchaos.properties.advice_texts import remedy
 from kchaos.properties.disruption import TOO_EARLY
 from kchaos.properties.storage import kept_disk
 
-SILENT = {"node-power-loss", "zone-power-loss", "node-pause", "network-partition"}
-"""Faults after which nobody knows whether a node's pods still run."""
 BARE = "a bare pod"
 TAKES_ALL = "a rollout takes all pods"
 BY_HAND = ": after each start it waits for a person (manual_start in kchaos.yaml)"
@@ -71,23 +70,23 @@ def of_single(context: Context, workload: str, faults: Iterable[dict[str, Any]],
         return Cause("one pod", remedy("one pod", more="run two or more replicas"), earlier)
     if held and by_hand:
         return Cause("started by hand", remedy("started by hand"), earlier, BY_HAND)
-    if names & ROLLS and (why := lets_all_go(context, obj)):
+    if names & faults_with(Trait.ROLLS) and (why := lets_all_go(context, obj)):
         return Cause(TAKES_ALL, why, "")
     claim, program = one_node(context, obj), database(context, obj)
     surges = can_surge(context, obj)
-    if obj["kind"] == "Deployment" and names & ROLLS and surges and not claim and not all("readinessProbe" in one for one in containers_of(obj)):
+    if obj["kind"] == "Deployment" and names & faults_with(Trait.ROLLS) and surges and not claim and not all("readinessProbe" in one for one in containers_of(obj)):
         return Cause(TOO_EARLY, READY_TOO_EARLY, "")  # with one, a rollout would keep the old pod
-    if held and names & {*SILENT, "out-of-service"} and _stays(obj):
+    if held and names & faults_with(Trait.SILENCES_NODE) and _stays(obj):
         says = ": it tolerates that its node does not answer, and stays there"
         return Cause("stays on a dead node", remedy("stays on a dead node"), earlier, says)
-    if held and names & SILENT and (found := _on_a_dead_node(context, obj)):
+    if held and names & faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE) and (found := _on_a_dead_node(context, obj)):
         return found
     if program:
         return Cause("one database", remedy("one database", program=program), earlier)
     if claim:
         return Cause("one pod with a disk", remedy("one pod with a disk", claim=claim), earlier)
     if place := only_place(context, obj, names):
-        says = "" if surges or not names & ROLLS else ": a new one can't run beside it on its node (hostPort, hostNetwork or anti-affinity)"
+        says = "" if surges or not names & faults_with(Trait.ROLLS) else ": a new one can't run beside it on its node (hostPort, hostNetwork or anti-affinity)"
         more = f", and {two_or_more(context, workload)}{BORNE}"
         return Cause("kept in one place", remedy("kept in one place", place=place, more=more), earlier, says)
     return Cause("one pod", remedy("one pod", more=two_or_more(context, workload)), earlier)
@@ -112,6 +111,6 @@ def _on_a_dead_node(context: Context, obj: Obj) -> Cause | None:
 
 def _earlier(workload: str, faults: Iterable[dict[str, Any]]) -> str:
     """Return the root that told planned faults from others, and unplanned ones of a StatefulSet from both."""
-    if all(one["planned"] for one in faults) or ROLLS & {one["name"] for one in faults}:
+    if all(one["planned"] for one in faults) or faults_with(Trait.ROLLS) & {one["name"] for one in faults}:
         return "single replica planned"
     return "single StatefulSet replica" if workload.startswith("StatefulSet/") else "single replica unplanned"

@@ -6,10 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Violation
 from kchaos.history.record import Mark
-from kchaos.properties.disruption import SORTS
-
-CLEAR = (*(name for name, sort in SORTS.items() if sort != "network"), "zone-power-loss", "drain", "run-job")
-"""Faults of nodes and containers, and operations: no request, watch, process or link of the control plane is touched by them."""
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
 
 
 class Sighted(BaseMonitor):
@@ -28,6 +26,6 @@ class Sighted(BaseMonitor):
 
     def fault(self, mark: Mark) -> Iterable[Violation]:
         """Note a fault."""
-        if mark.data["action"] == "injected" and mark.data["name"] not in (*CLEAR, *self.stands):
+        if mark.data["action"] == "injected" and mark.data["name"] not in (*faults_with(Trait.KEEPS_VIEWS_FRESH), *self.stands):
             self.sighted = False
         return ()

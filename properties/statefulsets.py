@@ -6,16 +6,18 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, labels, ready, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded, ident, running_at_start, serves, stops_serving
+from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded, running_at_start, serves, stops_serving
 from kchaos.properties.stale_views import Sighted
 
 CONTROLLER = "statefulset-controller"
-POWER = ("node-power-loss", "zone-power-loss", "out-of-service")
 ZONE, OUT_OF_SERVICE = "topology.kubernetes.io/zone", "node.kubernetes.io/out-of-service"
 
 
@@ -112,7 +114,7 @@ class _Ordered(_AsSeen):
                 if (pod is None or not serves(pod)) and not self.served(owner, below, entry.t):
                     state = "does not exist" if pod is None else "is terminating" if terminating(pod) else "is not ready"
                     text = f"was created although {owner['metadata']['name']}-{below} {state}"
-                    yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="create order")
+                    yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="create order")
                     return
         elif begins_deletion(entry) and mine >= start + owner["spec"].get("replicas", 1):
             old = labels(entry.obj).get("controller-revision-hash") != _target(self.context, owner)
@@ -122,7 +124,7 @@ class _Ordered(_AsSeen):
             above = [index for index, pod in pods.items() if index > mine and wall - parse(pod["metadata"]["creationTimestamp"]) > SEEN_S]
             if above:
                 text = f"was deleted to scale down although {owner['metadata']['name']}-{above[0]} is still there"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="delete order")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="delete order")
 
 
 class _Rolling(_AsSeen):
@@ -138,7 +140,7 @@ class _Rolling(_AsSeen):
         partition = get(owner, "spec", "updateStrategy", "rollingUpdate", "partition", default=0)
         if mine < partition:
             text = f"was replaced by an update although its ordinal is below partition {partition}"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="partition")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="partition")
         target, pods = _target(self.context, owner), _siblings(self.context, owner)
         for index in range(mine + 1, end):
             pod = pods.get(index)
@@ -146,7 +148,7 @@ class _Rolling(_AsSeen):
             away = pod is None or terminating(pod) or _unready(self.context, pod, entry.t)
             if old or (away and not self.served(owner, index, entry.t)):
                 text = f"was taken down by an update before {owner['metadata']['name']}-{index} had been updated and was ready"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="update order")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="update order")
                 return
 
 
@@ -196,7 +198,7 @@ class _Identity(BaseMonitor):
 
     def _fault(self, mark: Mark) -> Iterable[Violation]:
         """Without power nothing runs, and nobody is left to say so."""
-        if mark.data["action"] == "injected" and mark.data["name"] in POWER:
+        if mark.data["action"] == "injected" and mark.data["name"] in faults_with(Trait.CUTS_POWER):
             target = mark.data["args"]["target"]
             off = {name for name, node in self.context.view.table("nodes").items() if labels(node).get(ZONE) == target} | {target}
             for here in self._running.values():
@@ -225,7 +227,7 @@ class _Identity(BaseMonitor):
                 text += ": with a grace period of 0 a pod is deleted without asking its node"
                 advice = remedy("deleted without asking")
             yield Violation(
-                t=mark.t, object=ident(owner) if owner is not None else f"Pod/{data['pod']}", summary=text, root="two of one ordinal",
+                t=mark.t, object=short_id(owner) if owner is not None else f"Pod/{data['pod']}", summary=text, root="two of one ordinal",
                 advice=advice,
             )  # fmt: skip
 
@@ -241,12 +243,12 @@ def _claims(context: Context, entry: Write) -> Iterable[Violation]:
                 continue
             if get(owner, "spec", "persistentVolumeClaimRetentionPolicy", field, default="Retain") != "Delete":
                 text = f"was made to go with {ref['kind']} {ref['name']}, although {owner['metadata']['name']} retains its claims"
-                yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="claims")
+                yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="claims")
     if entry.prev is None or not begins_deletion(entry) or entry.actor in ("user", "namespace-controller"):
         return
     if not entry.prev["metadata"].get("ownerReferences"):
         text = f"was deleted by {entry.actor} although nothing owns it"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="claims")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="claims")
 
 
 def _set_behind(context: Context, claim: Obj, ref: Obj) -> Obj | None:
@@ -270,7 +272,7 @@ def _converge(context: Context, t: float) -> Iterable[Violation]:
         waits = owner["spec"].get("podManagementPolicy") != "Parallel" and any(not ready(pod) for i, pod in mine.items() if i not in extra)
         if extra and not waits:
             text = f"pod {owner['metadata']['name']}-{extra[0]} is left although replicas is {want}"
-            yield Violation(t=t, object=ident(owner), summary=text, root="extra ordinals")
+            yield Violation(t=t, object=short_id(owner), summary=text, root="extra ordinals")
 
 
 DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/"

@@ -6,10 +6,11 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import Context, Guarantee, Violation
 from kchaos.history.record import Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import ended
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import exclusive, needs_attachment
-from kchaos.properties.common import begins_deletion, declare, folded, ident
+from kchaos.properties.common import begins_deletion, declare, folded
 from kchaos.properties.stale_views import Sighted
 
 ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
@@ -39,14 +40,14 @@ def _volumes(context: Context, entry: Write) -> Iterable[Violation]:
     if entry.prev is not None:
         before, after = entry.prev["spec"].get("volumeName"), entry.obj["spec"].get("volumeName")
         if before and before != after:
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=f"moved from volume {before} to {after}", root="rebound")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"moved from volume {before} to {after}", root="rebound")
     volume = entry.obj["spec"].get("volumeName")
     if not volume:
         return
     for key, other in context.view.table("persistentvolumeclaims").items():
         if key != entry.key and other["spec"].get("volumeName") == volume:
             text = f"shares volume {volume} with {key}"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="shared volume")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="shared volume")
 
 
 def _rebound(context: Context, entry: Write) -> Iterable[Violation]:
@@ -54,7 +55,7 @@ def _rebound(context: Context, entry: Write) -> Iterable[Violation]:
     before, after = get(entry.prev, "spec", "claimRef", default={}), get(entry.obj, "spec", "claimRef", default={})
     if before.get("uid") and after.get("uid") and before["uid"] != after["uid"]:
         text = f"passed from claim {before['name']} to {after['name']}"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="rebound")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="rebound")
 
 
 class _Attached(Sighted):
@@ -74,7 +75,7 @@ class _Attached(Sighted):
             there = other["spec"]["nodeName"]
             if get(other, "spec", "source", "persistentVolumeName") == name and there != entry.obj["spec"]["nodeName"]:
                 text = f"is to be attached to {entry.obj['spec']['nodeName']} while it is attached to {there}"
-                yield Violation(t=entry.t, object=ident(volume), summary=text, root="attached twice")
+                yield Violation(t=entry.t, object=short_id(volume), summary=text, root="attached twice")
 
 
 def _in_use(context: Context, entry: Write) -> Iterable[Violation]:
@@ -86,7 +87,7 @@ def _in_use(context: Context, entry: Write) -> Iterable[Violation]:
         used = [get(one, "persistentVolumeClaim", "claimName") for one in pod["spec"].get("volumes") or ()]
         if key.startswith(space + "/") and pod["spec"].get("nodeName") and not ended(pod) and name in used:
             text = f"went while {pod['metadata']['name']} uses it"
-            yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="in use")
+            yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="in use")
             return
 
 
@@ -94,7 +95,7 @@ def _retained(context: Context, entry: Write) -> Iterable[Violation]:
     policy = get(entry.prev, "spec", "persistentVolumeReclaimPolicy") if entry.prev is not None else None
     if policy == "Retain" and begins_deletion(entry) and entry.actor != "user":
         yield Violation(
-            t=entry.t, object=ident(entry.obj), summary=f"was deleted by {entry.actor}; its reclaim policy is Retain", root="retained"
+            t=entry.t, object=short_id(entry.obj), summary=f"was deleted by {entry.actor}; its reclaim policy is Retain", root="retained"
         )
 
 

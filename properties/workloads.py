@@ -7,11 +7,12 @@ from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
 from kchaos.history.record import Mark, Write
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import active, condition, controller_of, ready, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded, ident
+from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded
 from kchaos.properties.stale_views import Sighted
 
 SETS = {"ReplicaSet": "replicasets", "ReplicationController": "replicationcontrollers"}
@@ -33,7 +34,7 @@ def _one_controller(context: Context, entry: Write) -> Iterable[Violation]:
     refs = [ref for ref in entry.obj["metadata"].get("ownerReferences") or () if ref.get("controller")]
     if len(refs) > 1:
         text = f"{len(refs)} controllers own it: {', '.join(ref['name'] for ref in refs)}"
-        yield Violation(t=entry.t, object=ident(entry.obj), summary=text, root="two controllers")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="two controllers")
 
 
 def _replicasets_converge(context: Context, t: float) -> Iterable[Violation]:
@@ -47,7 +48,7 @@ def _replicasets_converge(context: Context, t: float) -> Iterable[Violation]:
             have = sum(1 for pod in owned(context, "pods", owner) if active(pod))
             if have != want:
                 text = f"has {have} pods that are not terminating, spec.replicas is {want}"
-                yield Violation(t=t, object=ident(owner), summary=text, root="replicas", figures={"have": have, "want": want})
+                yield Violation(t=t, object=short_id(owner), summary=text, root="replicas", figures={"have": have, "want": want})
 
 
 class _Surplus(Sighted):
@@ -113,7 +114,7 @@ class _Surplus(Sighted):
         have = len(self._pods.get(ref["uid"], ()))
         if have >= most:
             text = f"a pod was made while {have} were there; spec.replicas is {most}"
-            yield Violation(t=entry.t, object=ident(owner), summary=text, root="surplus")
+            yield Violation(t=entry.t, object=short_id(owner), summary=text, root="surplus")
 
 
 class _Victims(BaseMonitor):
@@ -160,7 +161,7 @@ class _Victims(BaseMonitor):
         self._suspects = [one for one in self._suspects if now - one[0].t <= SEEN_S]
         for taken, kept in due:
             text = f"was deleted to scale down while {kept.partition('/')[2]}, which was not ready, was kept"
-            yield Violation(t=taken.t, object=ident(taken.obj), summary=text, root="victims")
+            yield Violation(t=taken.t, object=short_id(taken.obj), summary=text, root="victims")
 
     def finish(self, t: float) -> Iterable[Violation]:
         return self._settle(t + 2 * SEEN_S)
@@ -243,14 +244,14 @@ class _RolloutBounds(BaseMonitor):
             known_ill = get(old, "status", "availableReplicas", default=0) <= after  # then it takes those away that are not available
             if taken and up - taken < floor and not known_ill:
                 text = f"{taken} available pods taken away, {up - taken} left; at least {floor} must stay"
-                yield Violation(t=entry.t, object=ident(deployment), summary=text, root="floor")
+                yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="floor")
         total = after + sum(one["spec"].get("replicas", 1) for one in sets)
         seen = all(until < entry.t for until in self._unseen.values())
         if self.context.facts.get("noise"):  # messages are late now and then: what it asked for a moment ago it may not see yet
             seen = seen and all(entry.t - self._resized.get(uid(one), -math.inf) > SEEN_S for one in sets)
         if after > before and total > ceiling and seen:  # it asks for what is missing of those that it sees
             text = f"{total} pods asked for during a rollout; at most {ceiling} may be"
-            yield Violation(t=entry.t, object=ident(deployment), summary=text, root="ceiling")
+            yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="ceiling")
 
 
 class _Recreate(BaseMonitor):
@@ -294,7 +295,7 @@ class _Recreate(BaseMonitor):
         for one in owned(self.context, "replicasets", deployment):
             if uid(one) != ref["uid"] and (left := self._left(one, decided)):
                 text = f"a new pod was made while {left[0]} of the old revision still existed (strategy Recreate)"
-                yield Violation(t=entry.t, object=ident(deployment), summary=text, root="recreate")
+                yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="recreate")
 
     def _left(self, replicaset: Obj, decided: int) -> list[str]:
         pods = [pod for pod in owned(self.context, "pods", replicaset) if get(pod, "status", "phase") not in ("Succeeded", "Failed")]
@@ -317,7 +318,7 @@ def _history(context: Context, t: float) -> Iterable[Violation]:
         newest = max(sets, key=_revision, default=None)
         old = [one for one in sets if one is not newest and not one["spec"].get("replicas") and not get(one, "status", "replicas")]
         if done and len(old) > limit:
-            yield Violation(t=t, object=ident(deployment), summary=f"{len(old)} old ReplicaSets kept, limit {limit}", root="history")
+            yield Violation(t=t, object=short_id(deployment), summary=f"{len(old)} old ReplicaSets kept, limit {limit}", root="history")
 
 
 class _Deadline(Sighted):
@@ -343,7 +344,7 @@ class _Deadline(Sighted):
         complete = status.get("updatedReplicas", 0) == status.get("availableReplicas", 0) == deployment["spec"].get("replicas", 1)
         if not complete and progressing["status"] == "True" and progressing.get("reason") != "NewReplicaSetAvailable" and late > 30:
             text = f"no progress for {late + deadline:.0f} s, yet Progressing is True (deadline {deadline} s)"
-            yield Violation(t=t, object=ident(deployment), summary=text, root="deadline")
+            yield Violation(t=t, object=short_id(deployment), summary=text, root="deadline")
 
 
 DEPLOY = "https://kubernetes.io/docs/concepts/workloads/controllers/deployment/"

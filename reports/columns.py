@@ -5,21 +5,14 @@ from __future__ import annotations
 import re
 
 from kchaos.engine.results.result import BaselineResult, Cell, Result, WorkloadResult
+from kchaos.models.faults.catalog import catalog
 
-COLUMNS: tuple[tuple[str, tuple[str, ...]], ...] = (
-    ("node lost", ("node-power-loss", "node-pause", "network-partition", "out-of-service", "disk-full")),
-    ("zone lost", ("zone-power-loss",)),
-    ("drain", ("drain",)),
-    ("rollout", ("rollout",)),
-    ("bad image", ("rollback", "image-pull-failure")),
-    ("slow start", ("slow-start",)),
-    ("scaling", ("scale-up", "scale-down")),
-    ("network", (
-        "overlay-loss", "stale-fdb", "proxy-stopped", "dns-replica-dead", "lease-lost", "zone-partition", "partition-halves",
-        "partition-bridge", "partition-ring", "apiserver-partition", "apiserver-each",
-    )),
-    ("crash", ("pod-kill", "container-kill", "oom-kill", "probe-flap")),
-)  # fmt: skip
+_FIRST = ("node lost", "zone lost", "drain", "rollout", "bad image", "slow start", "scaling", "network", "crash")
+COLUMNS = tuple(
+    (column, tuple(kind.name for kind in catalog() if kind.column == column))
+    for column in dict.fromkeys((*_FIRST, *(kind.column for kind in catalog() if kind.column)))
+)
+"""Each column with its faults. A column that only a new fault names comes last."""
 ENDLESS = {"KC203": "never ends", "KC204": "never ends", "KC201": "no place", "KC069": "not again", "KC210": "never up", "KC212": "no room"}
 """What a cell says of violations that are not seconds without an answer."""
 _RANK = {"error": 0, "warning": 1, "info": 2, "": 3}

@@ -34,7 +34,7 @@ from kchaos.engine.support.output import harmless
 from kchaos.errors import ExitCode, InvalidScenario, Location
 from kchaos.history.record import Run
 from kchaos.history.record import load as load_run
-from kchaos.models.faults.objects import ident
+from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
@@ -70,7 +70,7 @@ def _today(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Agai
         if note.level == "error":
             click.echo(harmless(f"warning: {note.file}:{note.line}: {note.message}"), err=True)
     for refused in prepared.booted.refused:
-        click.echo(harmless(f"warning: the API server refuses {ident(refused.obj)}: {refused.message}"), err=True)
+        click.echo(harmless(f"warning: the API server refuses {as_target(refused.obj)}: {refused.message}"), err=True)
     found, gone = cases([Kept(str(file), "", scenario)], prepared.system)
     for why in gone.values():
         hint = "its steps name what these files do not have: it can't be tried on them; without --with it runs on the objects that it holds"

@@ -46,6 +46,7 @@ from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.support.signals import Terminated
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.autoscalers import made_by_keda
 from kchaos.models.faults.catalog import catalog
@@ -173,7 +174,7 @@ def assemble(question: Question, loaded: Loaded, context: Loaded, listener: List
     beside = [*machines.objects, *made, *(one.obj for one in context.manifests)]
     names = {one.id for one in loaded.manifests}
     declared = merged(question.settings.declared(), question.properties)
-    inputs = inputs_of(objects, [one for one in beside if _id(one) not in names], question.settings, question.kubernetes, declared)
+    inputs = inputs_of(objects, [one for one in beside if object_id(one) not in names], question.settings, question.kubernetes, declared)
     topology: dict[str, Any] = msgspec.to_builtins(machines.topology)
     system = build(topology, inputs)
     listener.loaded(loaded, machines)
@@ -275,8 +276,6 @@ def _triggers(question: Question, system: System, booted: Boot) -> Sweep:
     )
 
 
-def _id(obj: Obj) -> str:
-    return f"{obj['kind']}/{obj['metadata'].get('namespace', '')}/{obj['metadata'].get('name', '')}"
 
 
 class NothingToRun(InvalidScenario):

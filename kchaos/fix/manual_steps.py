@@ -19,12 +19,14 @@ from kchaos.history.record import Run
 from kchaos.history.view import View
 from kchaos.models.api.pods import controller_of, namespace, ready, terminating
 from kchaos.models.api.tree import Obj
+from kchaos.models.faults.catalog import catalog, faults_with
+from kchaos.nemesis.fault import Trait
 from kchaos.scenario import At, Step
 
 AFTER_S = 240.0
 """An operator has seen what is wrong and acts so long after the fault; a bad template is undone after two minutes."""
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
-LOST = ("node-power-loss", "node-pause", "network-partition")
+LOST = faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE) & {kind.name for kind in catalog() if kind.target == "node"}
 
 
 class Remedy(NamedTuple):

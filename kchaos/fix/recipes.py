@@ -16,7 +16,8 @@ from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscalers import autoscaler
 from kchaos.models.datastores import stores
-from kchaos.properties.advice import NODES, ROLLS
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
 from kchaos.properties.disruption import TOO_EARLY
 
 HOSTNAME, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
@@ -125,7 +126,7 @@ def _with_replicas(subject: str, count: int, scene: Scene) -> tuple[Edit, ...]:
 def rollout_keeps_pods(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Let a rollout bring the new pod before it takes an old one."""
     obj = scene.obj(subject)
-    if obj is None or not set(weakness.faults) & ROLLS:
+    if obj is None or not set(weakness.faults) & faults_with(Trait.ROLLS):
         return
     if obj["kind"] == "DaemonSet":
         value = get(obj, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable", default=1)
@@ -194,7 +195,7 @@ def _own(obj: Obj, term: Obj) -> bool:
 def apart_not_together(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Let pods that ask to be together keep apart."""
     obj = scene.obj(subject)
-    if obj is None or not set(weakness.faults) & NODES or obj["kind"] not in WORKLOADS:
+    if obj is None or not set(weakness.faults) & faults_with(Trait.TAKES_NODE) or obj["kind"] not in WORKLOADS:
         return
     path, terms = _affinity(obj, "podAffinity")
     if not terms or not all(_own(obj, term) for term in terms):
@@ -208,7 +209,7 @@ def apart_not_together(subject: str, weakness: Weakness, scene: Scene) -> Iterat
 def not_pinned(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Let pods run on more than one node."""
     obj = scene.obj(subject)
-    if obj is None or not set(weakness.faults) & NODES:
+    if obj is None or not set(weakness.faults) & faults_with(Trait.TAKES_NODE):
         return
     base = pod_path(obj)
     if get(obj, *base, "nodeName"):
@@ -224,7 +225,7 @@ def spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     obj = scene.obj(subject)
     if (
         obj is None
-        or not set(weakness.faults) & NODES
+        or not set(weakness.faults) & faults_with(Trait.TAKES_NODE)
         or obj["kind"] not in WORKLOADS
         or obj["kind"] == "DaemonSet"
         or _replicas(subject, scene) < 2
@@ -342,7 +343,7 @@ def shared_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Op
 def readiness(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Ask containers whether they answer before they are sent requests: as their other probes do, else by connecting."""
     obj = scene.obj(subject)
-    if obj is None or (weakness.rule == "KC202" and weakness.root != TOO_EARLY and not set(weakness.faults) & ROLLS):
+    if obj is None or (weakness.rule == "KC202" and weakness.root != TOO_EARLY and not set(weakness.faults) & faults_with(Trait.ROLLS)):
         return  # nothing new comes up too early
     edits = _readiness(subject, obj)
     if edits:

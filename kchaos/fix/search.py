@@ -19,7 +19,7 @@ from kchaos.fix.kustomize import refuse_unpatchable
 from kchaos.fix.trial import Attempt, Lab, Spent
 from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.fix.yaml_edits import EditRefused
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.ids import object_id
 
 ROUNDS = 4
 """How often level 1 is asked; each time what it still shows is mended further."""
@@ -308,13 +308,10 @@ def _cases(weak: Sequence[Weakness]) -> list[Case]:
 
 def _refusals(prepared: Prepared, base: Prepared, picks: Sequence[Pick]) -> list[Pick]:
     """Return the picks whose objects the API server does not take."""
-    before = [_ident(one.obj) for one in base.booted.refused]
-    now = [name for one in prepared.booted.refused if (name := _ident(one.obj)) not in before]
+    before = [object_id(one.obj) for one in base.booted.refused]
+    now = [name for one in prepared.booted.refused if (name := object_id(one.obj)) not in before]
     return [
-        pick for pick in picks if any(edit.object in now or (edit.op is Op.ADD and _ident(edit.value) in now) for edit in pick.option.edits)
+        pick for pick in picks if any(edit.object in now or (edit.op is Op.ADD and object_id(edit.value) in now) for edit in pick.option.edits)
     ]
 
 
-def _ident(obj: Obj) -> str:
-    meta = obj["metadata"]
-    return f"{obj['kind']}/{meta.get('namespace', '')}/{meta.get('name', '')}"

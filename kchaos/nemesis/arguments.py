@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import difflib
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
 
 from kchaos.errors import InvalidScenario
+from kchaos.hints import did_you_mean
 
 
 class Argument(msgspec.Struct, frozen=True):
@@ -72,14 +72,9 @@ def complete(fault: str, arguments: Sequence[Argument], given: Mapping[str, Any]
         if name == "target":
             continue
         if name not in known:
-            raise InvalidScenario(f"args.{name} is not known to {fault}", hint=near(name, ("target", *known)))
+            raise InvalidScenario(f"args.{name} is not known to {fault}", hint=did_you_mean(name, ("target", *known)))
         if not known[name].has(value):
             raise InvalidScenario(f"args.{name} must be {known[name].words}", hint=f"write for example {name}: {known[name].default}")
     return {**{one.name: one.default for one in arguments}, **given}
 
 
-def near(name: str, names: Iterable[str]) -> str:
-    """Return a hint: what was meant, or what there is."""
-    names = list(names)
-    found = difflib.get_close_matches(name, names, n=1)
-    return f"did you mean {found[0]}?" if found else f"known: {', '.join(names[:6])}"

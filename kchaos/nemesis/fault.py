@@ -7,11 +7,13 @@ A backend registers kinds in a :class:`Catalog`; a scenario's step names one and
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from enum import Flag, auto
 from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
 from kchaos.errors import InvalidScenario
+from kchaos.hints import similar
 from kchaos.nemesis.arguments import Argument, complete
 from kchaos.nemesis.targets import Resolved
 
@@ -64,6 +66,48 @@ class Together:
         return out
 
 
+class Trait(Flag):
+    """What a kind of fault does. Properties, sweeps and reports ask for traits, so they need no lists of fault names."""
+
+    NONE = 0
+    AT_ONCE = auto()
+    """It is over as soon as it is injected. Other faults last until they are healed."""
+    TAKES_NODE = auto()
+    """It takes a node, or all nodes of a zone, away from the application."""
+    SILENCES_NODE = auto()
+    """The control plane stops hearing from the node."""
+    CUTS_POWER = auto()
+    """The node loses power, and boots again when the fault is healed."""
+    FENCES_NODE = auto()
+    """An operator declares the node dead, which releases its pods and disks."""
+    SPLITS_CLUSTER = auto()
+    """It cuts through the whole cluster, and so counts as several faults at once."""
+    KILLS_POD = auto()
+    """It ends one pod or its containers."""
+    ROLLS = auto()
+    """It starts a rolling update."""
+    BLOCKS_NEW_PODS = auto()
+    """It affects only pods that are created after it was injected."""
+    RESIZES = auto()
+    """It changes the size of a workload, or deletes it, for the rest of the run."""
+    RESIZES_UNTIL_HEALED = auto()
+    """It changes the size of a workload; healing restores the size."""
+    STAGING = auto()
+    """It is no fault itself, and only sets up the work that a fault then hits."""
+    KEEPS_VIEWS_FRESH = auto()
+    """It touches no request, watch or process of the controllers, so they never act on stale data because of it."""
+
+
+class Needs(msgspec.Struct, frozen=True, kw_only=True):
+    """What a sweep requires before it tries a fault. A fault that cannot have an effect must not count as survived."""
+
+    kinds: tuple[str, ...] | None = None
+    """Kinds of workload that it applies to; None for all that keep running."""
+    replicas: int = 0
+    probes: bool = False
+    masters: int = 0
+
+
 class Kind(msgspec.Struct, Generic[C], frozen=True, kw_only=True):
     """One kind of fault or user operation.
 
@@ -83,6 +127,14 @@ class Kind(msgspec.Struct, Generic[C], frozen=True, kw_only=True):
     evidence: str = ""
     arguments: tuple[Argument, ...] = ()
     one_pod: bool = False
+    traits: Trait = Trait.NONE
+    needs: Needs = Needs()
+    column: str = ""
+    """Its column in the table of a report; empty for none."""
+    weakness: str = ""
+    """Faults with the same value expose the same weakness and give one finding. Part of fingerprints: never reword it."""
+    node_state: str = ""
+    """How diagrams label an affected node; empty for the name of the fault."""
     inject: Callable[[C, dict[str, Any]], Active]
 
     def complete(self, args: Mapping[str, Any]) -> dict[str, Any]:
@@ -123,9 +175,7 @@ class Catalog(Generic[C]):
         """Return the kind of that name. Raises InvalidScenario with near misses."""
         found = self._kinds.get(name)
         if found is None:
-            import difflib
-
-            near = difflib.get_close_matches(name, self._kinds, n=3)
+            near = similar(name, self._kinds)
             hint = f"did you mean {', '.join(near)}?" if near else "`kchaos faults` lists what exists"
             raise InvalidScenario(f"no such fault: {name}", hint=hint)
         return found

@@ -34,7 +34,7 @@ from kchaos.history.record import Mark, Run
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.faults.objects import ident
+from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.load import Text, load
 from kchaos.nemesis.fault import Evidence, bit
 from kchaos.properties.user.declared import undecided
@@ -188,7 +188,7 @@ class SimulatedCluster:
         if booted.refused:
             first = booted.refused[0]
             self._deployed = []
-            raise Refused(f"deploy {ident(first.obj)}: {first.message}")
+            raise Refused(f"deploy {as_target(first.obj)}: {first.message}")
 
     @_plain
     def apply(self, *what: What, namespace: str = "default") -> list[str]:
@@ -201,7 +201,7 @@ class SimulatedCluster:
             space = obj["metadata"].get("namespace")
             if space and self.get(f"Namespace/{space}") is None:
                 self._user("apply", f"Namespace/{space}", object={"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": space}})
-            out.append(ident(obj))
+            out.append(as_target(obj))
             self._user("apply", out[-1], object=obj)
         return out
 

@@ -11,6 +11,7 @@ from kchaos.check.verdict import fingerprint
 from kchaos.engine.inputs.files import HelmOptions, read_paths
 from kchaos.engine.inputs.settings import FILE, Settings, load_settings
 from kchaos.errors import InvalidScenario
+from kchaos.hints import closest
 from kchaos.models.manifests.load import Text
 
 LONGEST = 60
@@ -77,12 +78,11 @@ def shown(path: Path) -> str:
 
 
 def _near(place: Path) -> str:
-    import difflib
 
     if not place.parent.is_dir():
         return ""
-    near = difflib.get_close_matches(place.name, sorted(one.name for one in place.parent.iterdir()), n=1)
-    return f"did you mean {shown(place.parent / near[0])}?" if near else ""
+    near = closest(place.name, sorted(one.name for one in place.parent.iterdir()))
+    return f"did you mean {shown(place.parent / near)}?" if near else ""
 
 
 def stem_of(name: str) -> str:

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterator
-from difflib import get_close_matches
 from functools import cache
 from typing import Any, NamedTuple
 
+from kchaos.hints import closest
 from kchaos.models.api.gotypes import members, struct_of, types
 
 _FREE = ("apiextensions/v1.JSON", "pkg/runtime.RawExtension", "meta/v1.FieldsV1")
@@ -83,8 +83,8 @@ def _struct(value: Any, struct: str, path: str) -> Iterator[Misfit]:
         at = f"{path}.{key}" if path else key
         field = known.get(key)
         if field is None:
-            near = get_close_matches(key, known, n=1, cutoff=0.7) or [k for k in known if k.lower() == key.lower()]
-            yield Misfit(at, True, f"unknown field {at}", f"did you mean {near[0]}?" if near else "remove it")
+            near = closest(key, known, cutoff=0.7) or next((k for k in known if k.lower() == key.lower()), "")
+            yield Misfit(at, True, f"unknown field {at}", f"did you mean {near}?" if near else "remove it")
         elif below is not None:
             yield from _value(below, field.type, at)
 

@@ -14,8 +14,9 @@ from kchaos.models.api.pods import name, namespace, set_condition
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import SCALED
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscalers import SCALED, Autoscaler, autoscaler, contradict
+from kchaos.models.autoscalers import Autoscaler, autoscaler, contradict
 from kchaos.models.controllers.base import Context, Controller
 
 SYNC_S = 15.0

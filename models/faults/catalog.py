@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults import (
     containers,
@@ -20,7 +22,7 @@ from kchaos.models.faults import (
     webhooks,
 )
 from kchaos.models.faults.symbolic_targets import resolve
-from kchaos.nemesis.fault import Catalog
+from kchaos.nemesis.fault import Catalog, Trait
 
 
 def catalog() -> Catalog[Cluster]:
@@ -32,3 +34,15 @@ def catalog() -> Catalog[Cluster]:
         for kind in module.KINDS:
             out.add(kind)
     return out
+
+
+@cache
+def faults_with(trait: Trait, without: Trait = Trait.NONE) -> frozenset[str]:
+    """Return the names of the faults that have any of the first traits and none of the second."""
+    return frozenset(kind.name for kind in catalog() if kind.traits & trait and not kind.traits & without)
+
+
+@cache
+def weakness_of(name: str) -> str:
+    """Return the weakness that a fault exposes, or its name if it shares none with other faults."""
+    return next((kind.weakness for kind in catalog() if kind.name == name), "") or name

@@ -9,12 +9,13 @@ from typing import Any
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import active, name, namespace
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import ROLLED
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import pods_of, restart, selects
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import PodMachine
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.fault import Active, Evidence, Kind, Once
+from kchaos.nemesis.fault import Active, Evidence, Kind, Needs, Once, Trait
 
 
 def _machines(cluster: Cluster, target: str) -> list[tuple[Kubelet, PodMachine]]:
@@ -111,25 +112,14 @@ def _flap(cluster: Cluster, args: dict[str, Any]) -> Active:
     return Once({"pods_flapped": noticed})
 
 
-def _kind(
-    name: str, summary: str, evidence: str, inject: Callable[[Cluster, dict[str, Any]], Active], *arguments: Argument, one_pod: bool = True
-) -> Kind[Cluster]:
-    return Kind(
-        name=name, summary=summary, klass="container", target="workload", evidence=evidence, inject=inject, arguments=arguments,
-        one_pod=one_pod,
-    )  # fmt: skip
 
 
-KINDS = (
-    _kind("pod-kill", "one pod is deleted without grace", "pods deleted", lambda cluster, args: _PodKill(cluster, args["target"])),
-    _kind("container-kill", "the containers of one pod crash", "containers killed", lambda cluster, args: _kill(cluster, args, "Error")),
-    _kind("oom-kill", "the containers of one pod are killed for using too much memory", "containers killed",
-          lambda cluster, args: _kill(cluster, args, "OOMKilled")),
-    _kind("slow-start", "containers take a minute longer to start, during a restart of the workload", "slow starts",
-          lambda cluster, args: _SlowStart(cluster, args["target"], float(args["extra_s"])),
-          Argument("extra_s", 60.0, usual=(5.0, 300.0)), one_pod=False),
-    _kind("probe-flap", "all probes of one pod fail for 45 s", "pods that turn unready or are killed", _flap,
-          Argument("for_s", 45.0, usual=(5.0, 120.0))),
-    _kind("image-pull-failure", "images can't be pulled, during a restart of the workload", "failed pulls",
-          lambda cluster, args: _BadImage(cluster, args["target"]), one_pod=False),
-)  # fmt: skip
+_kind = partial(Kind[Cluster], klass="container", target="workload", one_pod=True)
+KINDS: tuple[Kind[Cluster], ...] = (
+_kind(name='pod-kill', summary='one pod is deleted without grace', evidence='pods deleted', traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH, column="crash", weakness="crash", inject=lambda cluster, args: _PodKill(cluster, args['target']),),
+_kind(name='container-kill', summary='the containers of one pod crash', evidence='containers killed', traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH, column="crash", weakness="crash", inject=lambda cluster, args: _kill(cluster, args, 'Error'),),
+_kind(name='oom-kill', summary='the containers of one pod are killed for using too much memory', evidence='containers killed', traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH, column="crash", weakness="crash", inject=lambda cluster, args: _kill(cluster, args, 'OOMKilled'),),
+_kind(name='slow-start', summary='containers take a minute longer to start, during a restart of the workload', evidence='slow starts', one_pod=False, arguments=(Argument('extra_s', 60.0, usual=(5.0, 300.0)),), traits=Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="slow start", weakness="rollout", inject=lambda cluster, args: _SlowStart(cluster, args['target'], float(args['extra_s'])),),
+_kind(name='probe-flap', summary='all probes of one pod fail for 45 s', evidence='pods that turn unready or are killed', arguments=(Argument('for_s', 45.0, usual=(5.0, 120.0)),), traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH, needs=Needs(probes=True), column="crash", weakness="crash", inject=_flap,),
+_kind(name='image-pull-failure', summary="images can't be pulled, during a restart of the workload", evidence='failed pulls', one_pod=False, traits=Trait.ROLLS | Trait.BLOCKS_NEW_PODS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="bad image", weakness="rollout", inject=lambda cluster, args: _BadImage(cluster, args['target']),),
+)

@@ -20,11 +20,11 @@ from kchaos.models.api.pods import active, controller_of, labels
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Event, Key, Store
 from kchaos.models.cluster import Cluster
 from kchaos.models.controllers.volumes_decide import claims_of
 from kchaos.models.faults.targets import parts
-from kchaos.models.serving_pods import workload_of
 from kchaos.nemesis.fault import Evidence, Kind
 
 Path = tuple[str | int, ...]
@@ -80,7 +80,7 @@ def at(obj: Obj | None, path: Path) -> Any:
 def _pods(store: Store, target: str) -> list[tuple[Key, Obj]]:
     space = parts(target)[1] + "/"
     table = sorted(store.table("pods").items())
-    return [(key, pod) for key, pod in table if key.startswith(space) and active(pod) and workload_of(store, pod) == target]
+    return [(key, pod) for key, pod in table if key.startswith(space) and active(pod) and workload_id(pod, store.get) == target]
 
 
 def _plural(kind: str) -> str:

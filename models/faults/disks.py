@@ -10,7 +10,7 @@ from kchaos.models.cluster import Cluster
 from kchaos.models.node.eviction import critical
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.disks import FullDisk
-from kchaos.nemesis.fault import Evidence, Kind
+from kchaos.nemesis.fault import Evidence, Kind, Trait
 
 HOST, POD = "host", "pod"
 
@@ -73,7 +73,7 @@ def _inject(cluster: Cluster, args: dict[str, Any]) -> _DiskFull:
 KINDS: tuple[Kind[Cluster], ...] = (
     Kind(
         name="disk-full", summary="a node's disk runs full: its pods are evicted one by one, and it takes no others", klass="disk",
-        target="node", evidence="pods evicted or refused", level1=False, inject=_inject,
+        target="node", evidence="pods evicted or refused", level1=False, inject=_inject, traits=Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost",
         arguments=(Argument("filler", HOST, choices=(HOST, POD)), Argument("free", 0.0, high=1.0, usual=(0.0, 0.2))),
     ),
 )  # fmt: skip

@@ -8,10 +8,11 @@ from __future__ import annotations
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import parts
-from kchaos.nemesis.fault import Evidence, Kind
+from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 
 RUN = "run-job"
 SUFFIX = "-run"
@@ -87,7 +88,7 @@ def _run(cluster: Cluster, args: dict[str, Any]) -> _Run:
 KINDS = (
     Kind[Cluster](
         name=RUN, summary="a Job is made anew, as at install or for one run of its CronJob", klass="workload", target="workload",
-        planned=True, operation=True, level1=False, evidence="Jobs made", inject=_run,
+        planned=True, operation=True, level1=False, evidence="Jobs made", inject=_run, traits=Trait.STAGING | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=()),  # Jobs have scenarios of their own
     ),
 )  # fmt: skip
 
@@ -98,5 +99,5 @@ def runs(objects: list[Obj]) -> dict[str, Obj]:
     for obj in objects:
         meta = obj["metadata"]
         if obj["kind"] in ("Job", "CronJob") and meta.get("name") and not get(obj, "spec", "suspend"):
-            out[f"{obj['kind']}/{meta.get('namespace', 'default')}/{meta['name']}"] = obj
+            out[object_id(obj, "default")] = obj
     return out

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
@@ -150,19 +150,13 @@ class _LostLease:
         return {"leases_lost": self._lost}
 
 
-def _kind(name: str, summary: str, evidence: str, inject: Callable[[Cluster, dict[str, Any]], Any], target: str = "node") -> Kind[Cluster]:
-    return Kind(name=name, summary=summary, klass="overlay", target=target, evidence=evidence, inject=inject, level1=False)
 
 
-KINDS = (
-    _kind("overlay-loss", "overlay packets to a node are lost; its pods do not reach those of other nodes", "paths lost",
-          lambda cluster, args: _OverlayLoss(cluster, args["target"])),
-    _kind("stale-fdb", "a node's forwarding entry for another node points elsewhere", "paths lost",
-          lambda cluster, args: _StaleEntry(cluster, args["target"])),
-    _kind("proxy-stopped", "kube-proxy of a node syncs no more; its rules grow stale", "changes missed",
-          lambda cluster, args: _StoppedProxy(cluster, args["target"])),
-    _kind("dns-replica-dead", "one of two DNS replicas answers nothing until its probe fails", "seconds dead",
-          lambda cluster, args: _DeadDns(cluster), "cluster"),
-    _kind("lease-lost", "a node's pod subnet lease vanishes; the others forget the way to its pods", "leases lost",
-          lambda cluster, args: _LostLease(cluster, args["target"])),
-)  # fmt: skip
+_kind = partial(Kind[Cluster], klass="overlay", target="node", level1=False)
+KINDS: tuple[Kind[Cluster], ...] = (
+_kind(name='overlay-loss', summary='overlay packets to a node are lost; its pods do not reach those of other nodes', evidence='paths lost', column="network", weakness="network", inject=lambda cluster, args: _OverlayLoss(cluster, args['target']),),
+_kind(name='stale-fdb', summary="a node's forwarding entry for another node points elsewhere", evidence='paths lost', column="network", weakness="network", inject=lambda cluster, args: _StaleEntry(cluster, args['target']),),
+_kind(name='proxy-stopped', summary='kube-proxy of a node syncs no more; its rules grow stale', evidence='changes missed', column="network", weakness="network", inject=lambda cluster, args: _StoppedProxy(cluster, args['target']),),
+_kind(name='dns-replica-dead', summary='one of two DNS replicas answers nothing until its probe fails', evidence='seconds dead', target='cluster', column="network", weakness="network", inject=lambda cluster, args: _DeadDns(cluster),),
+_kind(name='lease-lost', summary="a node's pod subnet lease vanishes; the others forget the way to its pods", evidence='leases lost', column="network", weakness="network", inject=lambda cluster, args: _LostLease(cluster, args['target']),),
+)

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.cordon import OutOfService
-from kchaos.nemesis.fault import Evidence, Kind
+from kchaos.nemesis.fault import Evidence, Kind, Trait
 
 
 class _Power:
@@ -118,21 +115,12 @@ class _OutOfService:
         return {**self._power.evidence(), "taints_set": int(self._tainted)}
 
 
-def _kind(
-    name: str, summary: str, klass: str, target: str, evidence: str, inject: Callable[[Cluster, dict[str, Any]], Any]
-) -> Kind[Cluster]:
-    return Kind(name=name, summary=summary, klass=klass, target=target, evidence=evidence, inject=inject)
 
 
-KINDS = (
-    _kind("node-power-loss", "a node loses power; its disk keeps what was synced", "node", "node", "pods lost",
-          lambda cluster, args: _Power(cluster, [args["target"]])),
-    _kind("zone-power-loss", "all nodes of a zone lose power", "zone", "zone", "nodes off",
-          lambda cluster, args: _Power(cluster, _nodes_of_zone(cluster, args["target"]))),
-    _kind("node-pause", "a node freezes (hung hypervisor) and goes on later", "node", "node", "pods frozen",
-          lambda cluster, args: _Pause(cluster, args["target"])),
-    _kind("network-partition", "a node loses its connection to the control plane; its pods run on", "network", "node",
-          "messages held", lambda cluster, args: _Cut(cluster, args["target"])),
-    _kind("out-of-service", "a node loses power for good; an operator sets the out-of-service taint", "node", "node",
-          "taint set", lambda cluster, args: _OutOfService(cluster, args["target"])),
-)  # fmt: skip
+KINDS: tuple[Kind[Cluster], ...] = (
+Kind(name='node-power-loss', summary='a node loses power; its disk keeps what was synced', klass='node', target='node', evidence='pods lost', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="off", inject=lambda cluster, args: _Power(cluster, [args['target']]),),
+Kind(name='zone-power-loss', summary='all nodes of a zone lose power', klass='zone', target='zone', evidence='nodes off', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.KEEPS_VIEWS_FRESH, column="zone lost", node_state="off", inject=lambda cluster, args: _Power(cluster, _nodes_of_zone(cluster, args['target'])),),
+Kind(name='node-pause', summary='a node freezes (hung hypervisor) and goes on later', klass='node', target='node', evidence='pods frozen', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="frozen", inject=lambda cluster, args: _Pause(cluster, args['target']),),
+Kind(name='network-partition', summary='a node loses its connection to the control plane; its pods run on', klass='network', target='node', evidence='messages held', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="cut off", inject=lambda cluster, args: _Cut(cluster, args['target']),),
+Kind(name='out-of-service', summary='a node loses power for good; an operator sets the out-of-service taint', klass='node', target='node', evidence='taint set', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.FENCES_NODE | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="off", inject=lambda cluster, args: _OutOfService(cluster, args['target']),),
+)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 from typing import Any
 
 from kchaos.errors import InvalidScenario
@@ -15,16 +16,14 @@ from kchaos.models.api.resources import Resource, by_kind
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.fault import Evidence, Kind
+from kchaos.nemesis.fault import Evidence, Kind, Trait
 
 KLASS = "user"
-RESIZE = ("delete", "scale")
-"""What takes pods of a workload away because somebody wants it so."""
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 """Where kubectl keeps what it applied last (k8s.io/kubectl/pkg/util/apply.go): fields that are gone since then are removed."""
 
 
-def ident(obj: Obj) -> str:
+def as_target(obj: Obj) -> str:
     """Return an object as a target: ``ConfigMap/default/app``, or ``Namespace/shop``."""
     meta = obj["metadata"]
     resource = by_kind(obj["apiVersion"], obj["kind"])
@@ -180,24 +179,13 @@ class _Taint(Asked):
         return True
 
 
-def _kind(name: str, summary: str, target: str, inject: Callable[[Cluster, dict[str, Any]], Any], *arguments: Argument) -> Kind[Cluster]:
-    return Kind(
-        name=name, summary=summary, klass=KLASS, target=target, planned=True, operation=True, level1=False, evidence="objects changed",
-        inject=inject, arguments=arguments,
-    )  # fmt: skip
 
 
-KINDS = (
-    _kind("apply", "an object is applied, as kubectl does it; it stays", "object",
-          lambda cluster, args: _Apply(cluster, args["target"], args["object"]), Argument("object", {}, tree=True, required=True)),
-    _kind("patch", "an object is changed by a merge patch; it stays", "object",
-          lambda cluster, args: _Patch(cluster, args["target"], args["patch"]), Argument("patch", {}, tree=True, required=True)),
-    _kind("delete", "an object is deleted; it stays away", "object",
-          lambda cluster, args: _Delete(cluster, args["target"], args["grace_s"]),
-          Argument("grace_s", -1, low=-1, whole=True, usual=(0, 60))),
-    _kind("taint", "a node gets a taint, as kubectl sets it; it stays", "object",
-          lambda cluster, args: _Taint(cluster, args["target"], args["taint"]), Argument("taint", {}, tree=True, required=True)),
-    _kind("scale", "a workload gets that many replicas, and keeps them", "workload",
-          lambda cluster, args: _ScaleTo(cluster, args["target"], args["replicas"]),
-          Argument("replicas", 2, whole=True, usual=(0, 5), required=True)),
-)  # fmt: skip
+_kind = partial(Kind[Cluster], klass=KLASS, planned=True, operation=True, level1=False, evidence="objects changed")
+KINDS: tuple[Kind[Cluster], ...] = (
+_kind(name='apply', summary='an object is applied, as kubectl does it; it stays', target='object', arguments=(Argument('object', {}, tree=True, required=True),), traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH, weakness="rollout", inject=lambda cluster, args: _Apply(cluster, args['target'], args['object']),),
+_kind(name='patch', summary='an object is changed by a merge patch; it stays', target='object', arguments=(Argument('patch', {}, tree=True, required=True),), traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH, weakness="rollout", inject=lambda cluster, args: _Patch(cluster, args['target'], args['patch']),),
+_kind(name='delete', summary='an object is deleted; it stays away', target='object', arguments=(Argument('grace_s', -1, low=-1, whole=True, usual=(0, 60)),), traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH, weakness="crash", inject=lambda cluster, args: _Delete(cluster, args['target'], args['grace_s']),),
+_kind(name='taint', summary='a node gets a taint, as kubectl sets it; it stays', target='object', arguments=(Argument('taint', {}, tree=True, required=True),), traits=Trait.AT_ONCE, inject=lambda cluster, args: _Taint(cluster, args['target'], args['taint']),),
+_kind(name='scale', summary='a workload gets that many replicas, and keeps them', target='workload', arguments=(Argument('replicas', 2, whole=True, usual=(0, 5), required=True),), traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH, weakness="scaling", inject=lambda cluster, args: _ScaleTo(cluster, args['target'], args['replicas']),),
+)

@@ -6,18 +6,19 @@ Each records marks ``operation`` with a state: begun, blocked (with the server's
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any
+from functools import partial
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import controller_of, ended, name, namespace, uid
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import ROLLED, SCALED
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.cordon import Cordon
 from kchaos.models.faults.scaling import Scale
 from kchaos.models.faults.targets import owner_of, parts, plural_of, restart
 from kchaos.models.node.static_pods import is_mirror
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.fault import Evidence, Kind
+from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 
 RETRY_S = 5.0
 """kubectl drain asks again after five seconds when an eviction is refused (k8s.io/kubectl/pkg/drain/drain.go)."""
@@ -212,27 +213,13 @@ class _BadRollout:
         return {"templates_changed": self._changed}
 
 
-def _kind(
-    name: str, summary: str, target: str, evidence: str, inject: Callable[[Cluster, dict[str, Any]], Any], *arguments: Argument
-) -> Kind[Cluster]:
-    return Kind(
-        name=name, summary=summary, klass="workload" if target == "workload" else "node", target=target, planned=True, operation=True,
-        evidence=evidence, inject=inject, arguments=arguments,
-    )  # fmt: skip
 
 
-KINDS = (
-    _kind("drain", "a node is drained (kubectl drain, with --delete-emptydir-data and --force where its pods need them), and uncordoned afterwards",
-          "node", "pods evicted or refused", lambda cluster, args: _Drain(cluster, args["target"])),
-    _kind("rollout", "a rolling restart of the workload", "workload", "templates changed",
-          lambda cluster, args: _Restart(cluster, args["target"])),
-    _kind("rollback", "a rollout of an image that does not exist, undone after two minutes", "workload", "templates changed",
-          lambda cluster, args: _BadRollout(cluster, args["target"], float(args["after_s"])),
-          Argument("after_s", 120.0, usual=(5.0, 300.0))),
-    _kind("scale-up", "one replica more, and back", "workload", "scale changed",
-          lambda cluster, args: Scale(cluster, args["target"], args["by"]),
-          Argument("by", 1, low=1, whole=True, usual=(1, 3))),
-    _kind("scale-down", "one replica less, and back", "workload", "scale changed",
-          lambda cluster, args: Scale(cluster, args["target"], -args["by"]),
-          Argument("by", 1, low=1, whole=True, usual=(1, 1))),
-)  # fmt: skip
+_kind = partial(Kind[Cluster], klass="workload", planned=True, operation=True)
+KINDS: tuple[Kind[Cluster], ...] = (
+_kind(name='drain', summary='a node is drained (kubectl drain, with --delete-emptydir-data and --force where its pods need them), and uncordoned afterwards', target='node', evidence='pods evicted or refused', klass="node", traits=Trait.TAKES_NODE | Trait.KEEPS_VIEWS_FRESH, column="drain", inject=lambda cluster, args: _Drain(cluster, args['target']),),
+_kind(name='rollout', summary='a rolling restart of the workload', target='workload', evidence='templates changed', traits=Trait.AT_ONCE | Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="rollout", weakness="rollout", inject=lambda cluster, args: _Restart(cluster, args['target']),),
+_kind(name='rollback', summary='a rollout of an image that does not exist, undone after two minutes', target='workload', evidence='templates changed', arguments=(Argument('after_s', 120.0, usual=(5.0, 300.0)),), traits=Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="bad image", weakness="rollout", inject=lambda cluster, args: _BadRollout(cluster, args['target'], float(args['after_s'])),),
+_kind(name='scale-up', summary='one replica more, and back', target='workload', evidence='scale changed', arguments=(Argument('by', 1, low=1, whole=True, usual=(1, 3)),), traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=SCALED), column="scaling", weakness="scaling", inject=lambda cluster, args: Scale(cluster, args['target'], args['by']),),
+_kind(name='scale-down', summary='one replica less, and back', target='workload', evidence='scale changed', arguments=(Argument('by', 1, low=1, whole=True, usual=(1, 1)),), traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=SCALED, replicas=2), column="scaling", weakness="scaling", inject=lambda cluster, args: Scale(cluster, args['target'], -args['by']),),
+)

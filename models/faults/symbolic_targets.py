@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from kchaos.errors import InvalidScenario
+from kchaos.hints import did_you_mean
 from kchaos.models.api.pods import active, ready
 from kchaos.models.api.resources import by_kind
 from kchaos.models.cluster import KUBELET, Cluster
 from kchaos.models.controllers.catalog import CONTROLLERS
 from kchaos.models.controlplane import MANAGER, SCHEDULER
 from kchaos.models.faults.targets import owner_of, parts, pods_of
-from kchaos.nemesis.arguments import near
 from kchaos.nemesis.fault import Kind
 from kchaos.nemesis.targets import Call, Resolved
 
@@ -224,7 +224,7 @@ def _forms(words: Iterable[str]) -> str:
 def _check_call(kind: Kind[Any], sort: str, call: Call, scope: Scope, own: bool) -> None:
     fitting = words_for(kind, sort)
     if call.word not in SYMBOLS:
-        raise InvalidScenario(f"no symbolic target {call.word}(…)", hint=near(call.word, fitting or SYMBOLS))
+        raise InvalidScenario(f"no symbolic target {call.word}(…)", hint=did_you_mean(call.word, fitting or SYMBOLS))
     if call.word not in fitting:
         hint = f"known: {_forms(fitting)}" if fitting else f"write the name of a {sort}"
         raise InvalidScenario(f"{call.word}(…) is no {sort}, which {kind.name} needs", hint=hint)
@@ -252,12 +252,12 @@ def _any(call: Call, scope: Scope) -> None:
 def _one_of(what: str, name: str, names: Iterable[str]) -> None:
     names = list(names)
     if name not in names:
-        raise InvalidScenario(f"no {what} {name} in this scenario", hint=near(name, names))
+        raise InvalidScenario(f"no {what} {name} in this scenario", hint=did_you_mean(name, names))
 
 
 def _check_controller(call: Call, scope: Scope) -> None:
     if not actor_of(call.argument):
-        raise InvalidScenario(f"no controller {call.argument}", hint=near(call.argument, (one.name for one in CONTROLLERS)))
+        raise InvalidScenario(f"no controller {call.argument}", hint=did_you_mean(call.argument, (one.name for one in CONTROLLERS)))
 
 
 def _check_number(call: Call, scope: Scope) -> None:

@@ -10,8 +10,8 @@ from kchaos.models.api.pods import name, namespace
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import workload_id
 from kchaos.models.cluster import Cluster
-from kchaos.models.serving_pods import workload_of
 
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
 
@@ -33,7 +33,7 @@ def plural_of(target: str) -> str:
 
 def owner_of(cluster: Cluster, pod: Obj) -> str:
     """Return the workload a pod belongs to, as a target."""
-    return workload_of(cluster.control.store, pod)
+    return workload_id(pod, cluster.control.store.get)
 
 
 def selects(cluster: Cluster, target: str) -> Callable[[Obj], bool]:

@@ -5,15 +5,16 @@ Pure: the caller reads the files. What can't be used is left out with a note tha
 
 from __future__ import annotations
 
-import difflib
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
+from kchaos.hints import closest
 from kchaos.models.api.decode import without_null_items
 from kchaos.models.api.decode_quantities import unreadable
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.schema import misfits
 from kchaos.models.api.tree import Obj, drop, get, put
@@ -65,8 +66,7 @@ class Manifest(NamedTuple):
     @property
     def id(self) -> str:
         """Return Kind/namespace/name."""
-        meta = self.obj["metadata"]
-        return f"{self.obj['kind']}/{meta.get('namespace', '')}/{meta.get('name') or meta.get('generateName', '')}"
+        return object_id(self.obj)
 
     def at(self, path: str) -> int:
         """Return the line of a field."""
@@ -357,8 +357,8 @@ class _Reading:
             hint = f"write apiVersion: {known.api_version}"
         else:
             kinds = {one.kind.lower(): one.kind for one in RESOURCES}
-            near = difflib.get_close_matches(unicodedata.normalize("NFKC", kind).lower(), kinds, n=1, cutoff=0.7)
-            hint = f"did you mean {kinds[near[0]]}?" if near else "`kubectl api-resources` lists what exists"
+            near = closest(unicodedata.normalize("NFKC", kind).lower(), kinds, cutoff=0.7)
+            hint = f"did you mean {kinds[near]}?" if near else "`kubectl api-resources` lists what exists"
         at = line_of(node, "kind" if known is None else "apiVersion")
         self._note("KC303", "error", file, at, f"{api_version} has no kind {kind}: the API server refuses it", hint, self._ident(obj))
 

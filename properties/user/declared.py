@@ -17,7 +17,9 @@ import msgspec
 
 from kchaos.check.property import Context, Guarantee, Monitor, Property, Severity, Violation
 from kchaos.history.record import Entry, Mark, Write
-from kchaos.properties.disruption import AT_ONCE, FELT_S, STAGING, fault_words
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
+from kchaos.properties.disruption import FELT_S, fault_words
 from kchaos.properties.user.expression import Watch, compiled
 from kchaos.properties.user.functions import Called, Function
 from kchaos.properties.user.state import MARKS, SOURCES, State, Undecided, Value
@@ -121,12 +123,12 @@ class _Faults:
 
     def take(self, mark: Mark) -> None:
         data = mark.data
-        if data["name"] in STAGING:
+        if data["name"] in faults_with(Trait.STAGING):
             return
         step = int(data.get("step", -1))
         if data["action"] == "injected":
             self.injected.append(data)
-            self._felt[step, data["name"]] = mark.t + FELT_S if data["name"] in AT_ONCE else math.inf
+            self._felt[step, data["name"]] = mark.t + FELT_S if data["name"] in faults_with(Trait.AT_ONCE) else math.inf
             self.most = max(self.most, sum(until > mark.t for until in self._felt.values()))
         elif data["action"] == "healed" and self._felt.get((step, data["name"])) == math.inf:
             self._felt[step, data["name"]] = mark.t + FELT_S

@@ -6,7 +6,6 @@ when the first expression is. What it can't know, because rows are plain maps to
 
 from __future__ import annotations
 
-import difflib
 import functools
 import re
 import sys
@@ -14,6 +13,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from kchaos.errors import InvalidScenario
+from kchaos.hints import closest
 from kchaos.properties.user.reads import Mistake, Reads, reads_of
 from kchaos.properties.user.state import MAPS, ROWS, State, Undecided, Value
 
@@ -135,9 +135,9 @@ def _called(source: str, one: tuple[int, int, str]) -> bool:
 def _unknown(where: str, name: str) -> InvalidScenario:
     if name in _INSTEAD:
         return InvalidScenario(f"{where}{name} is not CEL", hint=f"write {_INSTEAD[name]}")
-    near = difflib.get_close_matches(name.partition(".")[0], (*NAMES, *_FUNCTIONS), n=1)
+    near = closest(name.partition(".")[0], (*NAMES, *_FUNCTIONS))
     known = f"known: {', '.join(NAMES)}"
-    shape = f'{near[0]}["namespace/name"]' if near and near[0] in MAPS else near[0] if near else ""
+    shape = f'{near}["namespace/name"]' if near in MAPS else near
     return InvalidScenario(f"{where}no variable or function is called {name}", hint=f"did you mean {shape}? {known}" if near else known)
 
 

@@ -6,12 +6,12 @@ A small inference over the tree: where a row is, only its fields may be selected
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Mapping
 from typing import Any, NamedTuple, get_type_hints
 
 import msgspec
 
+from kchaos.hints import closest
 from kchaos.properties.user.celtree import Node, read
 from kchaos.properties.user.state import MAPS, ROWS
 
@@ -141,8 +141,8 @@ class _Looker:
     def _field(self, table: str, name: str, node: Node) -> Type:
         known = _FIELDS[table]
         if name not in known:
-            near = difflib.get_close_matches(name, known, n=1)
-            hint = f"did you mean {near[0]}? " if near else ""
+            near = closest(name, known)
+            hint = f"did you mean {near}? " if near else ""
             one = table.removesuffix("s") if table != "endpoints" else table
             raise Mistake(f"{one} has no field {name}", f"{hint}known: {', '.join(known)}", self._positions.get(node.id))
         self.fields[table][name] = None

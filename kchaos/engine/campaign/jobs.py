@@ -6,20 +6,18 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.jobs import RUN, job_of, runs
+from kchaos.nemesis.fault import Trait
 from kchaos.scenario import At, Nth, Step
-
-AT_ITS_NODE = ("node-power-loss", "zone-power-loss", "node-pause", "network-partition", "out-of-service", "drain")
-AT_ITS_PODS = ("pod-kill", "container-kill", "oom-kill")
-BEFORE = ("image-pull-failure",)
-"""Faults that a Job's pods must find when they are made."""
 
 
 def tried(system: System, booted: Boot) -> list[str]:
     """Return the Jobs and CronJobs that can be made anew: those that completed while the cluster came up, or left nothing behind."""
-    refused = [f"{r.obj['kind']}/{r.obj['metadata'].get('namespace')}/{r.obj['metadata'].get('name')}" for r in booted.refused]
+    refused = [object_id(r.obj) for r in booted.refused]
     jobs = booted.image.store.tables.get("jobs", {})
     out = []
     for target in runs(list(system.objects)):
@@ -32,16 +30,17 @@ def tried(system: System, booted: Boot) -> list[str]:
 def job_scenarios(system: System, booted: Boot, faults: Sequence[str]) -> Iterator[tuple[Step, ...]]:
     """Yield for each Job that can be made anew: its run without a fault, and with each fault while its first pod runs."""
     zones, given = len(system.topology.zones), runs(list(system.objects))
+    kinds, hit_jobs = catalog(), faults_with(Trait.TAKES_NODE | Trait.KILLS_POD | Trait.BLOCKS_NEW_PODS)
     for target in tried(system, booted):
         run, job = Step(do=RUN, args={"target": target}), job_of(target)
-        chosen = [name for name in faults if name in (*AT_ITS_NODE, *AT_ITS_PODS, *BEFORE) and (name != "zone-power-loss" or zones > 1)]
+        chosen = [name for name in faults if name in hit_jobs and (kinds.get(name).target != "zone" or zones > 1)]
         if chosen:
             yield (run,)
         for name in chosen:
-            if name in BEFORE:
+            if name in faults_with(Trait.BLOCKS_NEW_PODS):
                 yield Step(do=name, args={"target": job}), Step(do=RUN, args={"target": target}, when=At(1.0))
             else:
-                where = f"node-of({job})" if name in AT_ITS_NODE else job
+                where = f"node-of({job})" if name in faults_with(Trait.TAKES_NODE) else job
                 yield run, Step(do=name, args={"target": where}, when=Nth(_runs(job, given[target])))
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import math
 import re
 from collections.abc import Callable, Sequence
@@ -17,9 +16,11 @@ from kchaos.engine.environment.node_pools import REGION, in_words, nodes_of, sel
 from kchaos.engine.environment.volume_claims import SHOWN
 from kchaos.engine.inputs.size_limit import NODES
 from kchaos.errors import InvalidScenario, Location
+from kchaos.hints import did_you_mean
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.quantity import exact as quantity
 from kchaos.models.api.tree import Obj, get, put
-from kchaos.models.autoscalers import autoscalers, ident, replicas_of
+from kchaos.models.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import ZONE
 from kchaos.models.manifests.load import Manifest, Text, load
 from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
@@ -137,7 +138,7 @@ def _groups(objects: Sequence[Obj]) -> list[tuple[int, Obj, Obj]]:
         elif kind in ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Job", "DaemonSet"):
             count = spec.get("replicas", spec.get("parallelism", 1))
             count = int(count) if isinstance(count, int) else 1
-            if found := scaled.get(ident(obj)):
+            if found := scaled.get(object_id(obj, "default")):
                 count = replicas_of(found, count)
             space = get(obj, "metadata", "namespace", default="")
             meta = {**get(spec, "template", "metadata", default={}), "namespace": space}
@@ -287,8 +288,7 @@ def _nodes(document: Document, nodes: Sequence[NodeSpec], where: str) -> None:
 
         for key in document.value["nodes"][index]:
             if key not in known:
-                near = difflib.get_close_matches(key, known, n=1)
-                hint = f"did you mean {near[0]}?" if near else f"known: {', '.join(known)}"
+                hint = did_you_mean(key, known, f"known: {', '.join(known)}")
                 raise InvalidScenario(f"unknown field {key} of a node", location=at(key), hint=hint)
         for number, taint in enumerate(node.taints):
             _taint(taint, at(f"taints[{number}]"))

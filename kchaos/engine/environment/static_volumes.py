@@ -9,9 +9,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.engine.environment.volume_claims import claims_in, near_claim, shown, shows, wanted_class
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import labels, notes_of
 from kchaos.models.api.tree import Obj, get, put
-from kchaos.models.autoscalers import autoscalers, ident, replicas_of
+from kchaos.models.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import (
     HOSTNAME,
     NO_PROVISIONER,
@@ -85,7 +86,7 @@ def wants(everything: Sequence[Obj]) -> Iterator[Want]:
                 yield Want(one, path, claim, (name,), local)
                 continue
             count = get(one, "spec", "replicas", default=1)
-            count = replicas_of(scaled.get(ident(one), ()), count if isinstance(count, int) else 1) + SPARE
+            count = replicas_of(scaled.get(object_id(one, "default"), ()), count if isinstance(count, int) else 1) + SPARE
             first = get(one, "spec", "ordinals", "start", default=0)
             yield Want(one, path, claim, tuple(f"{name}-{one['metadata'].get('name')}-{first + n}" for n in range(count)), local)
 

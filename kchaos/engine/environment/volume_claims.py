@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Iterable, Iterator
 
+from kchaos.hints import closest
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import BETA_CLASS
 
@@ -60,5 +60,4 @@ def made_claims(objects: Iterable[Obj]) -> re.Pattern[str]:
 def near_claim(name: str, others: Iterable[str]) -> str:
     """Return the claim that was meant: one with nearly the same name, unless only the numbers differ; empty if there is none."""
     plain = re.sub(r"\d", "", name)
-    found = difflib.get_close_matches(name, [one for one in others if re.sub(r"\d", "", one) != plain], n=1, cutoff=0.8)
-    return found[0] if found else ""
+    return closest(name, [one for one in others if re.sub(r"\d", "", one) != plain], cutoff=0.8)

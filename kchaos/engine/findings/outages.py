@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from kchaos.properties.disruption import SORTS
+from kchaos.models.faults.catalog import weakness_of
 
 FIGURE = "others"
 """Where a finding's figures have them: fault -> seconds, None for an outage without an end of its own."""
@@ -23,8 +23,8 @@ def others(found: Iterable[tuple[str, float | None]], shown: str) -> dict[str, f
     """Return the longest outage under each sort of fault but that of ``shown``, the longest first."""
     worst: dict[str, tuple[str, float | None]] = {}
     for name, seconds in sorted(found, key=lambda one: (one[1] is not None, -(one[1] or 0.0), one[0])):
-        worst.setdefault(SORTS.get(name, name), (name, seconds))
-    worst.pop(SORTS.get(shown, shown), None)
+        worst.setdefault(weakness_of(name), (name, seconds))
+    worst.pop(weakness_of(shown), None)
     return dict(worst.values())
 
 

@@ -21,6 +21,7 @@ from kchaos.engine.simulation.scenario_checks import checked
 from kchaos.engine.simulation.session import Look, run
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import SCALED
 from kchaos.scenario import Scenario
 
 KEPT = 4
@@ -28,7 +29,6 @@ KEPT = 4
 _NUMBER = re.compile(r"\d+")
 _GENERATED = re.compile(r"((-[a-z0-9]{8,10})?-[a-z0-9]{5}|-\d+)$")
 """What controllers add to their own name in that of a pod: a hash and random letters, random letters, or a number."""
-SCALED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 
 
 class Systems:

@@ -18,6 +18,7 @@ from kchaos.engine.inputs.gitops import KUSTOMIZATION as KUSTOMIZATION
 from kchaos.engine.inputs.gitops import Tools, read_repository, with_charts
 from kchaos.engine.inputs.helm_releases import Release
 from kchaos.errors import HarnessError, InvalidScenario, Location
+from kchaos.hints import closest
 from kchaos.models.manifests.load import Text
 
 SUFFIXES = (".yaml", ".yml", ".json")
@@ -122,14 +123,13 @@ def only_files(path: Path) -> None:
 
 
 def _near(path: Path) -> str:
-    import difflib
 
     try:
         names = sorted(one.name for one in (path.parent if str(path.parent) else Path()).iterdir())
     except OSError:
         return f"{path.parent} does not exist either"
-    near = difflib.get_close_matches(path.name, names, n=1)
-    return f"did you mean {path.parent / near[0]}?" if near else "check the path"
+    near = closest(path.name, names)
+    return f"did you mean {path.parent / near}?" if near else "check the path"
 
 
 def _read(path: Path) -> Text:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Callable, Iterable
 
 from kchaos.errors import InvalidScenario, Location
+from kchaos.hints import did_you_mean
 from kchaos.models.faults.catalog import catalog
 from kchaos.properties.user.declared import Declared
 
@@ -45,8 +45,7 @@ def check(one: Declared, at: At) -> None:
     kinds = [kind.name for kind in catalog()]
     for name in one.except_during:
         if name not in kinds:
-            near = difflib.get_close_matches(name, kinds, n=1)
-            hint = f"did you mean {near[0]}?" if near else "`kchaos faults` lists them"
+            hint = did_you_mean(name, kinds, "`kchaos faults` lists them")
             raise InvalidScenario(f"no fault is called {name}", location=at("except_during"), hint=hint)
 
 

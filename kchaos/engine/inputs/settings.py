@@ -20,7 +20,6 @@
 from __future__ import annotations
 
 import datetime
-import difflib
 import hashlib
 import re
 from pathlib import Path
@@ -33,6 +32,7 @@ from kchaos.engine.inputs.property_rules import IDENT
 from kchaos.engine.inputs.settings_calls import call_schema, operation_schema, wrong_call, wrong_operation
 from kchaos.engine.inputs.settings_properties import Written, declarations, schema_of
 from kchaos.errors import InvalidScenario, Location
+from kchaos.hints import closest, did_you_mean
 from kchaos.models.api.validation.names import check_labels
 from kchaos.models.api.versions import SUPPORTED
 from kchaos.models.cluster import AssumptionTable
@@ -207,8 +207,8 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
             at = _at(where, node, f"accept[{index}]")
             raise InvalidScenario("an accepted finding needs its id or fingerprint", location=at, hint="write id: KC202")
         if one.id and one.id not in (*IDS, *theirs):
-            near = difflib.get_close_matches(one.id, theirs, n=1) or difflib.get_close_matches(one.id.upper(), IDS, n=1)
-            hint = (f"did you mean {near[0]}? " if near else "") + "`kchaos properties` lists them"
+            near = closest(one.id, theirs) or closest(one.id.upper(), IDS)
+            hint = (f"did you mean {near}? " if near else "") + "`kchaos properties` lists them"
             raise InvalidScenario(f"no rule has the id {one.id}", location=_at(where, node, f"accept[{index}].id"), hint=hint)
         try:
             good = re.fullmatch(DATE, one.date) is not None and bool(datetime.date.fromisoformat(one.date))
@@ -320,8 +320,7 @@ def _choices(said: str, path: str) -> str:
     found = re.fullmatch(r"Invalid enum value '(.*)'", said)
     if found is None or not choices:
         return ""
-    near = difflib.get_close_matches(found[1], choices, n=1)
-    return f"did you mean {near[0]}?" if near else f"write one of {', '.join(choices)}"
+    return did_you_mean(found[1], choices, f"write one of {', '.join(choices)}")
 
 
 def _hint(said: str) -> str:
@@ -345,8 +344,7 @@ def _check(value: Any, type_: Any, where: str, node: Any, prefix: str) -> None:
     known = [field.name for field in msgspec.structs.fields(type_)]
     for key in value:
         if key not in known:
-            near = difflib.get_close_matches(str(key), known, n=1)
-            hint = f"did you mean {near[0]}?" if near else f"known: {', '.join(known)}"
+            hint = did_you_mean(str(key), known, f"known: {', '.join(known)}")
             raise InvalidScenario(f"unknown setting {key}", location=_at(where, node, f"{prefix}{key}"), hint=hint)
     for name, below in _LISTS.get(type_, {}).items():
         for index, one in enumerate(value[name] if isinstance(value.get(name), list) else ()):

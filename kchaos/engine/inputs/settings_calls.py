@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from typing import Any
 
+from kchaos.hints import did_you_mean
 from kchaos.models.api.resources import BY_PLURAL, Resource, by_kind
 from kchaos.models.node.apicall import ALL, NAMED, ApiCall
 
@@ -33,16 +33,14 @@ def wrong_call(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] |
             return "resource", f"{call.resource} is a kind, not a resource", f"write {kind.plural}"
         if below and base in BY_PLURAL:
             return "resource", f"{call.resource} names a subresource", f"write resource: {base}, subresource: {below}"
-        near = difflib.get_close_matches(call.resource, BY_PLURAL, n=1)
-        hint = f"did you mean {near[0]}?" if near else "of a custom resource, write its apiGroup too"
+        hint = did_you_mean(call.resource, BY_PLURAL, "of a custom resource, write its apiGroup too")
         return "resource", f"no resource {call.resource!r} of Kubernetes", hint
     if known is not None and call.apiGroup not in (None, known.group):
         group = known.group or '""'
         return "apiGroup", f"{call.resource} of group {call.apiGroup} are not modelled", f"leave it out: {call.resource} are in {group}"
     if known is not None and call.subresource and call.subresource not in subresources_of(known):
         there = subresources_of(known)
-        near = difflib.get_close_matches(call.subresource, there, n=1)
-        hint = f"did you mean {near[0]}?" if near else f"it has {', '.join(there)}" if there else "leave it out: it has none"
+        hint = did_you_mean(call.subresource, there, f"it has {', '.join(there)}" if there else "leave it out: it has none")
         return "subresource", f"{call.resource} have no subresource {call.subresource}", hint
     if call.namespace not in ("", ALL) and re.fullmatch(NAMESPACE, call.namespace) is None:
         return "namespace", f"{call.namespace!r} can't name a namespace", 'write small letters, digits and -, at most 63; "*" for all'

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -10,6 +9,7 @@ from kchaos.engine.environment.assumed_objects import ASSUMED
 from kchaos.engine.environment.static_volumes import Given, Want, wants, why_unbound
 from kchaos.engine.environment.volume_claims import claims_in, pod_spec, shows, wanted_class
 from kchaos.engine.simulation.boot import Boot
+from kchaos.hints import closest
 from kchaos.models.api.pods import name, notes_of, uid
 from kchaos.models.api.tree import Obj, drop, get
 from kchaos.models.controllers.volumes_decide import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_key, claims_of
@@ -84,10 +84,10 @@ def _missing(asked: Sequence[Wanted], there: Sequence[str]) -> Iterator[Note]:
     for one in asked:
         if one.name in there:
             continue
-        near = difflib.get_close_matches(one.name, there, n=1, cutoff=0.6)
+        near = closest(one.name, there, cutoff=0.6)
         who = f"{one.by.obj['kind']} {one.by.obj['metadata'].get('name', '')}"
         text = f"{who} asks for StorageClass {one.name}, which is not in the topology: its claim stays Pending, and so do its pods"
-        hint = f"did you mean {near[0]}?" if near else f"write one of the cluster's classes: {', '.join(there[:8])}"
+        hint = f"did you mean {near}?" if near else f"write one of the cluster's classes: {', '.join(there[:8])}"
         yield Note("KC314", "error", one.by.file, one.by.at(one.path), text, hint, one.by.id)
 
 

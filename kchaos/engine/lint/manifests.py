@@ -14,6 +14,8 @@ from kchaos.engine.lint.rbac import roles
 from kchaos.engine.lint.references import references
 from kchaos.engine.lint.webhooks import Said, not_asked, unknown_answers
 from kchaos.engine.simulation.boot import Boot
+from kchaos.hints import closest
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.custom_resources import maker
@@ -46,7 +48,7 @@ def checks(loaded: Loaded, booted: Boot, context: Iterable[Obj] = (), webhooks: 
     out += classes(loaded.manifests, booted)
     out += _gates(loaded.manifests)
     out += _nowhere(loaded.manifests, booted)
-    refused = [_ident(one.obj) for one in booted.refused]
+    refused = [object_id(one.obj) for one in booted.refused]
     out += references(loaded, context, refused)
     out += roles([one for one in loaded.manifests if one.id not in refused], context)
     out += policy_notes(loaded.manifests, context, not unknown)
@@ -59,7 +61,7 @@ def _refused(booted: Boot, by_id: dict[str, Manifest]) -> Iterator[Note]:
     for refusal in booted.refused:
         obj = refusal.obj
         meta = obj["metadata"]
-        ident = _ident(obj)
+        ident = object_id(obj)
         manifest = by_id.get(ident)
         file, line = (manifest.file, manifest.line) if manifest is not None else ("", 0)
         hint = ""
@@ -80,9 +82,6 @@ def _refused(booted: Boot, by_id: dict[str, Manifest]) -> Iterator[Note]:
         )
 
 
-def _ident(obj: Obj) -> str:
-    meta = obj["metadata"]
-    return f"{obj['kind']}/{meta.get('namespace', '')}/{meta.get('name') or meta.get('generateName', '')}"
 
 
 def _short(message: str) -> str:
@@ -224,7 +223,7 @@ def _near(selector: dict[str, str], space: str, templates: list[tuple[str, dict[
         off = [key for key, value in selector.items() if labels.get(key) != value]
         if len(off) == 1 and (len(selector) > 1 or _alike(selector[off[0]], labels.get(off[0], ""))):
             have = f"{off[0]}: {labels[off[0]]}" if off[0] in labels else f"no label {off[0]}"
-            keys = difflib.get_close_matches(off[0], [key for key, value in labels.items() if value == selector[off[0]]], n=1, cutoff=0.75)
+            keys = closest(off[0], [key for key, value in labels.items() if value == selector[off[0]]], cutoff=0.75)
             says = f"{owner} has {have}, the selector asks for {off[0]}: {selector[off[0]]}"
             if keys or _alike(selector[off[0]], labels.get(off[0], "")):
                 return says, True

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from kchaos.engine.lint.dns_lookups import lookups
 from kchaos.engine.lint.references import Pods, pods_of, serving_ports
 from kchaos.engine.lint.service_names import Named, hidden_in, named_services
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
@@ -97,8 +98,6 @@ def _ports(service: Obj, pods: Pods, wanted: int | None = None) -> list[Port]:
     return out
 
 
-def _ident(obj: Obj) -> str:
-    return f"{obj['kind']}/{obj['metadata'].get('namespace', '')}/{obj['metadata'].get('name', '')}"
 
 
 def _names(policies: Sequence[Obj]) -> str:
@@ -115,7 +114,7 @@ def _verb(policies: Sequence[Obj], verb: str) -> str:
 def _note(world: _World, level: str, at: Sequence[Obj], text: str, hint: str, about: str) -> Iterator[Note]:
     """Yield a note at the first of some policies that is under test, those for some pods before those for all."""
     for one in sorted(at, key=lambda one: not one["spec"].get("podSelector")):
-        manifest = world.manifests.get(_ident(one))
+        manifest = world.manifests.get(object_id(one))
         if manifest is not None:
             yield Note(RULE, level, manifest.file, manifest.line, text, hint, about)
             return
@@ -130,7 +129,7 @@ def _unused(world: _World, policy: Obj) -> Iterator[Note]:
     near = _near(world, [{"podSelector": selector}], space)
     if near:
         name = policy["metadata"].get("name", "")
-        yield from _note(world, "warning", [policy], f"NetworkPolicy {name} selects no pod of these files", near, _ident(policy))
+        yield from _note(world, "warning", [policy], f"NetworkPolicy {name} selects no pod of these files", near, object_id(policy))
 
 
 # -- who may ask a Service ---------------------------------------------------------------------------------------------
@@ -194,7 +193,7 @@ def _silenced(world: _World, pods: Pods) -> list[Obj]:
 def _lost_labels(world: _World) -> Iterator[Note]:
     """Tell of namespaces that a policy means by a label which they do not have."""
     for policy in world.policies:
-        manifest = world.manifests.get(_ident(policy))
+        manifest = world.manifests.get(object_id(policy))
         for side, peers in (("ingress", "from"), ("egress", "to")):
             for number, rule in enumerate(policy["spec"].get(side) or () if manifest is not None else ()):
                 for index, peer in enumerate(rule.get(peers) or ()):
@@ -213,7 +212,7 @@ def _lost(world: _World, policy: Obj, lost: tuple[str, str], dns: bool) -> Note:
         hint = f"it is a label of pods: write namespaceSelector with {NAME}: {DNS_SPACE}, and podSelector with {key}: {value}"
     else:
         hint = f"write {NAME}: {value}, which Kubernetes sets"
-    return Note(RULE, "warning" if silenced or value in world.spaces else "info", "", 0, text, hint, _ident(policy))
+    return Note(RULE, "warning" if silenced or value in world.spaces else "info", "", 0, text, hint, object_id(policy))
 
 
 def _mute(world: _World, asked: Sequence[tuple[Pods, list[Named]]]) -> Iterator[Note]:
@@ -223,7 +222,7 @@ def _mute(world: _World, asked: Sequence[tuple[Pods, list[Named]]]) -> Iterator[
         names = [one.service.partition("/")[2] for one in named] or [words for words, _ in lookups(pods)]
         policies = _silenced(world, pods) if names else []
         if policies and not any(_meant(world, one) for one in policies):
-            _, who, what = found.setdefault(",".join(map(_ident, policies)), (policies, {}, {}))
+            _, who, what = found.setdefault(",".join(map(object_id, policies)), (policies, {}, {}))
             who[pods.words] = None
             what.update(dict.fromkeys(names))
     for policies, who, what in found.values():
@@ -233,7 +232,7 @@ def _mute(world: _World, asked: Sequence[tuple[Pods, list[Named]]]) -> Iterator[
             f"{next(iter(who))}{more} up names ({listed}), and {_verb(policies, 'let')} no DNS question out (UDP 53): no name is found"
         )
         hint = "add an egress rule for port 53, protocol UDP and TCP, to kube-system"
-        yield from _note(world, "warning", policies, text, hint, _ident(policies[0]))
+        yield from _note(world, "warning", policies, text, hint, object_id(policies[0]))
 
 
 def _meant(world: _World, policy: Obj) -> bool:

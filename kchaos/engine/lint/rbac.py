@@ -6,10 +6,10 @@ from the files only where the namespace is one of theirs.
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from kchaos.hints import closest
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
@@ -83,11 +83,11 @@ def _role_of(one: Manifest, files: Files) -> Iterator[Note]:
     if kind not in ROLES or not wanted or (kind, space, wanted) in files.roles:
         return
     known = [name for k, where, name in files.roles if k == kind and where == space]
-    near = difflib.get_close_matches(wanted, known, n=1, cutoff=0.8)
+    near = closest(wanted, known, cutoff=0.8)
     other = "ClusterRole" if kind == "Role" else "Role"
     elsewhere = next((where for k, where, name in files.roles if k == kind and name == wanted), "")
     if near:
-        hint = f"did you mean {near[0]}?"
+        hint = f"did you mean {near}?"
     elif (other, _space(one.obj) if other == "Role" else "", wanted) in files.roles:
         hint = f"{wanted} is a {other}: write roleRef.kind: {other}"
     elif elsewhere:
@@ -110,11 +110,11 @@ def _subjects(bindings: Iterable[Manifest], files: Files) -> list[Note]:
             if subject.get("kind") != "ServiceAccount" or not space or name == "default" or (space, name) in files.accounts:
                 continue
             elsewhere = next((where for where, other in files.accounts if other == name), "")
-            near = difflib.get_close_matches(name, [n for where, n in files.accounts if where == space], n=1, cutoff=0.8)
+            near = closest(name, [n for where, n in files.accounts if where == space], cutoff=0.8)
             if elsewhere:
                 hint = f"it is in namespace {elsewhere}: run with -n {space} if you install it there, else write namespace: {elsewhere}"
             elif near:
-                hint = f"did you mean {near[0]}?"
+                hint = f"did you mean {near}?"
             elif space in files.spaces and space != "kube-system":
                 hint = "if it exists in your cluster, give it with --context; else add it"
             else:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.canonical import encode
 from kchaos.engine.environment.volume_claims import made_claims, near_claim
+from kchaos.hints import closest
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
@@ -167,9 +167,9 @@ def _probe_ports(pods: Sequence[Pods], hooked: bool) -> Iterator[Note]:
 def _named(wanted: str, names: Sequence[str], what: str) -> str:
     """Return a hint: what comes near, else what there is, else what to write."""
     names = list(dict.fromkeys(names))
-    near = difflib.get_close_matches(wanted, names, n=1, cutoff=0.6)
+    near = closest(wanted, names, cutoff=0.6)
     if near:
-        return f"did you mean {near[0]}?"
+        return f"did you mean {near}?"
     if names:
         return f"its {what}s are named {', '.join(names[:8])}; write one of them"
     return f"name the container's {what}: `ports: [{{name: {wanted}, containerPort: 8080}}]`, or write its number here"
@@ -193,10 +193,10 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
             continue
         labels = get(one.obj, "spec", "template", "metadata", "labels", default={})
         own = [_name(obj) for obj in found if _space(obj) == space and from_map(get(obj, "spec", "selector", default={}))(labels)]
-        near = difflib.get_close_matches(wanted, own, n=1, cutoff=0.75)
+        near = closest(wanted, own, cutoff=0.75)
         elsewhere = next((where for where, name in services if name == wanted), "")
         if near:
-            hint = f"did you mean {near[0]}?"
+            hint = f"did you mean {near}?"
         elif elsewhere:
             hint = f"there is one in namespace {elsewhere}: it must be in {space}"
         else:
@@ -204,7 +204,7 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
         says = f"the Service {wanted} that StatefulSet {_name(one.obj)} names is not in these files: without it its pods get no DNS names"
         said = said or b"\n".join(encode(m.obj) for m in manifests)
         asked = f".{wanted}".encode() in said  # as in web-0.wanted.namespace.svc
-        slip = bool(near) and abs(len(near[0]) - len(wanted)) <= 2  # rather than another Service of the same chart
+        slip = bool(near) and abs(len(near) - len(wanted)) <= 2  # rather than another Service of the same chart
         yield Note("KC320", "warning" if slip or elsewhere or asked else "info", one.file, one.at("spec.serviceName"), says, hint, one.id)
 
 
@@ -297,11 +297,11 @@ def _key(one: Pods, need: Need, found: Obj) -> Iterator[Note]:
     if need.key in keys or one.manifest is None:
         return
     says = f"{one.words} needs the key {need.key} of {need.kind} {need.name}, which has no such key: its pods can't start"
-    near = difflib.get_close_matches(need.key, keys, n=1, cutoff=0.6)
+    near = closest(need.key, keys, cutoff=0.6)
     if not keys:  # something may fill it
         level, hint = "info", ""
     elif near:
-        level, hint = "error", f"did you mean {near[0]}?"
+        level, hint = "error", f"did you mean {near}?"
     else:
         level, hint = "warning", f"its keys are {', '.join(keys[:8])}"
     path = need.path.removesuffix(".name") + ".key" if need.path.endswith("KeyRef.name") else need.path
@@ -337,10 +337,10 @@ def _gap(
     names = [*there.get((need.kind, gap.space), {})]
     if need.kind == CLAIM and (meant := near_claim(need.name, names)):  # its pods wait, and that is a finding already
         return Note("KC319", "info", manifest.file, line, f"{users[0]}{more} mounts claim {need.name}: did you mean {meant}?", "", ident)
-    near = difflib.get_close_matches(need.name, names, n=1, cutoff=0.8)
+    near = closest(need.name, names, cutoff=0.8)
     elsewhere = next((space for (kind, space), table in there.items() if kind == need.kind and need.name in table), "")
     hint = (
-        f"did you mean {near[0]}?" if near else f"there is one in namespace {elsewhere}: it must be in {gap.space}" if elsewhere else _GIVE
+        f"did you mean {near}?" if near else f"there is one in namespace {elsewhere}: it must be in {gap.space}" if elsewhere else _GIVE
     )
     says = f"{users[0]}{more} {verb} {what}, which is not in these files: without it {effect}; assumed to exist"
     return Note("KC319", "warning", manifest.file, line, says, hint, ident)

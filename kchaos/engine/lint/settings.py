@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterable, Iterator
 
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import Boot
+from kchaos.hints import did_you_mean
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.cluster import SYSTEM_NAMESPACES
 from kchaos.models.faults.jobs import SUFFIX
@@ -30,8 +30,7 @@ def unknown_workloads(settings: Settings, booted: Boot, loaded: Loaded | None = 
     written += [(other, f"workloads.{key}.quorum_with") for key, own in settings.workloads.items() for other in own.get("quorum_with") or ()]
     for key, place in written:
         if tuple(key.split("/")[-2:]) not in known:
-            near = difflib.get_close_matches(key, ["/".join(one) for one in sorted(known)], n=1)
-            hint = f"did you mean {near[0]}?" if near else "write namespace/name of a workload in the input, or take it out"
+            hint = did_you_mean(key, ["/".join(one) for one in sorted(known)], "write namespace/name of a workload in the input, or take it out")
             at = settings.at(place)
             text = f"kchaos.yaml names the workload {key}, which is not in the input"
             yield Note("KC315", "warning", at.file, at.line, text, hint, f"workload/{key}")
@@ -48,8 +47,7 @@ def unknown_namespaces(settings: Settings, objects: Iterable[Obj]) -> Iterator[N
             if space in ("", ALL) or space in known:
                 continue
             at = settings.at(f"{place}.calls[{index}].namespace")
-            near = difflib.get_close_matches(space, [one for one in known if one], n=1)
-            hint = f"did you mean {near[0]}?" if near else "give the Namespace too, or leave it out for the pod's own"
+            hint = did_you_mean(space, [one for one in known if one], "give the Namespace too, or leave it out for the pod's own")
             text = f"kchaos.yaml lets pods ask in namespace {space}, in which nothing of the input is"
             yield Note("KC315", "warning", at.file, at.line, text, hint, f"calls/{space}")
 
@@ -71,8 +69,7 @@ def unfit_settings(settings: Settings, loaded: Loaded, seen: Iterable[str]) -> I
     names = {name for one in known for name in (one, one.partition("/")[2])}
     for index, accept in enumerate(settings.accept):
         if accept.object and accept.object not in names and accept.object.partition("/")[0] not in _MADE:
-            near = difflib.get_close_matches(accept.object, known, n=1)
-            hint = f"did you mean {near[0]}?" if near else "write Kind/namespace/name of an object in the input, or take it out"
+            hint = did_you_mean(accept.object, known, "write Kind/namespace/name of an object in the input, or take it out")
             says = f"kchaos.yaml accepts findings of {accept.object}, which is not in the input"
             at = settings.at(f"accept[{index}].object")
             yield Note("KC315", "warning", at.file, at.line, says, hint, f"accept/{accept.object}")

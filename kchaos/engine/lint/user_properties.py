@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Sequence
 
 from kchaos.check.property import Context
 from kchaos.engine.simulation.boot import Boot
 from kchaos.errors import InvalidScenario, Location
+from kchaos.hints import closest
 from kchaos.history.view import View
 from kchaos.properties.user.declared import Declared
 from kchaos.properties.user.expression import compiled, keys_of
@@ -27,7 +27,7 @@ def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
             for key in keys_of(expressions, table):
                 if key in names:
                     continue
-                near = difflib.get_close_matches(key, names, n=1)
+                near = closest(key, names)
                 there = f"known: {', '.join(names[:KNOWN])}{' …' if len(names) > KNOWN else ''}" if names else "the input has none"
-                hint = f"did you mean {near[0]}?" if near else there
+                hint = f"did you mean {near}?" if near else there
                 raise InvalidScenario(f"{one.id}: no {what[table]} {key} in the input", location=Location(one.file, one.line), hint=hint)

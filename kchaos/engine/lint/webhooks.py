@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import ANSWERING, CONFIGURATIONS
+from kchaos.hints import did_you_mean
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
@@ -88,8 +88,7 @@ def unfit_answers(settings: Settings, manifests: Sequence[Manifest]) -> Iterator
 
     for name, own in settings.webhooks.items():
         if name not in mutating:
-            near = difflib.get_close_matches(name, mutating, n=1)
-            hint = f"did you mean {near[0]}?" if near else "write the name of a webhook or of its configuration, or take it out"
+            hint = did_you_mean(name, mutating, "write the name of a webhook or of its configuration, or take it out")
             yield note(name, "", f"kchaos.yaml names the webhook {name}, which is not in the input", hint)
         elif own.get("patch") and not mutating[name]:
             yield note(
@@ -100,7 +99,6 @@ def unfit_answers(settings: Settings, manifests: Sequence[Manifest]) -> Iterator
             )
         backing = own.get("down_with", "")
         if backing and backing not in workloads:
-            near = difflib.get_close_matches(backing, workloads, n=1)
-            hint = f"did you mean {near[0]}?" if near else "write Kind/namespace/name of a workload in the input"
+            hint = did_you_mean(backing, workloads, "write Kind/namespace/name of a workload in the input")
             says = f"kchaos.yaml lets the webhook {name} be answered by {backing}, which is not in the input: it is never answered"
             yield note(name, "down_with", says, hint)

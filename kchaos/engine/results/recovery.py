@@ -11,9 +11,8 @@ from collections.abc import Iterable, Mapping, Sequence
 import msgspec
 
 from kchaos.engine.campaign.examples import Example
-from kchaos.models.faults.objects import RESIZE
-
-RESIZING = (*RESIZE, "scale-up", "scale-down")
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
 
 
 class Recovery(msgspec.Struct, frozen=True, kw_only=True):
@@ -35,7 +34,7 @@ def recoveries(examples: Iterable[Example]) -> dict[str, dict[str, Recovery]]:
     found: dict[str, dict[str, Recovery]] = {}
     for one in examples:
         bit = dict.fromkeys(line["name"] for line in one.report if line["status"] == "bit")
-        if len(bit) != 1 or (fault := next(iter(bit))) in RESIZING:
+        if len(bit) != 1 or (fault := next(iter(bit))) in faults_with(Trait.RESIZES | Trait.RESIZES_UNTIL_HEALED):
             continue
         for workload, back in one.figures.back.items():
             alone = Recovery(

@@ -17,6 +17,8 @@ from kchaos.engine.story.timeline import Band, Curve, Tick, Timeline
 from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import condition, terminating
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
 
 TIMELINES = 5
 """Findings that get one, the worst first."""
@@ -28,8 +30,6 @@ POINTS = 150
 ANSWERING, LOST = "pods that answer", "requests lost per second"
 SAID = 160
 """Letters of a text in a picture."""
-_MOMENTS = ("pod-kill", "container-kill", "oom-kill")
-"""Faults that are over as soon as they are done: their healing means nothing."""
 
 
 def timeline(replay: Replay, finding: Finding, rates: Mapping[str, float]) -> Timeline:
@@ -159,7 +159,7 @@ class _Reader:
                 else tuple(name for name, zone in self._lanes.nodes.items() if zone and zone == target)
             )
             if before is None:
-                end = t if data["name"] in _MOMENTS else LONG
+                end = t if data["name"] in faults_with(Trait.KILLS_POD) else LONG
                 self._faults[step] = Band(label=f"{data['name']} of {target}"[:SAID], start=t, end=end, lanes=hit)
             else:
                 more = f"{before.label.removesuffix(' …')} …"

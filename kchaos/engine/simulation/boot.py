@@ -14,11 +14,11 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import Constants
+from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import AssumptionTable, Cluster, Image
 from kchaos.models.node.static_pods import is_static, mirror
 from kchaos.models.security.webhooks import WebhookTable, place_of
-from kchaos.models.serving_pods import workload_of
 from kchaos.models.topology import Topology
 from kchaos.models.webhookbackends import backed
 
@@ -146,7 +146,7 @@ def _boot(cluster: Cluster, system: System) -> Boot:
     workloads: dict[str, Workload] = {}
     placed: dict[str, None] = {}
     for _, pod in sorted(store.table("pods").items()):
-        owner = workload_of(store, pod)
+        owner = workload_id(pod, store.get)
         if f"{owner.rpartition('/')[0]}" not in under_test or ended(pod):
             continue
         before = workloads.get(owner, Workload(0, False))
@@ -161,7 +161,7 @@ def ready_counts(store: Store) -> dict[str, int]:
     counts: dict[str, int] = {}
     for pod in store.table("pods").values():
         if ready(pod) and not terminating(pod):
-            owner = workload_of(store, pod)
+            owner = workload_id(pod, store.get)
             counts[owner] = counts.get(owner, 0) + 1
     return counts
 
@@ -224,7 +224,7 @@ def _services(cluster: Cluster) -> tuple[tuple[str, ...], dict[str, tuple[str, .
             continue
         fits = from_map(spec["selector"])
         space = key.partition("/")[0] + "/"
-        owners = [workload_of(store, pod) for k, pod in sorted(store.table("pods").items()) if k.startswith(space) and fits(labels(pod))]
+        owners = [workload_id(pod, store.get) for k, pod in sorted(store.table("pods").items()) if k.startswith(space) and fits(labels(pod))]
         backing[key] = tuple(dict.fromkeys(owners))
         pods_behind[key] = len(owners)
         if spec.get("clusterIP") != "None" and owners and _lets_in(cluster, key):

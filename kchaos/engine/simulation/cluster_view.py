@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import difflib
-
 from kchaos.errors import InvalidScenario
+from kchaos.hints import similar
 from kchaos.history.record import Write
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj
@@ -65,6 +65,6 @@ class Seen:
 
     def _near(self, target: str) -> str:
         kind = target.partition("/")[0]
-        names = [f"{kind}/{one['metadata'].get('namespace', '')}/{one['metadata']['name']}" for one in self.list(kind)]
-        near = difflib.get_close_matches(target, names, n=3) or names[:3]
+        names = [object_id(one) for one in self.list(kind)]
+        near = similar(target, names) or names[:3]
         return f"there is {', '.join(near)}" if near else f"there is no {kind} at all"

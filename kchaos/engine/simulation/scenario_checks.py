@@ -12,17 +12,18 @@ from kchaos.engine.simulation.boot import CONFIGURATIONS, System
 from kchaos.engine.simulation.system import of_scenario
 from kchaos.engine.simulation.targets import FIXED, webhook_places
 from kchaos.errors import InvalidScenario, Location
+from kchaos.hints import did_you_mean
 from kchaos.models.api.decode_quantities import unreadable
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import RESOURCES, by_kind
 from kchaos.models.api.schema import misfits
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import job_of
-from kchaos.models.faults.objects import ident, place
+from kchaos.models.faults.objects import as_target, place
 from kchaos.models.faults.symbolic_targets import OWNERS, Scope, check
 from kchaos.models.topology import NodeSpec
-from kchaos.nemesis.arguments import near
 from kchaos.scenario import Nth, Scenario, Step, load, wrong
 from kchaos.sim.noise import Noise
 
@@ -95,7 +96,7 @@ def _nodes(topology: dict[str, Any]) -> None:
     for index, node in enumerate(nodes if isinstance(nodes, list) else ()):
         for name in node if isinstance(node, dict) else ():
             if name not in known:
-                raise InvalidScenario(f"topology.nodes[{index}].{name} is not known", hint=near(name, known))
+                raise InvalidScenario(f"topology.nodes[{index}].{name} is not known", hint=did_you_mean(name, known))
     for name in topology:
         if name not in ("nodes", "masters"):
             raise InvalidScenario(f"topology.{name} is not known", hint="known: nodes, masters")
@@ -110,7 +111,7 @@ def _step(where: str, step: Step, scope: Scope) -> None:
     if isinstance(step.when, Nth):
         for name in step.when.event:
             if name not in EVENT:
-                raise InvalidScenario(f"{where}: when.event.{name} is not known", hint=near(name, EVENT))
+                raise InvalidScenario(f"{where}: when.event.{name} is not known", hint=did_you_mean(name, EVENT))
     try:
         args = kind.complete(step.args)
         if kind.target == "object":
@@ -129,7 +130,7 @@ def _applied(where: str, step: Step) -> Obj:
     obj: Obj = step.args["object"]
     _objects(f"{where}.args.object", [obj])
     target = step.args["target"]
-    if not obj["metadata"].get("name") or ident(obj) != target:
+    if not obj["metadata"].get("name") or as_target(obj) != target:
         raise InvalidScenario(
             f"{where}: args.target is {target}, but args.object is another", hint="write the object's Kind/namespace/name"
         )
@@ -153,12 +154,9 @@ def scope_of(system: System) -> Scope:
         "workload": [
             name
             for obj in [*system.objects, *system.context]
-            for name in ([_id(obj), job_of(_id(obj))] if obj["kind"] == "CronJob" else [_id(obj)])
+            for name in ([object_id(obj, "default"), job_of(object_id(obj, "default"))] if obj["kind"] == "CronJob" else [object_id(obj, "default")])
         ],
-        "generated": [_id(obj) for obj in [*system.objects, *system.context] if obj["metadata"].get("generateName")],
+        "generated": [object_id(obj, "default") for obj in [*system.objects, *system.context] if obj["metadata"].get("generateName")],
     }
 
 
-def _id(obj: Obj) -> str:
-    meta: Any = obj["metadata"]
-    return f"{obj['kind']}/{get(obj, 'metadata', 'namespace', default='default')}/{meta.get('name') or meta.get('generateName', '')}"

@@ -23,11 +23,11 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event
 from kchaos.models.cluster import SOON_S, Cluster
-from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.jobs import job_of, runs
-from kchaos.models.faults.objects import RESIZE, Asked
+from kchaos.models.faults.objects import Asked
 from kchaos.models.network.traffic import RATE
-from kchaos.nemesis.fault import Evidence
+from kchaos.nemesis.fault import Evidence, Trait
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.corruption import attributed
@@ -235,7 +235,7 @@ class Session:
         cluster.audit_network()
         steps = self._nemesis.report()
         self._facts["rollback_targets"] = self._targets("rollback")
-        self._facts["resized"] = self._targets(*RESIZE)
+        self._facts["resized"] = self._targets(*faults_with(Trait.RESIZES))
         self._facts["at_rest"] = cluster.quiet(QUIET_S)
         cluster.recorder.mark("phase", name="final")
         self._ask(True)
@@ -253,7 +253,7 @@ class Session:
         counts = ready_counts(store)
         if any(job is not None and not (is_true(job, "Complete") or is_true(job, "Failed") or counts.get(_id(job))) for job in made):
             return False
-        resized = self._targets(*RESIZE)
+        resized = self._targets(*faults_with(Trait.RESIZES))
         return all(counts.get(owner, 0) >= count for owner, count in self._booted.ready_before.items() if owner not in resized)
 
     def _targets(self, *names: str) -> tuple[str, ...]:

@@ -11,13 +11,10 @@ from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.controlplane import COMPONENTS
 from kchaos.models.faults.corruption import applies
-from kchaos.models.faults.jobs import RUN
 from kchaos.models.faults.objects import KLASS
 from kchaos.models.security.webhooks import place_of
-from kchaos.nemesis.fault import Catalog
+from kchaos.nemesis.fault import Catalog, Needs
 
-ROLLED = ("Deployment", "StatefulSet", "DaemonSet")
-SCALED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
 FIXED = {
     "component": COMPONENTS, "cluster": ("cluster",), "resource": ("pods", "replicasets", "endpointslices"),
     "actor": (
@@ -26,8 +23,6 @@ FIXED = {
     ),
 }  # fmt: skip
 """Targets of a sort that does not hang on the application: components, kinds whose watches go wrong, who asks."""
-SEVERAL_MASTERS = ("apiserver-partition", "apiserver-each", "masters-apart")
-GENTLE = ("rollout", "rollback", "slow-start", "image-pull-failure")
 def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster]) -> Iterator[str]:
     """Yield the targets on which the named fault is worth trying."""
     kind = kinds.get(name)
@@ -46,8 +41,8 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
         store = Store.from_image(booted.image.store)
         yield from (workload for workload in booted.workloads if applies(name, workload, store))
     elif kind.target == "workload":
-        yield from (workload for workload in booted.workloads if relevant(name, workload, booted))
-    elif name in SEVERAL_MASTERS and system.topology.masters < 2:
+        yield from (workload for workload in booted.workloads if _fits(kind.needs, workload, booted))
+    elif system.topology.masters < kind.needs.masters:
         return  # with one API server, its loss is network-partition's and apiserver-crash's question
     elif kind.target == "master":
         yield from (f"master-{i}" for i in range(system.topology.masters))
@@ -64,18 +59,10 @@ def webhook_places(objects: Iterable[Obj]) -> list[str]:
     kinds = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
     hooks = (hook for obj in objects if obj["kind"] in kinds for hook in obj.get("webhooks") or ())
     return list(dict.fromkeys(place_of(hook) for hook in hooks))
-def relevant(fault: str, workload: str, booted: Boot) -> bool:
-    """Tell whether a fault can mean anything to a workload: what it can't must not count as survived."""
-    kind = workload.partition("/")[0]
-    facts = booted.workloads[workload]
-    if fault == RUN:
-        return False  # Jobs have scenarios of their own
-    if fault in GENTLE:
-        return kind in ROLLED
-    if fault == "scale-up":
-        return kind in SCALED
-    if fault == "scale-down":
-        return kind in SCALED and facts.replicas >= 2
-    if fault == "probe-flap":
-        return facts.probed
-    return kind != "Job"
+
+def _fits(needs: Needs, workload: str, booted: Boot) -> bool:
+    kind, facts = workload.partition("/")[0], booted.workloads[workload]
+    if (needs.probes and not facts.probed) or facts.replicas < needs.replicas:
+        return False
+    # Jobs have scenarios of their own, but those leave out faults of probes.
+    return kind in needs.kinds if needs.kinds is not None else kind != "Job" or needs.probes

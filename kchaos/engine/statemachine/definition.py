@@ -23,10 +23,10 @@ from kchaos.engine.pipeline import Question, prepare
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.cluster_view import Seen
 from kchaos.engine.simulation.session import Look
-from kchaos.engine.simulation.targets import SCALED
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
+from kchaos.models.api.workloads import SCALED
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import KLASS

@@ -27,9 +27,10 @@ from kchaos.engine.statemachine.failure import Broken, type_for
 from kchaos.engine.statemachine.search import DEFAULT_CORPUS, DEFAULT_STEPS, explore
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
-from kchaos.models.faults.catalog import catalog
-from kchaos.models.faults.objects import ident
+from kchaos.models.faults.catalog import catalog, faults_with
+from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.load import Text, load
+from kchaos.nemesis.fault import Trait
 from kchaos.properties.disruption import FELT_S
 from kchaos.scenario import Step
 
@@ -41,7 +42,7 @@ WAITS_S = (1.0, 10.0, 60.0, 240.0)
 """How long to wait: a moment, a probe or two, a grace period, until a lost node's pods are evicted."""
 REST_S = 600.0
 REPLICAS = (1, 2, 3, 4, 5)
-DONE_AT_ONCE = ("rollout", "pod-kill", "container-kill", "oom-kill", "probe-flap", "apply", "patch", "delete", "taint", "scale")
+DONE_AT_ONCE = faults_with(Trait.AT_ONCE, without=Trait.RESIZES_UNTIL_HEALED)
 """What leaves nothing to undo."""
 
 
@@ -256,13 +257,13 @@ class ClusterMachine(RuleBasedStateMachine):
     def apply(self, obj: Obj | str) -> None:
         """Apply an object (also YAML text), as kubectl does it."""
         for one in _objects(obj):
-            self.do("apply", ident(one), object=one)
+            self.do("apply", as_target(one), object=one)
 
     @precondition(lambda self: "delete" in self._subject.faults)
     @rule(obj=objects)
     def delete(self, obj: Obj | str) -> None:
         """Delete an object; also by name, as ``Kind/namespace/name``."""
-        self.do("delete", obj if isinstance(obj, str) else ident(obj))
+        self.do("delete", obj if isinstance(obj, str) else as_target(obj))
 
     # -- judgement -----------------------------------------------------------------------------------------------------
 

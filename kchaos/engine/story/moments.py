@@ -15,6 +15,7 @@ from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import condition
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.faults.catalog import catalog
 
 MOMENTS = 8
 CHANGES = 7
@@ -29,10 +30,7 @@ NEAR_S = (0.25, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, 60.0, 300.0, 1e9)
 """Sentences are put together if they are no further apart than this, the first that gives few enough moments."""
 SLACK_S = 1.0
 """What nobody tells but a controller does this soon after a sentence belongs to it."""
-OFF = {
-    "node-power-loss": "off", "zone-power-loss": "off", "out-of-service": "off", "node-pause": "frozen",
-    "network-partition": "cut off", "zone-partition": "cut off",
-}  # fmt: skip
+OFF = {kind.name: kind.node_state for kind in catalog() if kind.node_state}
 """What is said of a node during a fault; of other faults their name."""
 
 

@@ -6,10 +6,11 @@ from collections.abc import Collection
 
 from kchaos.check.property import Context
 from kchaos.history.view import View
+from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import controller_of, labels, namespace
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
-from kchaos.properties.common import ident, workload_of
+from kchaos.properties.common import workload_of
 
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job", "Pod")
 
@@ -45,7 +46,7 @@ class Concern:
         if self._selects is not None:
             mine = space == self._place.partition("/")[0] and self._selects(labels(pod))
         else:
-            mine = self._about in (owner, ident(pod))
+            mine = self._about in (owner, short_id(pod))
         if mine:
             self._owners[owner] = None
             self._labels[f"{space}/{pod['metadata']['name']}"] = labels(pod)
@@ -56,7 +57,7 @@ class Concern:
 
     def of(self, resource: str, obj: Obj, nodes: Collection[str]) -> bool:
         """Tell whether an object has to do with it. ``nodes``: those that do."""
-        if self._all or ident(obj) in self._owners:
+        if self._all or short_id(obj) in self._owners:
             return True
         space = namespace(obj)
         if resource == "pods":

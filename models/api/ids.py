@@ -1,0 +1,16 @@
+"""The text that names an object in findings, fault targets and kchaos.yaml."""
+
+from __future__ import annotations
+
+from kchaos.models.api.tree import Obj
+
+
+def object_id(obj: Obj, default_namespace: str = "") -> str:
+    """Return ``Kind/namespace/name``. It always has three parts, so a Node is ``Node//node-1``."""
+    meta = obj["metadata"]
+    return f"{obj['kind']}/{meta.get('namespace', default_namespace)}/{meta.get('name') or meta.get('generateName', '')}"
+
+
+def short_id(obj: Obj) -> str:
+    """Return the id without an empty namespace: ``Node/node-1``. Stored fingerprints hold both forms."""
+    return object_id(obj).replace("//", "/", 1)

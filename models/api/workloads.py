@@ -1,0 +1,28 @@
+"""Kinds of workload, and the workload that a pod belongs to."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.pods import controller_of
+from kchaos.models.api.tree import Obj
+
+ROLLED = ("Deployment", "StatefulSet", "DaemonSet")
+"""Kinds that replace their pods when their template changes."""
+SCALED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
+"""Kinds that have ``spec.replicas``."""
+
+
+def workload_id(pod: Obj, lookup: Callable[[str, str], Obj | None]) -> str:
+    """Return the id of a pod's workload: its Deployment rather than its ReplicaSet, or the pod if it has no owner.
+
+    ``lookup`` finds a stored object by resource and key.
+    """
+    ref = controller_of(pod)
+    if ref is None or ref["kind"] == "Node":  # a static pod is owned by its node
+        return object_id(pod)
+    space = pod["metadata"].get("namespace", "")
+    if ref["kind"] == "ReplicaSet" and (owner := lookup("replicasets", f"{space}/{ref['name']}")) is not None:
+        ref = controller_of(owner) or ref
+    return f"{ref['kind']}/{space}/{ref['name']}"
