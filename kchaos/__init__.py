@@ -14,13 +14,31 @@ if TYPE_CHECKING:
     from kchaos.testing.run import ChaosRun
 
 __version__ = "0.1.0"
-__all__ = ["ChaosRun", "ClusterMachine", "Replayed", "SimulatedCluster", "always", "chaos", "eventually", "invariant", "never", "replay"]
+__all__ = [
+    "ChaosRun",
+    "ClusterMachine",
+    "Replayed",
+    "SimulatedCluster",
+    "always",
+    "chaos",
+    "eventually",
+    "invariant",
+    "never",
+    "replay",
+]
 
 _HOME = {
-    "ChaosRun": "testing.run", "ClusterMachine": "engine.statemachine.machine", "Replayed": "engine.statemachine.replay", "SimulatedCluster": "testing.cluster",
-    "always": "engine.inputs.decorators", "chaos": "testing.marks", "eventually": "engine.inputs.decorators", "invariant": "engine.inputs.decorators",
-    "never": "engine.inputs.decorators", "replay": "engine.statemachine.replay",
-}  # fmt: skip
+    "ChaosRun": "testing.run",
+    "ClusterMachine": "engine.statemachine.machine",
+    "Replayed": "engine.statemachine.replay",
+    "SimulatedCluster": "testing.cluster",
+    "always": "engine.inputs.decorators",
+    "chaos": "testing.marks",
+    "eventually": "engine.inputs.decorators",
+    "invariant": "engine.inputs.decorators",
+    "never": "engine.inputs.decorators",
+    "replay": "engine.statemachine.replay",
+}
 
 
 def __getattr__(name: str) -> Any:

@@ -30,15 +30,46 @@ PATH = _Named(path_type=Path)
 
 
 APPLICATION = (
-    click.option("--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: enough for the requests."),
+    click.option(
+        "--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: enough for the requests."
+    ),
     click.option("--zones", type=click.IntRange(1, 100), help="Number of zones they are spread over. Default: 3."),
-    click.option("--topology", type=PATH, help="Machines: a file, or the output of kubectl get nodes,sc,pc,pv,quota -o yaml."),
-    click.option("--context", "beside", multiple=True, metavar="PATH", help="Objects that exist but are not under test. Repeatable."),
-    click.option("--config", type=PATH, help="Assumptions, expectations, properties. Default: kchaos.yaml here or beside the input."),
-    click.option("--properties", "python", multiple=True, type=PATH, metavar="FILE.py", help="Properties of your own in Python. Repeatable."),
-    click.option("--kubernetes", "version", default=None, metavar="1.28..1.34", help="Kubernetes version to model. Default: 1.34."),
-    click.option("-n", "--namespace", default="default", show_default=True, help="Namespace of objects that name none."),
-    click.option("-f", "--values", "values", multiple=True, metavar="FILE", help="Values file for a Helm chart. Repeatable."),
+    click.option(
+        "--topology", type=PATH, help="Machines: a file, or the output of kubectl get nodes,sc,pc,pv,quota -o yaml."
+    ),
+    click.option(
+        "--context",
+        "beside",
+        multiple=True,
+        metavar="PATH",
+        help="Objects that exist but are not under test. Repeatable.",
+    ),
+    click.option(
+        "--config",
+        type=PATH,
+        help="Assumptions, expectations, properties. Default: kchaos.yaml here or beside the input.",
+    ),
+    click.option(
+        "--properties",
+        "python",
+        multiple=True,
+        type=PATH,
+        metavar="FILE.py",
+        help="Properties of your own in Python. Repeatable.",
+    ),
+    click.option(
+        "--kubernetes",
+        "version",
+        default=None,
+        metavar="1.28..1.34",
+        help="Kubernetes version to model. Default: 1.34.",
+    ),
+    click.option(
+        "-n", "--namespace", default="default", show_default=True, help="Namespace of objects that name none."
+    ),
+    click.option(
+        "-f", "--values", "values", multiple=True, metavar="FILE", help="Values file for a Helm chart. Repeatable."
+    ),
     click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="Value for a Helm chart. Repeatable."),
     click.option("--release-name", default="release", show_default=True, help="Release name for a Helm chart."),
 )
@@ -68,7 +99,11 @@ def cli() -> None:
 @cli.command()
 @click.argument("paths", nargs=-1, required=True, metavar="PATH...")
 @_application
-@click.option("--faults", metavar="LIST", help="Only these faults, separated by commas (`kchaos faults` lists them; `none` for none).")
+@click.option(
+    "--faults",
+    metavar="LIST",
+    help="Only these faults, separated by commas (`kchaos faults` lists them; `none` for none).",
+)
 @click.option(
     "--sweep",
     type=click.Choice(["faults", "writes", "stale", "triggers"]),
@@ -78,23 +113,47 @@ def cli() -> None:
     "the end states must be equal. triggers: instead, every fault of the control plane at each event of each operation.",
 )
 @click.option(
-    "--budget", metavar="200|10s", help="Number of examples, or a time. Default: all single faults, 40 pairs, 20 drawn scenarios."
+    "--budget",
+    metavar="200|10s",
+    help="Number of examples, or a time. Default: all single faults, 40 pairs, 20 drawn scenarios.",
 )
-@click.option("--corpus", metavar="DIR|none", help="Failures of earlier runs, tried first; new ones are added. Default: kchaos-corpus.")
-@click.option("--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: what it has found does not fail.")
+@click.option(
+    "--corpus",
+    metavar="DIR|none",
+    help="Failures of earlier runs, tried first; new ones are added. Default: kchaos-corpus.",
+)
+@click.option(
+    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: what it has found does not fail."
+)
 @click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed of everything random.")
 @click.option(
-    "--fail-on", type=click.Choice(["error", "warning"]), default="error", show_default=True, help="From which severity on to exit 1."
+    "--fail-on",
+    type=click.Choice(["error", "warning"]),
+    default="error",
+    show_default=True,
+    help="From which severity on to exit 1.",
 )
 @click.option(
-    "-j", "--jobs", type=click.IntRange(1, 256),
+    "-j",
+    "--jobs",
+    type=click.IntRange(1, 256),
     help="Processes; they change nothing in what is found. Default: one for each processor, if the run is long enough to pay for them.",
 )
-@click.option("-o", "--output", "formats", default="html", show_default=True, metavar="html,junit,json,sarif,md", help="Reports to write.")
+@click.option(
+    "-o",
+    "--output",
+    "formats",
+    default="html",
+    show_default=True,
+    metavar="html,junit,json,sarif,md",
+    help="Reports to write.",
+)
 @click.option("--out", type=PATH, help="Folder for reports and replays. Default: .kchaos/NAME.")
 @click.option(
-    "--fix", is_flag=True, help="Search what to change: small edits, each simulated; written as fix.patch, never into your files."
+    "--fix",
+    is_flag=True,
+    help="Search what to change: small edits, each simulated; written as fix.patch, never into your files.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/result.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
@@ -113,7 +172,13 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
 
 @cli.command()
 @click.argument("file", type=PATH)
-@click.option("--with", "paths", multiple=True, metavar="PATH", help="Try it on these files as they are today: a file, folder, chart or glob. Repeatable.")
+@click.option(
+    "--with",
+    "paths",
+    multiple=True,
+    metavar="PATH",
+    help="Try it on these files as they are today: a file, folder, chart or glob. Repeatable.",
+)
 @_application
 @click.option("--json", "as_json", is_flag=True, help="Print digest and violations as JSON.")
 @click.option("--save", type=PATH, help="Write the run (JSON Lines) to this file.")
@@ -133,11 +198,7 @@ def replay(file: Path, paths: tuple[str, ...], as_json: bool, save: Path | None,
 @cli.command()
 @click.argument("file", type=PATH)
 @click.option(
-    "-o",
-    "--output",
-    "target",
-    type=PATH,
-    help="Where to write it. Default: beside FILE, as NAME.small.scenario.json.",
+    "-o", "--output", "target", type=PATH, help="Where to write it. Default: beside FILE, as NAME.small.scenario.json."
 )
 @click.option("--tries", type=click.IntRange(1), default=400, show_default=True, help="Candidates to try at most.")
 @click.option("--rule", metavar="ID", help="Which violation to keep. Default: the worst.")
@@ -160,20 +221,44 @@ def explain(what: str) -> int:
 @cli.group(invoke_without_command=True)
 @click.pass_context
 @click.option(
-    "--backend", type=click.Choice(["process", "containers"]), default="process", show_default=True,
+    "--backend",
+    type=click.Choice(["process", "containers"]),
+    default="process",
+    show_default=True,
     help="Local processes (etcd and toxiproxy-server on PATH), or containers (Docker).",
 )
-@click.option("--members", type=click.Choice(["1", "3", "5"]), default="3", show_default=True, help="Members of the cluster.")
+@click.option(
+    "--members", type=click.Choice(["1", "3", "5"]), default="3", show_default=True, help="Members of the cluster."
+)
 @click.option("--binary", type=_Named(), metavar="PATH", help="The etcd to run as processes. Default: etcd on PATH.")
 @click.option("--image", metavar="NAME", help="The image to run in containers. Default: the official one.")
 @click.option(
-    "--faults", metavar="LIST",
+    "--faults",
+    metavar="LIST",
     help="Only these faults, separated by commas (`kchaos faults --of etcd`; `none` for none); if one never bites, the verdict is unknown. Default: all.",
 )
-@click.option("--budget", default="60s", show_default=True, metavar="60s|10m", help="How long faults come; boot, settling and final reads come on top.")
-@click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed of operations and faults; what the cluster makes of them is its own.")
-@click.option("--clients", type=click.IntRange(1, 1000), default=24, show_default=True, help="Clients that ask at the same time.")
-@click.option("--rate", type=click.FloatRange(0, min_open=True), help="Operations per second at most, in all. Default: as many as are answered.")
+@click.option(
+    "--budget",
+    default="60s",
+    show_default=True,
+    metavar="60s|10m",
+    help="How long faults come; boot, settling and final reads come on top.",
+)
+@click.option(
+    "--seed",
+    type=click.IntRange(0),
+    default=0,
+    show_default=True,
+    help="Seed of operations and faults; what the cluster makes of them is its own.",
+)
+@click.option(
+    "--clients", type=click.IntRange(1, 1000), default=24, show_default=True, help="Clients that ask at the same time."
+)
+@click.option(
+    "--rate",
+    type=click.FloatRange(0, min_open=True),
+    help="Operations per second at most, in all. Default: as many as are answered.",
+)
 @click.option("--keep", is_flag=True, help="Keep the members' logs also when nothing is wrong.")
 @click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd.md).")
@@ -190,10 +275,14 @@ def etcd(context: click.Context, /, **options: Any) -> int:
     Exit codes: 0 pass, 1 a property is broken, 2 wrong usage, 3 unknown, 4 kchaos could not run.
     """
     if context.invoked_subcommand is not None:
-        given = [name for name in options if context.get_parameter_source(name) is not click.core.ParameterSource.DEFAULT]
+        given = [
+            name for name in options if context.get_parameter_source(name) is not click.core.ParameterSource.DEFAULT
+        ]
         if given:
             flag = f"--{given[0].replace('_', '-')}"
-            raise click.UsageError(f"{flag} stands before {context.invoked_subcommand}, which would not heed it: write it after, if it is one of its own")
+            raise click.UsageError(
+                f"{flag} stands before {context.invoked_subcommand}, which would not heed it: write it after, if it is one of its own"
+            )
         return 0
     from kchaos.commands.etcd import etcd as do
 
@@ -214,7 +303,14 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
 
 @cli.command()
 @click.option("--json", "as_json", is_flag=True)
-@click.option("--of", "system", type=click.Choice(["kubernetes", "etcd"]), default="kubernetes", show_default=True, help="Whose faults.")
+@click.option(
+    "--of",
+    "system",
+    type=click.Choice(["kubernetes", "etcd"]),
+    default="kubernetes",
+    show_default=True,
+    help="Whose faults.",
+)
 def faults(as_json: bool, system: str) -> int:
     """List the faults and steps of users that exist."""
     from kchaos.commands.lists import faults as do
@@ -234,10 +330,22 @@ def properties(as_json: bool, config: Path | None) -> int:
 
 @cli.command()
 @click.argument("files", nargs=-1, required=True, type=PATH, metavar="FILE...")
-@click.option("-o", "--output", "formats", default="html", show_default=True, metavar="html,junit,json,sarif,md", help="Reports to write.")
+@click.option(
+    "-o",
+    "--output",
+    "formats",
+    default="html",
+    show_default=True,
+    metavar="html,junit,json,sarif,md",
+    help="Reports to write.",
+)
 @click.option("--out", type=PATH, help="Folder to write to. Default: beside the (first) file.")
-@click.option("--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: what it has found does not fail.")
-@click.option("--before", type=PATH, metavar="FILE", help="result.json of an earlier run: the HTML report compares the two.")
+@click.option(
+    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: what it has found does not fail."
+)
+@click.option(
+    "--before", type=PATH, metavar="FILE", help="result.json of an earlier run: the HTML report compares the two."
+)
 def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Path | None, before: Path | None) -> int:
     """Write reports from a result that `kchaos run -o json` saved, or from those of all shards of one run.
 
@@ -319,7 +427,11 @@ def _run_cli(arguments: list[str] | None) -> int:
         mute()
         return int(ExitCode.HARNESS)
     except Exception as error:  # our own fault: say so, with all that helps to mend it
-        if isinstance(error, OSError) and error.filename is None and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EBADF):
+        if (
+            isinstance(error, OSError)
+            and error.filename is None
+            and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EBADF)
+        ):
             mute()
             click.echo(f"error: can't write to standard output: {error.strerror}", err=True)
             return int(ExitCode.HARNESS)

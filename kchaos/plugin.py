@@ -162,7 +162,9 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Let a failure's text end with how to see it again, and let the report carry what the campaign came to."""
     report = yield
     told = item.stash.get(_TOLD, None)
@@ -170,7 +172,9 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     if call.when == "call" and machine is not None:
         from kchaos.testing.state_machines import plain
 
-        told = plain(item.nodeid, call.excinfo.value if call.excinfo is not None else None, machine.kchaos_machine._kchaos_idle)
+        told = plain(
+            item.nodeid, call.excinfo.value if call.excinfo is not None else None, machine.kchaos_machine._kchaos_idle
+        )
     if told is not None:
         setattr(report, ATTRIBUTE, told)
         item.stash[_TOLD] = None

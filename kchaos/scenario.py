@@ -95,7 +95,9 @@ def load(path: Path) -> Scenario:
     except msgspec.DecodeError as error:
         raise InvalidScenario(f"not JSON: {error}", location=where, hint="give a .scenario.json file") from error
     if not isinstance(found, dict) or found.get("format") != FORMAT:
-        raise InvalidScenario("not a kchaos scenario", location=where, hint="give a .scenario.json file that kchaos wrote")
+        raise InvalidScenario(
+            "not a kchaos scenario", location=where, hint="give a .scenario.json file that kchaos wrote"
+        )
     if found.get("version") != VERSION:
         raise InvalidScenario(
             f"scenario version {found.get('version')} is not known to this kchaos, which reads version {VERSION}",

@@ -49,8 +49,6 @@ class Autoscaler(NamedTuple):
         return min(max(replicas, self.minimum), self.maximum)
 
 
-
-
 def autoscaler(obj: Obj) -> Autoscaler:
     """Return what a HorizontalPodAutoscaler says."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
@@ -62,7 +60,14 @@ def autoscaler(obj: Obj) -> Autoscaler:
     if owner is None:
         return Autoscaler("HorizontalPodAutoscaler", str(meta.get("name", "")), target, low, high, "minReplicas")
     return Autoscaler(
-        "ScaledObject", owner, target, low, high, "minReplicaCount", sleeps=notes.get(_SLEEPS) == "true", off=notes.get(PAUSED_AT) == "0"
+        "ScaledObject",
+        owner,
+        target,
+        low,
+        high,
+        "minReplicaCount",
+        sleeps=notes.get(_SLEEPS) == "true",
+        off=notes.get(PAUSED_AT) == "0",
     )
 
 
@@ -113,7 +118,11 @@ def is_scaled_object(obj: Obj) -> bool:
 
 def made_by_keda(objects: Iterable[Obj]) -> list[Obj]:
     """Return the HorizontalPodAutoscalers that KEDA makes of the ScaledObjects among ``objects``; a paused one has none."""
-    return [_made(obj) for obj in objects if is_scaled_object(obj) and get(obj, "spec", "scaleTargetRef", "name") and not _paused(obj)]
+    return [
+        _made(obj)
+        for obj in objects
+        if is_scaled_object(obj) and get(obj, "spec", "scaleTargetRef", "name") and not _paused(obj)
+    ]
 
 
 def _paused(obj: Obj) -> bool:
@@ -134,17 +143,24 @@ def _made(obj: Obj) -> Obj:
         marks[_SLEEPS] = "true"
     name = str(meta.get("name", ""))
     return {
-        "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
+        "apiVersion": "autoscaling/v2",
+        "kind": "HorizontalPodAutoscaler",
         "metadata": {
-            "name": f"keda-hpa-{name}"[:63].rstrip("-."), "namespace": meta.get("namespace", "default"),
+            "name": f"keda-hpa-{name}"[:63].rstrip("-."),
+            "namespace": meta.get("namespace", "default"),
             "labels": {"app.kubernetes.io/managed-by": "keda-operator", SCALED_OBJECT: name[:63]},
             **({"annotations": marks} if marks else {}),
         },
         "spec": {
-            "scaleTargetRef": {"apiVersion": ref.get("apiVersion", "apps/v1"), "kind": ref.get("kind", "Deployment"), "name": ref["name"]},
-            "minReplicas": low, "maxReplicas": max(low, high),
+            "scaleTargetRef": {
+                "apiVersion": ref.get("apiVersion", "apps/v1"),
+                "kind": ref.get("kind", "Deployment"),
+                "name": ref["name"],
+            },
+            "minReplicas": low,
+            "maxReplicas": max(low, high),
         },
-    }  # fmt: skip
+    }
 
 
 def _count(value: object, default: int) -> int:

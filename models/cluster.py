@@ -125,8 +125,12 @@ class Cluster:
         self.world = World(seed, noise, image.at_s if image is not None else 0.0)
         store = Store.from_image(image.store) if image is not None else Store()
         initial = _told(image) if image is not None else {}
-        self.recorder = Recorder(Header(kchaos=__version__, scenario=scenario or {}, initial=initial), self.world.loop.time)
-        self.control = ControlPlane(self.world, topology.masters, elect, store, self.constants, events=self._kubernetes_event)
+        self.recorder = Recorder(
+            Header(kchaos=__version__, scenario=scenario or {}, initial=initial), self.world.loop.time
+        )
+        self.control = ControlPlane(
+            self.world, topology.masters, elect, store, self.constants, events=self._kubernetes_event
+        )
         self.last_change_s = self.world.loop.time()
         self._notice_s = 0.0
         store.subscribe(self._committed)
@@ -141,19 +145,30 @@ class Cluster:
         self.proxies: dict[str, Proxy] = {}
         self.names = Names(store, self.world.loop.time, self._later, self._due)
         self.traffic = Traffic(
-            self.world.loop.time, self._rules, self._check, self._interval, self._asked, self.names,
+            self.world.loop.time,
+            self._rules,
+            self._check,
+            self._interval,
+            self._asked,
+            self.names,
             lambda delay_s: self._later(delay_s, self._due),
-        )  # fmt: skip
+        )
         self._traffic_due = False
         self._policies = store.table("networkpolicies")
         self.gate = Gate(self._policies, store.table("pods"))
         self.members = Members(store, self._answers)
         self._leaders = Leaders(
-            self.assumptions.led, store, self._answers, self.world.loop.time,
+            self.assumptions.led,
+            store,
+            self._answers,
+            self.world.loop.time,
             lambda delay_s, callback: self.world.loop.schedule(self.world.loop.time() + delay_s, callback, (), None),
-            self._label, self.user.client._rt.spawn,
-        )  # fmt: skip
-        self.network = NodeNetwork(store, self._agent_works, self._later, self._due, self.recorder.mark, self.world.network.cuts)
+            self._label,
+            self.user.client._rt.spawn,
+        )
+        self.network = NodeNetwork(
+            store, self._agent_works, self._later, self._due, self.recorder.mark, self.world.network.cuts
+        )
         self.control.security.webhooks.said = webhooks or {}
         self.control.security.webhooks.backends = PodBackends(store, self._from_masters)
         self._calling = bool(self.assumptions.calls)
@@ -162,10 +177,14 @@ class Cluster:
                 self.control.security.custom.setdefault(call.resource, call.group)
         self.control.start()
         for index, spec in enumerate(topology.nodes):
-            if spec.name not in self.world.hosts:  # one named master-0, as OpenShift does, is the host of that API server too
+            if (
+                spec.name not in self.world.hosts
+            ):  # one named master-0, as OpenShift does, is the host of that API server too
                 self.world.add_host(spec.name)
             adopted = image.machines.get(spec.name, {}) if image is not None else {}
-            self._start_node(spec, index, {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in adopted.items()})
+            self._start_node(
+                spec, index, {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in adopted.items()}
+            )
             self.world.on_boot.setdefault(spec.name, []).append(partial(self._start_node, spec, index, {}))
 
     # -- nodes ---------------------------------------------------------------------------------------------------------
@@ -176,11 +195,21 @@ class Cluster:
         lease = new_lease(spec.name, index)
         body = leased(node_object(spec, capacity(spec), stamp(EPOCH_S + self.world.loop.time())), lease)
         if spec.labels and self.control.store.get("nodes", spec.name) is None:
-            self.control.create(body)  # NodeRestriction keeps a kubelet from giving itself roles: an administrator labels the node
+            self.control.create(
+                body
+            )  # NodeRestriction keeps a kubelet from giving itself roles: an administrator labels the node
         kubelet = Kubelet(
-            rt, self.control.servers, server, body, self.constants, self._assumed, self.recorder.mark, self._truth_changed,
-            subnet_of(index), self._pod_calls(spec.name, server) if self._calling else None,
-        )  # fmt: skip
+            rt,
+            self.control.servers,
+            server,
+            body,
+            self.constants,
+            self._assumed,
+            self.recorder.mark,
+            self._truth_changed,
+            subnet_of(index),
+            self._pod_calls(spec.name, server) if self._calling else None,
+        )
         if spec.name in self.kubelets:
             kubelet.runtime.inherit(self.kubelets[spec.name].runtime)
             kubelet.static.inherit(self.kubelets[spec.name].static)
@@ -188,21 +217,32 @@ class Cluster:
         self.world.loop.soon(kubelet.start, (adopted,), self.world.processes[rt.address].owner)
         if len(self.topology.nodes) <= 50:
             proxy_rt = self.world.start(spec.name, PROXY)
-            proxy = Proxy(proxy_rt, self.control.servers, server, self.constants, self._rules_changed, spec.name, spec.zone)
+            proxy = Proxy(
+                proxy_rt, self.control.servers, server, self.constants, self._rules_changed, spec.name, spec.zone
+            )
             self.proxies[spec.name] = proxy
             self.world.loop.soon(proxy.start, (), self.world.processes[proxy_rt.address].owner)
 
     def _assumed(self, pod: Obj) -> Assumptions:
         """Return what is assumed of a pod; a Job that was made from a CronJob, by its schedule or by hand, is known by that one's name."""
         ref = controller_of(pod)
-        job = self.control.store.get("jobs", f"{namespace(pod)}/{ref['name']}") if ref is not None and ref["kind"] == "Job" else None
+        job = (
+            self.control.store.get("jobs", f"{namespace(pod)}/{ref['name']}")
+            if ref is not None and ref["kind"] == "Job"
+            else None
+        )
         owners = job["metadata"].get("ownerReferences") or () if job is not None else ()
         return self.assumptions.of(pod, next((one["name"] for one in owners if one["kind"] == "CronJob"), ""))
 
     def _pod_calls(self, node: str, server: int) -> PodCalls:
         store, rt = self.control.store, self.world.start(node, CALLS)
         return PodCalls(
-            rt, self.control.servers, server, lambda pod: token_of(pod, store.table("serviceaccounts")), store.get, self.recorder.mark
+            rt,
+            self.control.servers,
+            server,
+            lambda pod: token_of(pod, store.table("serviceaccounts")),
+            store.get,
+            self.recorder.mark,
         )
 
     def attended(self, there: bool) -> None:
@@ -241,17 +281,32 @@ class Cluster:
     def _kubernetes_event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
         meta = regarding["metadata"]
         self.recorder.mark(
-            "event", by=controller, kind=regarding["kind"], namespace=meta.get("namespace", ""), name=meta["name"],
-            type=kind, reason=reason, message=message,
-        )  # fmt: skip
+            "event",
+            by=controller,
+            kind=regarding["kind"],
+            namespace=meta.get("namespace", ""),
+            name=meta["name"],
+            type=kind,
+            reason=reason,
+            message=message,
+        )
 
     def _audited(self, request: Request, stage: str, code: int) -> None:
         """Record a request of an ordinary user: who, what, how far it came, and the answer."""
         asked = attributes_of(request.identity, request, self.control.security.custom)
         self.recorder.mark(
-            "audit", user=request.identity.user, actor=request.identity.actor, groups=list(request.identity.groups), verb=asked.verb, group=asked.group,
-            resource=asked.combined, namespace=asked.namespace, name=asked.name, stage=stage, code=code,
-        )  # fmt: skip
+            "audit",
+            user=request.identity.user,
+            actor=request.identity.actor,
+            groups=list(request.identity.groups),
+            verb=asked.verb,
+            group=asked.group,
+            resource=asked.combined,
+            namespace=asked.namespace,
+            name=asked.name,
+            stage=stage,
+            code=code,
+        )
 
     # -- traffic -------------------------------------------------------------------------------------------------------
 
@@ -288,7 +343,9 @@ class Cluster:
         self._leaders.look()
 
     async def _label(self, pod: Obj, labels: Mapping[str, str | None]) -> None:
-        await self.user.patch("pods", namespace(pod), pod["metadata"]["name"], {"metadata": {"labels": dict(labels)}}, patch_type="merge")
+        await self.user.patch(
+            "pods", namespace(pod), pod["metadata"]["name"], {"metadata": {"labels": dict(labels)}}, patch_type="merge"
+        )
 
     def _answers(self, key: str, node: str) -> bool:
         host = self.world.hosts.get(node)
@@ -296,7 +353,9 @@ class Cluster:
 
     def _rules(self) -> Mapping[str, Rules]:
         return {
-            node: proxy.rules for node, proxy in self.proxies.items() if self.world.hosts[node].up and not self.world.hosts[node].paused
+            node: proxy.rules
+            for node, proxy in self.proxies.items()
+            if self.world.hosts[node].up and not self.world.hosts[node].paused
         }
 
     def _check(self, backend: Backend, source: str) -> str:
@@ -312,12 +371,19 @@ class Cluster:
         kubelet = self.kubelets.get(backend.node)
         if kubelet is None or not kubelet.serving(backend.pod, backend.ports):
             return "refused"
-        return "" if not backend.address or kubelet.has(backend.pod, backend.address) else "timeout"  # nobody has that address
+        return (
+            "" if not backend.address or kubelet.has(backend.pod, backend.address) else "timeout"
+        )  # nobody has that address
 
     def _from_masters(self, pod: str, node: str) -> str:
         """Return how a connection from an API server to a pod fares."""
         host = self.world.hosts.get(node)
-        if host is None or not host.up or host.paused or all(self.world.network.is_cut(one, node) for one in self.control.hosts):
+        if (
+            host is None
+            or not host.up
+            or host.paused
+            or all(self.world.network.is_cut(one, node) for one in self.control.hosts)
+        ):
             return "timeout"
         return "" if self.kubelets[node].serving(pod) else "refused"
 
@@ -341,9 +407,15 @@ class Cluster:
         fate = interval.fate
         if fate.lost or fate.ready == 0:
             self.recorder.mark(
-                "traffic", service=service, start=round(interval.start_s, 6), end=round(interval.end_s, 6), lost=fate.lost, ready=fate.ready,
-                rate=interval.rate, ways=[list(way) for way in fate.ways],
-            )  # fmt: skip
+                "traffic",
+                service=service,
+                start=round(interval.start_s, 6),
+                end=round(interval.end_s, 6),
+                lost=fate.lost,
+                ready=fate.ready,
+                rate=interval.rate,
+                ways=[list(way) for way in fate.ways],
+            )
 
     def _asked(self, service: str, pods: tuple[str, ...]) -> None:
         self.recorder.mark("asked", service=service, pods=list(pods))
@@ -356,7 +428,9 @@ class Cluster:
 
     def disturbed(self, for_s: float = 0.0) -> None:
         """Something fell silent, came back or told wrong times: the control plane will notice, ``for_s`` and a grace period later."""
-        self._notice_s = max(self._notice_s, self.world.loop.time() + for_s + self.constants.node_monitor_grace_s + 15.0)
+        self._notice_s = max(
+            self._notice_s, self.world.loop.time() + for_s + self.constants.node_monitor_grace_s + 15.0
+        )
 
     def quiet(self, for_s: float) -> bool:
         """Tell whether nothing but upkeep has happened for ``for_s`` seconds and nothing is due but upkeep."""

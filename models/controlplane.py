@@ -76,7 +76,8 @@ class ControlPlane:
         rt = self.world.start(host, APISERVER)
         made: list[ApiServer] = []
         self.world.loop.run_as(
-            self.world.processes[rt.address].owner, lambda: made.append(ApiServer(rt, self.store, self.security, self.hooks))
+            self.world.processes[rt.address].owner,
+            lambda: made.append(ApiServer(rt, self.store, self.security, self.hooks)),
         )
         self.apis[host] = made[0]
 
@@ -90,7 +91,14 @@ class ControlPlane:
         rt = self.world.start(host, MANAGER)
         index = self.hosts.index(server or host)
         manager = ControllerManager(
-            rt, self.servers, index, self.constants, self._controllers, self._events, self._elect, lambda: self._stepped_down(host, MANAGER)
+            rt,
+            self.servers,
+            index,
+            self.constants,
+            self._controllers,
+            self._events,
+            self._elect,
+            lambda: self._stepped_down(host, MANAGER),
         )
         self.managers[host] = manager
         self.world.loop.soon(manager.start, (), self.world.processes[rt.address].owner)
@@ -99,7 +107,13 @@ class ControlPlane:
         rt = self.world.start(host, SCHEDULER)
         index = self.hosts.index(server or host)
         scheduler = Scheduler(
-            rt, self.servers, index, self.constants, self._events, self._elect, lambda: self._stepped_down(host, SCHEDULER)
+            rt,
+            self.servers,
+            index,
+            self.constants,
+            self._events,
+            self._elect,
+            lambda: self._stepped_down(host, SCHEDULER),
         )
         self.schedulers[host] = scheduler
         self.world.loop.soon(scheduler.start, (), self.world.processes[rt.address].owner)
@@ -188,10 +202,14 @@ def node_object(spec: NodeSpec, capacity: Mapping[str, str], now: str, ready: bo
             "allocatable": dict(capacity),
             "conditions": [
                 {
-                    "type": kind, "status": status, "reason": reason, "message": message,
-                    "lastHeartbeatTime": now, "lastTransitionTime": now,
+                    "type": kind,
+                    "status": status,
+                    "reason": reason,
+                    "message": message,
+                    "lastHeartbeatTime": now,
+                    "lastTransitionTime": now,
                 }
                 for kind, status, reason, message in conditions
             ],
         },
-    }  # fmt: skip
+    }

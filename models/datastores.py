@@ -75,7 +75,9 @@ _BELOW = ("", "/", "/pgdata", "/data", "/db", "/data/pgdata", "/mysql", "/postgr
 _CLIENTS = re.compile(
     r"\b(psql|pg_dump(all)?|pg_restore|pg_basebackup|mysqldump|mysqladmin|mongosh|mongodump|mongorestore|mongoimport|redis-cli|etcdctl|sleep|tail -f)\b"
 )
-_SERVERS = re.compile(r"\b(postgres|mysqld\w*|mariadbd|mongod|redis-server|valkey-server|etcd|entrypoint|run\.sh|start)\b")
+_SERVERS = re.compile(
+    r"\b(postgres|mysqld\w*|mariadbd|mongod|redis-server|valkey-server|etcd|entrypoint|run\.sh|start)\b"
+)
 
 
 def stores(obj: Obj, configs: Configs | None = None) -> tuple[Store, ...]:
@@ -86,7 +88,11 @@ def stores(obj: Obj, configs: Configs | None = None) -> tuple[Store, ...]:
     volumes: dict[str, Obj] = {str(one.get("name")): one for one in spec.get("volumes") or () if isinstance(one, dict)}
     for claim in get(obj, "spec", "volumeClaimTemplates", default=()) or ():
         volumes[str(get(claim, "metadata", "name"))] = {"persistentVolumeClaim": {}}
-    sidecars = [one for one in spec.get("initContainers") or () if isinstance(one, dict) and one.get("restartPolicy") == "Always"]
+    sidecars = [
+        one
+        for one in spec.get("initContainers") or ()
+        if isinstance(one, dict) and one.get("restartPolicy") == "Always"
+    ]
     found = []
     for container in [*(spec.get("containers") or ()), *sidecars]:
         if isinstance(container, dict) and (one := _store(obj, container, volumes, configs or {})) is not None:
@@ -108,7 +114,9 @@ def pod_spec(obj: Obj) -> Obj:
 
 def _store(obj: Obj, container: Obj, volumes: Mapping[str, Obj], configs: Configs) -> Store | None:
     image = str(container.get("image", ""))
-    program = program_of(image, tuple(one.get("containerPort", 0) for one in container.get("ports") or () if isinstance(one, dict)))
+    program = program_of(
+        image, tuple(one.get("containerPort", 0) for one in container.get("ports") or () if isinstance(one, dict))
+    )
     if program is None:
         return None
     words, env = _words(container), _variables(container, configs)
@@ -119,7 +127,18 @@ def _store(obj: Obj, container: Obj, volumes: Mapping[str, Obj], configs: Config
     lasts, volume, beside = _lies(program, container, volumes, path, told, image)
     worth = Worth.DATA if beside else _worth(program, said)  # who brings a volume wants it kept
     votes = any(_says(said, sign) for sign in program.votes)
-    return Store(program, str(container.get("name", "")), image, worth, path, lasts, volume, beside, _single(obj, program, said), votes)
+    return Store(
+        program,
+        str(container.get("name", "")),
+        image,
+        worth,
+        path,
+        lasts,
+        volume,
+        beside,
+        _single(obj, program, said),
+        votes,
+    )
 
 
 def _words(container: Obj) -> list[str]:
@@ -148,7 +167,9 @@ def _variables(container: Obj, configs: Configs) -> dict[str, str]:
 
 def _lasting_mounts(container: Obj, volumes: Mapping[str, Obj]) -> list[str]:
     found = [
-        one for one in container.get("volumeMounts") or () if isinstance(one, dict) and one.get("mountPath") and not one.get("readOnly")
+        one
+        for one in container.get("volumeMounts") or ()
+        if isinstance(one, dict) and one.get("mountPath") and not one.get("readOnly")
     ]
     return [_clean(str(one["mountPath"])) for one in found if _lasting(volumes.get(str(one.get("name")))) > Lasts.POD]
 
@@ -163,7 +184,9 @@ def _named(value: str, program: Program, mounts: Sequence[str]) -> str:
     return next((_clean(one) for one in places if hashed(one) == value), mounts[0] if mounts else "")
 
 
-def _path(program: Program, words: Sequence[str], env: Mapping[str, str], bitnami: bool, mounts: Sequence[str]) -> tuple[str, bool]:
+def _path(
+    program: Program, words: Sequence[str], env: Mapping[str, str], bitnami: bool, mounts: Sequence[str]
+) -> tuple[str, bool]:
     """Return where the data is, and whether the manifest says so itself. ``mounts``: where lasting volumes are."""
     for flag in program.flags:
         for at, word in enumerate(words):
@@ -212,7 +235,12 @@ def _lies(
 def _on(program: Program, mounts: Mapping[str, str], volumes: Mapping[str, Obj], place: str) -> tuple[Lasts, str]:
     """Return what one folder outlasts: by the mount that covers it, else by one inside it."""
     over = max((at for at in mounts if _under(place, at)), key=len, default=None)
-    hidden = over is not None and over != program.declares and _under(place, program.declares or "/-") and _under(program.declares, over)
+    hidden = (
+        over is not None
+        and over != program.declares
+        and _under(place, program.declares or "/-")
+        and _under(program.declares, over)
+    )
     if over is not None and not hidden:
         return _lasting(volumes.get(mounts[over])), mounts[over]
     inside = [(_lasting(volumes.get(name)), name) for at, name in mounts.items() if _under(at, place)]
@@ -237,7 +265,9 @@ def official(program: Program, image: str) -> bool:
 def _says(said: str, sign: str) -> bool:
     """Tell whether a sign is among arguments and variables, whose values may be hashed."""
     name, equals, value = sign.partition("=")
-    return sign in said or (bool(equals and value) and re.fullmatch(r"[A-Z_]+", name) is not None and f" {name}={hashed(value)} " in said)
+    return sign in said or (
+        bool(equals and value) and re.fullmatch(r"[A-Z_]+", name) is not None and f" {name}={hashed(value)} " in said
+    )
 
 
 def _worth(program: Program, said: str) -> Worth:

@@ -15,7 +15,9 @@ BITNAMI = 1001
 NAMES = ("data", "kept-data", "database")
 """How a new volume is called, if that name is free."""
 
-OWN = ". The image is not the program's own: see where it writes, and whether it brings data that the new disk would hide"
+OWN = (
+    ". The image is not the program's own: see where it writes, and whether it brings data that the new disk would hide"
+)
 
 
 class Plan(NamedTuple):
@@ -40,7 +42,9 @@ class Plan(NamedTuple):
 def plan(obj: Obj, store: Store) -> Plan:
     """Return what a workload or Pod needs so that the data of one container outlasts its pods."""
     program, spec = store.program, pod_spec(obj)
-    declared = program.declares if store.path == program.declares or store.path.startswith(f"{program.declares}/") else ""
+    declared = (
+        program.declares if store.path == program.declares or store.path.startswith(f"{program.declares}/") else ""
+    )
     mount = declared or store.path
     if store.beside is not None:
         return Plan("", store.beside[0], mount, moved=True)
@@ -66,7 +70,10 @@ def _group(spec: Obj, store: Store) -> int:
     if get(spec, "securityContext", "fsGroup") is not None:
         return 0
     container: Obj = next((one for one in spec.get("containers") or () if one.get("name") == store.container), {})
-    user = get(container, "securityContext", "runAsUser", default=get(spec, "securityContext", "runAsUser", default=0)) or 0
+    user = (
+        get(container, "securityContext", "runAsUser", default=get(spec, "securityContext", "runAsUser", default=0))
+        or 0
+    )
     return int(user) or (BITNAMI if "bitnami" in store.image else store.program.group)
 
 
@@ -95,8 +102,14 @@ def words(obj: Obj, store: Store) -> str:
     if found.moved:
         return f"mount the volume {found.volume} {where}: that is where the data is written"
     size = f"(ReadWriteOnce, {SIZE} to begin with)"
-    mounted = f"mounted {where}" + (f" with `subPath: {found.beneath}`, as a new disk is not empty" if found.beneath else "")
-    group = f", and `fsGroup: {found.group}` in the pod's securityContext, so that it may write there" if found.group else ""
+    mounted = f"mounted {where}" + (
+        f" with `subPath: {found.beneath}`, as a new disk is not empty" if found.beneath else ""
+    )
+    group = (
+        f", and `fsGroup: {found.group}` in the pod's securityContext, so that it may write there"
+        if found.group
+        else ""
+    )
     if found.template:
         instead = f" in place of the volume {found.volume}" if found.instead else ""
         return (
@@ -104,7 +117,11 @@ def words(obj: Obj, store: Store) -> str:
             " this change: dump the data, delete it and apply it again"
         )
     instead = f" in place of the volume {found.volume}" if found.instead else ""
-    host = f", and `hostname: {found.hostname}` in the pod's spec: its folder is named after the host" if found.hostname else ""
+    host = (
+        f", and `hostname: {found.hostname}` in the pod's spec: its folder is named after the host"
+        if found.hostname
+        else ""
+    )
     return (
         f"add a PersistentVolumeClaim {found.claim} {size}{instead}, {mounted}{group}{host}{_alone(obj)}. Dump the data first:"
         f" the change itself makes a new pod{OWN if own_image(store) else ''}"

@@ -71,7 +71,11 @@ class Leaders:
 
     def _pods(self, key: str) -> list[Obj]:
         space = key.partition("/")[0]
-        pods = (pod for at, pod in self._store.table("pods").items() if at.startswith(space + "/") and pod["spec"].get("nodeName"))
+        pods = (
+            pod
+            for at, pod in self._store.table("pods").items()
+            if at.startswith(space + "/") and pod["spec"].get("nodeName")
+        )
         return [pod for pod in pods if workload_id(pod, self._store.get).partition("/")[2] == key]
 
     def look(self) -> None:

@@ -37,11 +37,19 @@ TABLE: tuple[Row, ...] = (
     Row((f"network.{OWN}",), Sort.NETWORK, "a class that is assumed"),
     Row(("efs",), Sort.SHARED, GITHUB + "kubernetes-sigs/aws-efs-csi-driver"),
     Row(("fsx",), Sort.SHARED, GITHUB + "kubernetes-sigs/aws-fsx-csi-driver"),
-    Row(("azurefile", "azure-file", "file.csi", "azureblob", "blob.csi"), Sort.SHARED, "https://learn.microsoft.com/azure/aks/azure-files-csi"),
+    Row(
+        ("azurefile", "azure-file", "file.csi", "azureblob", "blob.csi"),
+        Sort.SHARED,
+        "https://learn.microsoft.com/azure/aks/azure-files-csi",
+    ),
     Row(("filestore", "-rwx"), Sort.SHARED, "https://docs.cloud.google.com/filestore/docs/csi-driver"),
     Row(("nfs",), Sort.SHARED, GITHUB + "kubernetes-csi/csi-driver-nfs"),
     Row(("smb",), Sort.SHARED, GITHUB + "kubernetes-csi/csi-driver-smb"),
-    Row(("cephfs", "ceph-filesystem"), Sort.SHARED, "https://rook.io/docs/rook/latest/Storage-Configuration/Shared-Filesystem-CephFS/"),
+    Row(
+        ("cephfs", "ceph-filesystem"),
+        Sort.SHARED,
+        "https://rook.io/docs/rook/latest/Storage-Configuration/Shared-Filesystem-CephFS/",
+    ),
     Row(("glusterfs",), Sort.SHARED, K8S + "persistent-volumes/#access-modes"),
     Row(("juicefs",), Sort.SHARED, GITHUB + "juicedata/juicefs-csi-driver"),
     Row(("local-path", "localpath"), Sort.NODE, GITHUB + "rancher/local-path-provisioner"),
@@ -49,21 +57,33 @@ TABLE: tuple[Row, ...] = (
     Row(("localpv", "openebs.io/local", "openebs-lvm", "openebs-zfs"), Sort.NODE, "https://openebs.io/docs"),
     Row(("topolvm",), Sort.NODE, GITHUB + "topolvm/topolvm"),
     Row(("local-storage", "local-ssd", "local-disk", "local-volume"), Sort.NODE, K8S + "storage-classes/#local"),
-    Row(("regional",), Sort.NETWORK, "https://docs.cloud.google.com/kubernetes-engine/docs/how-to/persistent-volumes/regional-pd"),
+    Row(
+        ("regional",),
+        Sort.NETWORK,
+        "https://docs.cloud.google.com/kubernetes-engine/docs/how-to/persistent-volumes/regional-pd",
+    ),
     Row(("_zrs", "-zrs"), Sort.NETWORK, "https://learn.microsoft.com/azure/virtual-machines/disks-redundancy"),
     Row(("longhorn",), Sort.NETWORK, "https://longhorn.io/docs/latest/concepts/"),
-    Row(("rbd", "ceph-block"), Sort.NETWORK, "https://rook.io/docs/rook/latest/Storage-Configuration/Block-Storage-RBD/block-storage/"),
+    Row(
+        ("rbd", "ceph-block"),
+        Sort.NETWORK,
+        "https://rook.io/docs/rook/latest/Storage-Configuration/Block-Storage-RBD/block-storage/",
+    ),
     Row(("portworx", "pxd."), Sort.NETWORK, "https://docs.portworx.com"),
     Row(("do-block-storage", "dobs.csi"), Sort.NETWORK, GITHUB + "digitalocean/csi-digitalocean"),
     Row(("linode-block", "linodebs"), Sort.NETWORK, GITHUB + "linode/linode-blockstorage-csi-driver"),
-)  # fmt: skip
+)
 """The first row that fits counts. What no row knows is a disk of one zone, as EBS, Persistent Disk and Azure Disk give."""
 
 
 def sort_given(storage_class: Obj) -> Sort:
     """Return what sort of volume a class gives, by its provisioner and parameters."""
     parameters = storage_class.get("parameters") or {}
-    copies = [str(value) for key, value in parameters.items() if key in ("replication-type", "skuName", "skuname", "storageaccounttype")]
+    copies = [
+        str(value)
+        for key, value in parameters.items()
+        if key in ("replication-type", "skuName", "skuname", "storageaccounttype")
+    ]
     return sort_of(" ".join((str(storage_class["provisioner"]), *copies)))
 
 
@@ -78,6 +98,10 @@ def sort_of(text: str) -> Sort:
 def assumed_class(name: str) -> Obj:
     """Return the class that a claim names and nobody gives."""
     return {
-        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": name},
-        "provisioner": f"{sort_of(name).name.lower()}.{OWN}", "reclaimPolicy": "Delete", "volumeBindingMode": "WaitForFirstConsumer",
-    }  # fmt: skip
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": {"name": name},
+        "provisioner": f"{sort_of(name).name.lower()}.{OWN}",
+        "reclaimPolicy": "Delete",
+        "volumeBindingMode": "WaitForFirstConsumer",
+    }

@@ -68,5 +68,8 @@ def zone_name(index: int, zones: int) -> str:
 def spread_over_zones(nodes: int, zones: int, cpu: str = "8", memory: str = "32Gi") -> Topology:
     """Return ``nodes`` equal workers named ``node-1`` …, dealt over the zones in turn."""
     return Topology(
-        nodes=tuple(NodeSpec(name=f"node-{i + 1}", zone=zone_name(i % zones, zones), cpu=cpu, memory=memory) for i in range(nodes))
+        nodes=tuple(
+            NodeSpec(name=f"node-{i + 1}", zone=zone_name(i % zones, zones), cpu=cpu, memory=memory)
+            for i in range(nodes)
+        )
     )

@@ -52,7 +52,12 @@ class PodBackends(Backends):
         space = workload.split("/")[1]
         for key, pod in sorted(self._store.table("pods").items()):
             node = pod["spec"].get("nodeName")
-            if node and key.startswith(space + "/") and workload_id(pod, self._store.get) == workload and not self._pod(key, node):
+            if (
+                node
+                and key.startswith(space + "/")
+                and workload_id(pod, self._store.get) == workload
+                and not self._pod(key, node)
+            ):
                 return True
         return False
 

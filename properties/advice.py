@@ -23,9 +23,13 @@ from kchaos.properties.advice_texts import API, SCHEDULER, cause_told, remedy, t
 from kchaos.properties.common import workload_of
 
 _PLURAL = {
-    "Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets", "ReplicaSet": "replicasets",
-    "ReplicationController": "replicationcontrollers", "Pod": "pods",
-}  # fmt: skip
+    "Deployment": "deployments",
+    "StatefulSet": "statefulsets",
+    "DaemonSet": "daemonsets",
+    "ReplicaSet": "replicasets",
+    "ReplicationController": "replicationcontrollers",
+    "Pod": "pods",
+}
 
 TWO_AT_ONCE = "two faults at once are more than is claimed"
 SEVERAL_NODES = "a cut through the whole cluster takes several nodes at once, which is more than is claimed"
@@ -40,7 +44,11 @@ _PREEMPTION = re.compile(
 _EXTENDED = re.compile(r"Insufficient ([\w.-]+/[\w.-]+\w)")
 
 
-_LOST = {"tainted": "too many pods", "spread too strictly": "spread over a lost zone", "no such node": "its nodes are down"}
+_LOST = {
+    "tainted": "too many pods",
+    "spread too strictly": "spread over a lost zone",
+    "no such node": "its nodes are down",
+}
 """What the scheduler says while a node is away, and what that means then: the node's own taint, and rules that fit as long as it is there."""
 
 
@@ -60,7 +68,9 @@ def spread(context: Context) -> dict[str, Spread]:
     for pod in context.view.table("pods").values():
         if name := pod["spec"].get("nodeName"):
             node = context.view.get("nodes", name) or {}
-            places.setdefault(workload_of(context, pod), {})[name] = str(get(node, "metadata", "labels", ZONE, default=""))
+            places.setdefault(workload_of(context, pod), {})[name] = str(
+                get(node, "metadata", "labels", ZONE, default="")
+            )
     return {workload: Spread(len(found), len(dict.fromkeys(found.values()))) for workload, found in places.items()}
 
 
@@ -91,15 +101,28 @@ def lets_all_go(context: Context, obj: Obj) -> str:
         if scaled(value, want, True) >= want > 1:
             return remedy("all daemons at once", value=value, want=want)
     if obj["kind"] == "Deployment" and not one_node(context, obj) and not database(context, obj):
-        value, want = get(spec, "strategy", "rollingUpdate", "maxUnavailable", default="25%"), int(spec.get("replicas", 1))
+        value, want = (
+            get(spec, "strategy", "rollingUpdate", "maxUnavailable", default="25%"),
+            int(spec.get("replicas", 1)),
+        )
         recreates = get(spec, "strategy", "type") == "Recreate"
         if not can_surge(context, obj):  # a pod must go before another comes
-            return remedy("all daemons at once", value=value, want=want) if not recreates and bounds(obj)[1] >= want > 1 else ""
+            return (
+                remedy("all daemons at once", value=value, want=want)
+                if not recreates and bounds(obj)[1] >= want > 1
+                else ""
+            )
         if recreates:
             return remedy("Recreate")
         if bounds(obj)[1] >= want > 0:
-            setting = f"maxUnavailable: {value}" if scaled(value, want, False) else "maxSurge: 0"  # one of them must let a pod go or come
-            return remedy("all at once", setting=setting, whom=f"all {want} pods at once" if want > 1 else "its only pod before the new one is ready")
+            setting = (
+                f"maxUnavailable: {value}" if scaled(value, want, False) else "maxSurge: 0"
+            )  # one of them must let a pod go or come
+            return remedy(
+                "all at once",
+                setting=setting,
+                whom=f"all {want} pods at once" if want > 1 else "its only pod before the new one is ready",
+            )
     return ""
 
 
@@ -107,7 +130,9 @@ def _allowed(context: Context, obj: Obj) -> list[Obj]:
     """Return the nodes that the pods of a workload may run on, as far as they say themselves."""
     spec = pod_spec(obj)
     nodes = context.view.table("nodes").values()
-    return [one for one in nodes if spec.get("nodeName") in (None, "", one["metadata"]["name"]) and node_fits(spec, one)]
+    return [
+        one for one in nodes if spec.get("nodeName") in (None, "", one["metadata"]["name"]) and node_fits(spec, one)
+    ]
 
 
 def all_drained(context: Context, workload: str) -> bool:
@@ -139,7 +164,11 @@ def one_node(context: Context, obj: Obj) -> str:
     volumes = get(obj, "spec", "template", "spec", "volumes") or get(obj, "spec", "volumes", default=())
     for volume in volumes:
         name = get(volume, "persistentVolumeClaim", "claimName")
-        claim = context.view.get("persistentvolumeclaims", f"{obj['metadata'].get('namespace', '')}/{name}") if name else None
+        claim = (
+            context.view.get("persistentvolumeclaims", f"{obj['metadata'].get('namespace', '')}/{name}")
+            if name
+            else None
+        )
         if claim is not None and not any(mode.endswith("Many") for mode in claim["spec"].get("accessModes") or ()):
             return str(name)
     return ""
@@ -155,13 +184,19 @@ def kept_by(context: Context, obj: Obj) -> Store | None:
     """Return what a workload keeps, None if nothing is known of it."""
     space = f"{obj['metadata'].get('namespace', '')}/"
     maps = context.view.table("configmaps")
-    return store(obj, {key.removeprefix(space): one.get("data") or {} for key, one in maps.items() if key.startswith(space)})
+    return store(
+        obj, {key.removeprefix(space): one.get("data") or {} for key, one in maps.items() if key.startswith(space)}
+    )
 
 
 def two_or_more(context: Context, workload: str) -> str:
     """Return how to have two pods: an autoscaler takes back what is written as replicas."""
     scaler = autoscaler_of(context.view.table("horizontalpodautoscalers").values(), workload)
-    return "run two or more replicas" if scaler is None else f"write {scaler.at_least(2)}{' and a higher maximum' if scaler.maximum < 2 else ''}"
+    return (
+        "run two or more replicas"
+        if scaler is None
+        else f"write {scaler.at_least(2)}{' and a higher maximum' if scaler.maximum < 2 else ''}"
+    )
 
 
 def more_pods(context: Context, workload: str) -> str:
@@ -267,7 +302,9 @@ def _of_drains(context: Context, workload: str) -> str:
     status = found[0].get("status") or {}
     if int(status.get("expectedPods", 0)) - int(status.get("desiredHealthy", 0)) > 1:
         return remedy("a budget that allows too much", name=found[0]["metadata"]["name"])
-    return "" if all("readinessProbe" in one for one in containers_of(obj)) else READY_TOO_EARLY  # it counts pods that do not serve yet
+    return (
+        "" if all("readinessProbe" in one for one in containers_of(obj)) else READY_TOO_EARLY
+    )  # it counts pods that do not serve yet
 
 
 def of_two(context: Context, workload: str, faults: list[dict[str, Any]], want: int) -> str:
@@ -304,8 +341,14 @@ def of_lost_requests(context: Context, workloads: Iterable[str], service: str = 
         elif first:
             longest = max(waits, key=lambda name: waits[name])
             asked = _asked(context, service, first)
-            whom = f"container {asked[0]['name']}, which the Service leads to," if asked else f"container {first[0]['name']}"
-            return remedy("one container ends first", whom=whom, other=longest, seconds=math.ceil(max(LEAVING_S, waits[longest])))
+            whom = (
+                f"container {asked[0]['name']}, which the Service leads to,"
+                if asked
+                else f"container {first[0]['name']}"
+            )
+            return remedy(
+                "one container ends first", whom=whom, other=longest, seconds=math.ceil(max(LEAVING_S, waits[longest]))
+            )
         if not any("readinessProbe" in one for one in containers):
             wants["a readinessProbe"] = None
     return remedy("ends at SIGTERM", what=" and ".join(wants)) if wants else ""
@@ -330,7 +373,9 @@ def _asked(context: Context, service: str, containers: Iterable[Obj]) -> list[Ob
     found = context.view.get("services", service) or {}
     ports = [one.get("targetPort") or one.get("port") for one in get(found, "spec", "ports", default=())]
     return [
-        one for one in containers if any(port.get("name") in ports or port.get("containerPort") in ports for port in one.get("ports") or ())
+        one
+        for one in containers
+        if any(port.get("name") in ports or port.get("containerPort") in ports for port in one.get("ports") or ())
     ]
 
 
@@ -368,9 +413,17 @@ def _of_budget(context: Context, budget: Obj, workload: str) -> str:
         alone = expected == 1 and not (obj and database(context, obj))
         more = f", and {two_or_more(context, workload)}" if alone else ""
         if isinstance(value, int) and value > expected and key == "minAvailable":
-            return remedy("a budget that asks for more than there is", name=name, value=value, expected=expected, more=more)
+            return remedy(
+                "a budget that asks for more than there is", name=name, value=value, expected=expected, more=more
+            )
         whom = f"{expected} pods" if expected > 1 else "its only pod"
         return remedy("a budget that lets none go", name=name, key=key, value=value, whom=whom, more=more)
     if place := only_place(context, workload_object(context, workload) or {}, set()):
         return remedy("kept in one place", place=place, more=f": pods that budget {name} keeps have nowhere to go")
-    return remedy("as many away as the budget allows", name=name, lost=math.ceil(expected - want), expected=expected, more=more_pods(context, workload))
+    return remedy(
+        "as many away as the budget allows",
+        name=name,
+        lost=math.ceil(expected - want),
+        expected=expected,
+        more=more_pods(context, workload),
+    )

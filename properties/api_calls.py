@@ -116,14 +116,20 @@ class _Answered(UnderFaults):
         for workload, asked, since in self._silent.values():
             if t - since > TOLD_S:
                 text = f"its call to {asked} has had no answer for {t - since:.0f} s, though {fault_words(self.faults)} is healed"
-                yield Violation(t=since, object=workload, summary=text, severity=Severity.ERROR, root=f"no answer {workload}")
+                yield Violation(
+                    t=since, object=workload, summary=text, severity=Severity.ERROR, root=f"no answer {workload}"
+                )
         for workload, (length, asked, since) in self._longest.items():
             if length > TOLD_S and self.faults:
                 text = f"its call to {asked} got no answer for {length:.0f} s during {fault_words(self.faults)}"
                 yield Violation(
-                    t=since, object=workload, summary=text, severity=Severity.INFO, root="calls without answer",
+                    t=since,
+                    object=workload,
+                    summary=text,
+                    severity=Severity.INFO,
+                    root="calls without answer",
                     figures={"outage_s": round(length, 1)},
-                )  # fmt: skip
+                )
 
     def _of_tokens(self) -> Iterator[Violation]:
         """Report accounts whose pods still hold a token that is good no more; a token of a pod that was replaced ended with it."""
@@ -136,9 +142,12 @@ class _Answered(UnderFaults):
             there = self.context.view.get("serviceaccounts", account) is not None
             how = "was made anew, and its token is of the one before" if there else "is not there"
             yield Violation(
-                t=t, object=workload, summary=f"its call to {asked} is answered 401: the service account {account} {how}", root=f"account {account}",
+                t=t,
+                object=workload,
+                summary=f"its call to {asked} is answered 401: the service account {account} {how}",
+                root=f"account {account}",
                 advice=remedy("an account made anew" if there else "no such account", account=account),
-            )  # fmt: skip
+            )
 
     def _of_account(self, account: str, table: dict[tuple[str, Asked], tuple[float, str, str]]) -> Iterator[Violation]:
         """Say once for each account what it may not do, and once for each call what else is wrong with it."""
@@ -151,16 +160,28 @@ class _Answered(UnderFaults):
             more = f" (and {len(calls) - 1} more: {'; '.join(map(str, calls[1:4]))})" if len(calls) > 1 else ""
             text = f"service account {account} of {workload.replace('/', ' ', 1)} may not {asked}{more}: {found.words}"
             yield Violation(
-                t=first_s, object=_place(self.context, account, workload, found.role), summary=text, severity=Severity.ERROR, root=f"calls {account}",
+                t=first_s,
+                object=_place(self.context, account, workload, found.role),
+                summary=text,
+                severity=Severity.ERROR,
+                root=f"calls {account}",
                 advice=remedy("a call without a right", account=account, rules=rules_for(calls)),
-            )  # fmt: skip
+            )
         for (workload, asked), (t, how, message) in table.items():
             if how == "missing":
                 says = f"its call to {asked}, which it needs, finds nothing: {message}"
-                yield Violation(t=t, object=workload, summary=says, root=f"missing {asked}", advice=remedy("asks for what is not there"))
+                yield Violation(
+                    t=t,
+                    object=workload,
+                    summary=says,
+                    root=f"missing {asked}",
+                    advice=remedy("asks for what is not there"),
+                )
             elif how == "refused":
                 says = f"its call to {asked} is refused at admission: {message}"
-                yield Violation(t=t, object=workload, summary=says, severity=Severity.WARNING, root=f"refused {workload} {asked}")
+                yield Violation(
+                    t=t, object=workload, summary=says, severity=Severity.WARNING, root=f"refused {workload} {asked}"
+                )
 
 
 # -- why, and what to change -----------------------------------------------------------------------------------------------
@@ -175,7 +196,9 @@ def bound(context: Context, account: str) -> list[Bound]:
             where = one["metadata"].get("namespace", "")
             if any(_means(subject, where, space, name) for subject in one.get("subjects") or ()):
                 ref = one["roleRef"]
-                plural, key = ("roles", f"{where}/{ref['name']}") if ref["kind"] == "Role" else ("clusterroles", ref["name"])
+                plural, key = (
+                    ("roles", f"{where}/{ref['name']}") if ref["kind"] == "Role" else ("clusterroles", ref["name"])
+                )
                 out.append(Bound(one, context.view.get(plural, key)))
     return out
 
@@ -185,7 +208,9 @@ def _means(subject: Obj, where: str, space: str, name: str) -> bool:
         return subject["name"] in (ACCOUNTS, f"{ACCOUNTS}:{space}")
     if subject["kind"] == "User":
         return bool(subject["name"] == f"system:serviceaccount:{space}:{name}")
-    return bool(subject["kind"] == "ServiceAccount" and subject["name"] == name and (subject.get("namespace") or where) == space)
+    return bool(
+        subject["kind"] == "ServiceAccount" and subject["name"] == name and (subject.get("namespace") or where) == space
+    )
 
 
 class Cause(NamedTuple):
@@ -201,7 +226,9 @@ def cause(context: Context, account: str, asked: Asked) -> Cause:
     gone = next((one.binding for one in found if one.role is None and not _builtin(one.binding["roleRef"])), None)
     if gone is not None:
         return Cause(f"{_words(gone)} names {_role(gone)}, which does not exist")
-    near = next((Cause(words, one.role) for one in found if one.role is not None for words in _nearly(one, asked)), None)
+    near = next(
+        (Cause(words, one.role) for one in found if one.role is not None for words in _nearly(one, asked)), None
+    )
     if near is not None:
         return near
     if found:
@@ -251,13 +278,18 @@ def _in(rule: Obj, field: str, word: str) -> bool:
 def _builtin(ref: Obj) -> bool:
     """Tell whether a role is one of Kubernetes' own, which histories leave out."""
     return bool(
-        ref["kind"] == "ClusterRole" and (ref["name"] in ("admin", "edit", "view", "cluster-admin") or ref["name"].startswith("system:"))
+        ref["kind"] == "ClusterRole"
+        and (ref["name"] in ("admin", "edit", "view", "cluster-admin") or ref["name"].startswith("system:"))
     )
 
 
 def _words(obj: Obj) -> str:
     meta = obj["metadata"]
-    return f"{obj['kind']} {meta['namespace']}/{meta['name']}" if meta.get("namespace") else f"{obj['kind']} {meta['name']}"
+    return (
+        f"{obj['kind']} {meta['namespace']}/{meta['name']}"
+        if meta.get("namespace")
+        else f"{obj['kind']} {meta['name']}"
+    )
 
 
 def _role(binding: Obj) -> str:
@@ -283,7 +315,9 @@ def rules_for(calls: Iterable[Asked]) -> str:
     spaces: dict[str, list[str]] = {}
     for (space, group, resource, name), verbs in rules.items():
         names = f", resourceNames: [{name}]" if name else ""
-        spaces.setdefault(space, []).append(f'{{apiGroups: ["{group}"], resources: [{resource}]{names}, verbs: [{", ".join(verbs)}]}}')
+        spaces.setdefault(space, []).append(
+            f'{{apiGroups: ["{group}"], resources: [{resource}]{names}, verbs: [{", ".join(verbs)}]}}'
+        )
     parts = []
     for space, texts in spaces.items():
         kind = f"a Role in namespace {space}" if space else "a ClusterRole (and a ClusterRoleBinding)"
@@ -293,6 +327,13 @@ def rules_for(calls: Iterable[Asked]) -> str:
 
 _DOCS = "https://kubernetes.io/docs/reference/access-authn-authz/rbac/"
 PROPERTIES = (
-    declare("KC207", "57", "calls-answered", "What an application's pods ask of the API server is allowed, and answered again after a fault.",
-            _DOCS + "#service-account-permissions", _Answered, Guarantee.WITHOUT_FAULTS),
-)  # fmt: skip
+    declare(
+        "KC207",
+        "57",
+        "calls-answered",
+        "What an application's pods ask of the API server is allowed, and answered again after a fault.",
+        _DOCS + "#service-account-permissions",
+        _Answered,
+        Guarantee.WITHOUT_FAULTS,
+    ),
+)

@@ -79,7 +79,11 @@ def _deletion(context: Context, entry: Write) -> Iterable[Violation]:
 def _immutable(context: Context, entry: Write) -> Iterable[Violation]:
     if entry.type != "MODIFIED" or entry.prev is None or entry.prev.get("immutable") is not True:
         return
-    changed = [field for field in ("data", "binaryData", "stringData", "immutable") if entry.prev.get(field) != entry.obj.get(field)]
+    changed = [
+        field
+        for field in ("data", "binaryData", "stringData", "immutable")
+        if entry.prev.get(field) != entry.obj.get(field)
+    ]
     if changed:
         text = f"is immutable, and {entry.actor} changed its {changed[0]}"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="immutable")
@@ -113,18 +117,45 @@ def everywhere_bound(
 
 CONCEPTS = "https://kubernetes.io/docs/reference/using-api/api-concepts/"
 PROPERTIES = (
-    declare("KC004", "4", "versions-increase", "resourceVersion strictly increases per write; a write that changes nothing keeps it.",
-            CONCEPTS + "#resource-versions", _Versions),
-    declare("KC005", "5", "generation-counts-spec",
-            "metadata.generation grows by one when spec changes (Deployments also on annotations; deletion too), never by status writes;"
-            " a status write never touches spec nor the reverse.",
-            "https://github.com/kubernetes/community/blob/master/contributors/devel/sig-architecture/api-conventions.md#metadata",
-            folded(everywhere(_generation))),
-    declare("KC006", "6", "finalizers-hold", "An object goes only when its last finalizer has gone; grace may only be shortened.",
-            "https://kubernetes.io/docs/concepts/overview/working-with-objects/finalizers/", folded(everywhere(_deletion))),
-    declare("KC008", "8", "immutable-stays", "An immutable ConfigMap or Secret never changes, nor becomes mutable.",
-            "https://kubernetes.io/docs/concepts/configuration/configmap/#configmap-immutable",
-            folded({"configmaps": _immutable, "secrets": _immutable})),
-    declare("KC011", "11", "uid-unique", "A name freed by deletion can be used again; a uid is never reused.",
-            "https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#uids", _Uids),
-)  # fmt: skip
+    declare(
+        "KC004",
+        "4",
+        "versions-increase",
+        "resourceVersion strictly increases per write; a write that changes nothing keeps it.",
+        CONCEPTS + "#resource-versions",
+        _Versions,
+    ),
+    declare(
+        "KC005",
+        "5",
+        "generation-counts-spec",
+        "metadata.generation grows by one when spec changes (Deployments also on annotations; deletion too), never by status writes;"
+        " a status write never touches spec nor the reverse.",
+        "https://github.com/kubernetes/community/blob/master/contributors/devel/sig-architecture/api-conventions.md#metadata",
+        folded(everywhere(_generation)),
+    ),
+    declare(
+        "KC006",
+        "6",
+        "finalizers-hold",
+        "An object goes only when its last finalizer has gone; grace may only be shortened.",
+        "https://kubernetes.io/docs/concepts/overview/working-with-objects/finalizers/",
+        folded(everywhere(_deletion)),
+    ),
+    declare(
+        "KC008",
+        "8",
+        "immutable-stays",
+        "An immutable ConfigMap or Secret never changes, nor becomes mutable.",
+        "https://kubernetes.io/docs/concepts/configuration/configmap/#configmap-immutable",
+        folded({"configmaps": _immutable, "secrets": _immutable}),
+    ),
+    declare(
+        "KC011",
+        "11",
+        "uid-unique",
+        "A name freed by deletion can be used again; a uid is never reused.",
+        "https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#uids",
+        _Uids,
+    ),
+)

@@ -127,7 +127,11 @@ class _Outage(UnderFaults):
                 continue
             yield from self._judge(workload, spans, workload in never)
         for workload, (start, length, quorum, want) in self._lost_quorum.items():
-            if (workload in self._outages and self._wanted[workload] < 2) or not self.whole(workload) or workload in self._killed:
+            if (
+                (workload in self._outages and self._wanted[workload] < 2)
+                or not self.whole(workload)
+                or workload in self._killed
+            ):
                 continue
             if workload in never or length <= self._allowed(workload):
                 continue
@@ -148,9 +152,15 @@ class _Outage(UnderFaults):
                 severity, root, advice = Severity.WARNING, TOO_EARLY, READY_TOO_EARLY
                 text += ", though Kubernetes took enough of them for ready: nothing tells it when a container has started up"
             yield Violation(
-                t=start, object=workload, summary=text, severity=severity, root=root, earlier=earlier if severity is Severity.ERROR else (),
-                figures={"outage_s": round(length, 1), "quorum": quorum}, advice=advice,
-            )  # fmt: skip
+                t=start,
+                object=workload,
+                summary=text,
+                severity=severity,
+                root=root,
+                earlier=earlier if severity is Severity.ERROR else (),
+                figures={"outage_s": round(length, 1), "quorum": quorum},
+                advice=advice,
+            )
 
     def _faults_of(self, workload: str) -> str:
         """Return what was done, and for what its pods waited meanwhile."""
@@ -188,9 +198,15 @@ class _Outage(UnderFaults):
             root, bare = f"no recovery {workload}", workload.startswith("Pod/")
             text += ": nothing makes a bare Pod again (kubectl drain takes one only with --force)" if bare else ""
             yield Violation(
-                t=spans[-1][0], object=workload, summary=text, root=BARE if bare else root, earlier=(root,) if bare else (), figures=figures,
-                severity=Severity.ERROR, advice=of_no_recovery(workload),
-            )  # fmt: skip
+                t=spans[-1][0],
+                object=workload,
+                summary=text,
+                root=BARE if bare else root,
+                earlier=(root,) if bare else (),
+                figures=figures,
+                severity=Severity.ERROR,
+                advice=of_no_recovery(workload),
+            )
             return
         if workload.startswith("Pod/") and is_mirror(self.context.view.get("pods", workload.partition("/")[2])):
             return  # it belongs to its node: away with it, and started again in place
@@ -203,10 +219,14 @@ class _Outage(UnderFaults):
             return  # that it had fewer than a quorum says it, too
         if self.beyond:
             yield Violation(
-                t=spans[0][0], object=workload, summary=f"no pod of {want} served {ends} during {words}", severity=Severity.INFO,
-                root=BEYOND, figures=figures,
+                t=spans[0][0],
+                object=workload,
+                summary=f"no pod of {want} served {ends} during {words}",
+                severity=Severity.INFO,
+                root=BEYOND,
+                figures=figures,
                 advice=of_two(self.context, workload, self.faults, want),
-            )  # fmt: skip
+            )
             return
         if want >= 2 and workload not in self._empty and workload not in self._waits:
             text = (
@@ -214,28 +234,43 @@ class _Outage(UnderFaults):
                 " when a container has started up"
             )
             yield Violation(
-                t=spans[0][0], object=workload, summary=text, severity=Severity.WARNING, figures=figures, root=TOO_EARLY,
+                t=spans[0][0],
+                object=workload,
+                summary=text,
+                severity=Severity.WARNING,
+                figures=figures,
+                root=TOO_EARLY,
                 advice=READY_TOO_EARLY,
-            )  # fmt: skip
+            )
         elif want >= 2:
             by_hand = held and self._by_hand(workload)
             text = f"no pod of {want} served {ends} during {words}" + (BY_HAND if by_hand else "")
             daemon = workload.startswith("DaemonSet/")  # each serves its own node; whoever lets all go at once says so
             yield Violation(
-                t=spans[0][0], object=workload, summary=text, severity=Severity.WARNING if daemon else Severity.ERROR, figures=figures,
+                t=spans[0][0],
+                object=workload,
+                summary=text,
+                severity=Severity.WARNING if daemon else Severity.ERROR,
+                figures=figures,
                 root=f"outage {workload} {self._class()}",
-                advice=remedy("started by hand") if by_hand
+                advice=remedy("started by hand")
+                if by_hand
                 else of_outage(self.context, workload, self.faults, self._before.get(workload, UNKNOWN)),
-            )  # fmt: skip
+            )
 
     def _alone(self, workload: str, t: float, when: str, held: bool, figures: dict[str, Any]) -> Violation:
         """Return that the only pod of a workload was away; what two faults at once show so is a remark, of the same cause."""
         cause = of_single(self.context, workload, self.faults, held, self._by_hand(workload))
         return Violation(
-            t=t, object=workload, summary=f"its only pod was away {when}{cause.says}", figures=figures, root=cause.root,
-            severity=Severity.INFO if self.beyond else Severity.WARNING, earlier=(cause.earlier,) if cause.earlier and not self.beyond else (),
+            t=t,
+            object=workload,
+            summary=f"its only pod was away {when}{cause.says}",
+            figures=figures,
+            root=cause.root,
+            severity=Severity.INFO if self.beyond else Severity.WARNING,
+            earlier=(cause.earlier,) if cause.earlier and not self.beyond else (),
             advice=of_two(self.context, workload, self.faults, 1) if self.beyond else cause.advice,
-        )  # fmt: skip
+        )
 
 
 class _LostRequests(UnderFaults):
@@ -276,16 +311,34 @@ class _LostRequests(UnderFaults):
             reasons = ", ".join(f"{count:.0f} {reason}" for reason, count in sorted(table.items()) if count >= 0.5)
             text = f"{total:.0f} requests lost ({reasons}) during {fault_words(self.faults)}"
             yield Violation(
-                t=self.chaos_s, object=f"Service/{service}", summary=text, severity=Severity.WARNING,
-                root="requests lost in planned operations", figures={"lost_requests": round(total, 1)},
+                t=self.chaos_s,
+                object=f"Service/{service}",
+                summary=text,
+                severity=Severity.WARNING,
+                root="requests lost in planned operations",
+                figures={"lost_requests": round(total, 1)},
                 advice=of_lost_requests(self.context, backing, service),
-            )  # fmt: skip
+            )
 
 
 K8S = "https://kubernetes.io/docs/"
 PROPERTIES = (
-    declare("KC202", "", "no-outage", "Somebody answers: a workload with replicas always has one that serves, and its quorum.",
-            K8S + "concepts/workloads/pods/disruptions/", _Outage, Guarantee.WITHOUT_FAULTS),
-    declare("KC205", "", "no-lost-requests", "A planned operation on a replicated workload loses no request.",
-            K8S + "tutorials/services/pods-and-endpoint-termination-flow/", _LostRequests, Guarantee.WITHOUT_FAULTS),
-)  # fmt: skip
+    declare(
+        "KC202",
+        "",
+        "no-outage",
+        "Somebody answers: a workload with replicas always has one that serves, and its quorum.",
+        K8S + "concepts/workloads/pods/disruptions/",
+        _Outage,
+        Guarantee.WITHOUT_FAULTS,
+    ),
+    declare(
+        "KC205",
+        "",
+        "no-lost-requests",
+        "A planned operation on a replicated workload loses no request.",
+        K8S + "tutorials/services/pods-and-endpoint-termination-flow/",
+        _LostRequests,
+        Guarantee.WITHOUT_FAULTS,
+    ),
+)

@@ -29,7 +29,27 @@ from kchaos.properties import disruption_budgets as budgets
 from kchaos.properties import during_faults as lasting
 
 MODULES = (
-    api_machinery, pods, workloads, daemonsets, statefulsets, jobs, budgets, placement, nodes, storage, cluster, network, progress, availability, lasting, calls,
-    webhooks, preemption, security, corruption, data, quorum,
-)  # fmt: skip
+    api_machinery,
+    pods,
+    workloads,
+    daemonsets,
+    statefulsets,
+    jobs,
+    budgets,
+    placement,
+    nodes,
+    storage,
+    cluster,
+    network,
+    progress,
+    availability,
+    lasting,
+    calls,
+    webhooks,
+    preemption,
+    security,
+    corruption,
+    data,
+    quorum,
+)
 CATALOG: dict[str, Property] = {one.id: one for module in MODULES for one in module.PROPERTIES}

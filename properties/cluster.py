@@ -46,7 +46,12 @@ class _Collected(Sighted):
                 refs = one["metadata"].get("ownerReferences") or ()
                 known = [ref for ref in refs if by_kind(ref["apiVersion"], ref["kind"]) is not None]
                 held = one["metadata"].get("finalizers") or ()
-                if refs and len(known) == len(refs) and not any(ref["uid"] in alive for ref in refs) and not terminating(one):
+                if (
+                    refs
+                    and len(known) == len(refs)
+                    and not any(ref["uid"] in alive for ref in refs)
+                    and not terminating(one)
+                ):
                     text = f"is left although its owner {refs[0]['kind']} {refs[0]['name']} has gone"
                     yield Violation(t=t, object=short_id(one), summary=text, root="left over")
                 elif terminating(one) and held and all(name in (FOREGROUND, ORPHAN) for name in held):
@@ -81,10 +86,21 @@ def _namespaces_go(context: Context, t: float) -> Iterable[Violation]:
     for name, namespace in context.view.table("namespaces").items():
         if not terminating(namespace):
             continue
-        left = [(plural, one) for plural in BY_PLURAL for key, one in context.view.table(plural).items() if key.startswith(name + "/")]
+        left = [
+            (plural, one)
+            for plural in BY_PLURAL
+            for key, one in context.view.table(plural).items()
+            if key.startswith(name + "/")
+        ]
         if not any(one["metadata"].get("finalizers") for _, one in left):
-            told = f"{len(left)} objects are left in it, such as {short_id(left[0][1])}" if left else "nothing is left in it"
-            yield Violation(t=t, object=short_id(namespace), summary=f"is still being deleted; {told}", root="namespace stays")
+            told = (
+                f"{len(left)} objects are left in it, such as {short_id(left[0][1])}"
+                if left
+                else "nothing is left in it"
+            )
+            yield Violation(
+                t=t, object=short_id(namespace), summary=f"is still being deleted; {told}", root="namespace stays"
+            )
 
 
 class _Used(Sighted):
@@ -99,7 +115,10 @@ class _Used(Sighted):
         return {"pods": self._pod, "resourcequotas": self._quota}
 
     def _quota(self, entry: Write) -> Iterable[Violation]:
-        before, after = get(entry.prev, "status", "used", default={}) if entry.prev else {}, get(entry.obj, "status", "used", default={})
+        before, after = (
+            get(entry.prev, "status", "used", default={}) if entry.prev else {},
+            get(entry.obj, "status", "used", default={}),
+        )
         if any(milli(amount) > milli(after.get(name, 0)) for name, amount in before.items()):
             self._freed[entry.key] = entry.t
         return _quota(self.context, entry)
@@ -112,7 +131,11 @@ class _Used(Sighted):
             plain = not quota["spec"].get("scopes") and not quota["spec"].get("scopeSelector")
             if not key.startswith(space) or not plain or entry.t - self._freed.get(key, -SEEN_S - 1.0) <= SEEN_S:
                 continue
-            pods = [pod for at, pod in self.context.view.table("pods").items() if at.startswith(space) and self._charged(pod, entry.t)]
+            pods = [
+                pod
+                for at, pod in self.context.view.table("pods").items()
+                if at.startswith(space) and self._charged(pod, entry.t)
+            ]
             total: dict[str, int] = {}
             for pod in (*pods, entry.obj):
                 for name, amount in pod_resources(pod["spec"], "requests").items():
@@ -177,15 +200,22 @@ def _endpoints(context: Context, t: float) -> Iterable[Violation]:
             slices.setdefault(f"{key.partition('/')[0]}/{service}", []).append(one)
     for key, service in context.view.table("services").items():
         selector = service["spec"].get("selector")
-        if not selector or service["spec"].get("type") == "ExternalName" or service["spec"].get("publishNotReadyAddresses"):
+        if (
+            not selector
+            or service["spec"].get("type") == "ExternalName"
+            or service["spec"].get("publishNotReadyAddresses")
+        ):
             continue
         fits = from_map(selector)
         want = sorted(
             pod["metadata"]["name"]
             for pod_key, pod in context.view.table("pods").items()
-            if pod_key.startswith(key.partition("/")[0] + "/") and fits(labels(pod)) and ready(pod) and not terminating(pod)
+            if pod_key.startswith(key.partition("/")[0] + "/")
+            and fits(labels(pod))
+            and ready(pod)
+            and not terminating(pod)
             and get(pod, "status", "podIP")
-        )  # fmt: skip
+        )
         have = sorted(
             get(e, "targetRef", "name", default="")
             for one in slices.get(key, ())
@@ -201,18 +231,60 @@ def _endpoints(context: Context, t: float) -> Iterable[Violation]:
 
 K8S = "https://kubernetes.io/docs/concepts/"
 PROPERTIES = (
-    declare("KC042", "42", "no-living-owner", "A dependent with a living owner is not collected.",
-            K8S + "architecture/garbage-collection/", folded(everywhere(_garbage))),
-    declare("KC142", "42", "garbage-goes", "An object goes after its last owner has gone; an owner that waits for its dependents goes after them.",
-            K8S + "architecture/garbage-collection/", _Collected, Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC043", "43", "terminating-namespace", "A namespace under deletion refuses new objects.",
-            K8S + "overview/working-with-objects/namespaces/", folded(everywhere(_namespaces))),
-    declare("KC143", "43", "namespace-goes", "A namespace under deletion empties, then goes.",
-            K8S + "overview/working-with-objects/namespaces/", folded(end=_namespaces_go), Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC044", "44", "quota", "Admission never lets used exceed hard.",
-            K8S + "policy/resource-quotas/", _Used),
-    declare("KC047", "47", "endpoints-are-ready-pods", "A Service's endpoints become exactly its ready pods.",
-            K8S + "services-networking/endpoint-slices/", folded(end=_endpoints), Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC147", "47", "endpoint-conditions", "What an EndpointSlice calls ready is a ready pod that stays.",
-            K8S + "services-networking/endpoint-slices/#conditions", _Written, Guarantee.AS_SEEN),
-)  # fmt: skip
+    declare(
+        "KC042",
+        "42",
+        "no-living-owner",
+        "A dependent with a living owner is not collected.",
+        K8S + "architecture/garbage-collection/",
+        folded(everywhere(_garbage)),
+    ),
+    declare(
+        "KC142",
+        "42",
+        "garbage-goes",
+        "An object goes after its last owner has gone; an owner that waits for its dependents goes after them.",
+        K8S + "architecture/garbage-collection/",
+        _Collected,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC043",
+        "43",
+        "terminating-namespace",
+        "A namespace under deletion refuses new objects.",
+        K8S + "overview/working-with-objects/namespaces/",
+        folded(everywhere(_namespaces)),
+    ),
+    declare(
+        "KC143",
+        "43",
+        "namespace-goes",
+        "A namespace under deletion empties, then goes.",
+        K8S + "overview/working-with-objects/namespaces/",
+        folded(end=_namespaces_go),
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare("KC044", "44", "quota", "Admission never lets used exceed hard.", K8S + "policy/resource-quotas/", _Used),
+    declare(
+        "KC047",
+        "47",
+        "endpoints-are-ready-pods",
+        "A Service's endpoints become exactly its ready pods.",
+        K8S + "services-networking/endpoint-slices/",
+        folded(end=_endpoints),
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC147",
+        "47",
+        "endpoint-conditions",
+        "What an EndpointSlice calls ready is a ready pod that stays.",
+        K8S + "services-networking/endpoint-slices/#conditions",
+        _Written,
+        Guarantee.AS_SEEN,
+    ),
+)

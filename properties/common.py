@@ -19,8 +19,6 @@ Check = Callable[[Context, Write], Iterable[Violation]]
 End = Callable[[Context, float], Iterable[Violation]]
 
 
-
-
 def workload_of(context: Context, pod: Obj) -> str:
     """Return the user's own object behind a pod: its Deployment rather than its ReplicaSet."""
     return workload_id(pod, context.view.get)
@@ -28,7 +26,9 @@ def workload_of(context: Context, pod: Obj) -> str:
 
 def begins_deletion(entry: Write) -> bool:
     """Tell whether a write is the request to delete: most objects go later, by who takes their last finalizer or ends their grace."""
-    return entry.prev is not None and not terminating(entry.prev) and (entry.type == "DELETED" or terminating(entry.obj))
+    return (
+        entry.prev is not None and not terminating(entry.prev) and (entry.type == "DELETED" or terminating(entry.obj))
+    )
 
 
 def serves(pod: Obj) -> bool:
@@ -43,7 +43,9 @@ def stops_serving(entry: Write) -> bool:
 
 def running_at_start(context: Context) -> list[Obj]:
     """Return the pods that run when the history begins: no mark tells of their start."""
-    return [pod for pod in context.view.table("pods").values() if pod["spec"].get("nodeName") and phase(pod) == "Running"]
+    return [
+        pod for pod in context.view.table("pods").values() if pod["spec"].get("nodeName") and phase(pod) == "Running"
+    ]
 
 
 class _Folded(BaseMonitor):

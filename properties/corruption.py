@@ -63,12 +63,21 @@ def attributed(found: Sequence[tuple[Property, Violation]], run: Run) -> list[tu
             begun = next((mark for mark in before if mark.data["target"] == one.object), before[0])
             severity = Severity.WARNING if prop.liveness and one.severity is Severity.ERROR else Severity.INFO
             text = f"{one.summary} (after {begun.data['field']} was corrupted)"
-            one = msgspec.structs.replace(one, severity=severity, summary=text, root=f"corruption {begun.data['fault']}", advice=ADVICE)
+            one = msgspec.structs.replace(
+                one, severity=severity, summary=text, root=f"corruption {begun.data['fault']}", advice=ADVICE
+            )
         out.append((prop, one))
     return out
 
 
 PROPERTIES = (
-    declare(REPAIRED, "10", "repaired", "A status that was changed behind its controller's or kubelet's back is made right again.",
-            "https://kubernetes.io/docs/concepts/architecture/controller/", _Repaired, liveness=True),
-)  # fmt: skip
+    declare(
+        REPAIRED,
+        "10",
+        "repaired",
+        "A status that was changed behind its controller's or kubelet's back is made right again.",
+        "https://kubernetes.io/docs/concepts/architecture/controller/",
+        _Repaired,
+        liveness=True,
+    ),
+)

@@ -20,9 +20,13 @@ from kchaos.properties.workloads import owned
 
 REVISION = "controller-revision-hash"
 TOLERATED = {
-    "not-ready": "NoExecute", "unreachable": "NoExecute", "disk-pressure": "NoSchedule", "memory-pressure": "NoSchedule",
-    "pid-pressure": "NoSchedule", "unschedulable": "NoSchedule",
-}  # fmt: skip
+    "not-ready": "NoExecute",
+    "unreachable": "NoExecute",
+    "disk-pressure": "NoSchedule",
+    "memory-pressure": "NoSchedule",
+    "pid-pressure": "NoSchedule",
+    "unschedulable": "NoSchedule",
+}
 """https://kubernetes.io/docs/concepts/workloads/controllers/daemonset/#taints-and-tolerations"""
 
 
@@ -52,7 +56,9 @@ class _Daemons(BaseMonitor):
             elif placed < want:
                 cause = self._told.why(short_id(daemon))
                 text = f"runs on {placed} of {want} eligible nodes ({have} available)" + (f": {cause}" if cause else "")
-                yield Violation(t=t, object=short_id(daemon), summary=text, root="eligible nodes", advice=of_refusal(cause))
+                yield Violation(
+                    t=t, object=short_id(daemon), summary=text, root="eligible nodes", advice=of_refusal(cause)
+                )
 
 
 class _Steps(Sighted):
@@ -80,8 +86,15 @@ class _Steps(Sighted):
     def _desired(self, owner: Obj, t: float) -> int:
         """Return on how many nodes a set runs for all that its controller must know: its status may be older than what it acts on."""
         spec = with_tolerations(get(owner, "spec", "template", "spec", default={}))
-        settled = [node for key, node in self.context.view.table("nodes").items() if t - self._tainted.get(key, -SEEN_S - 1.0) > SEEN_S]
-        return min(int(get(owner, "status", "desiredNumberScheduled", default=0)), sum(should_run(spec, node)[0] for node in settled))
+        settled = [
+            node
+            for key, node in self.context.view.table("nodes").items()
+            if t - self._tainted.get(key, -SEEN_S - 1.0) > SEEN_S
+        ]
+        return min(
+            int(get(owner, "status", "desiredNumberScheduled", default=0)),
+            sum(should_run(spec, node)[0] for node in settled),
+        )
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "DELETED":
@@ -126,19 +139,25 @@ class _Steps(Sighted):
         others = [pod for pod in pods if uid(pod) != uid(entry.obj)]
         left = len({target_of(pod): None for pod in others if self._up(pod, entry.t)})
         # old pods that are down are replaced beside what maxUnavailable allows (daemon/update.go: allowedReplacementPods)
-        old = [pod for pod in others if not self._up(pod, entry.t) and labels(pod).get(REVISION) != labels(newest or {}).get(REVISION)]
+        old = [
+            pod
+            for pod in others
+            if not self._up(pod, entry.t) and labels(pod).get(REVISION) != labels(newest or {}).get(REVISION)
+        ]
         waiting = {target_of(pod): None for pod in old if uid(pod) not in self._taken}
         going = {node: None for t, node in self._replaced if entry.t - t <= SEEN_S}
         if desired - left - len({**waiting, **going}) > most:
-            text = (
-                f"an update takes the pod on {node} away, which leaves {left} of {desired} nodes an available one (maxUnavailable {most})"
-            )
+            text = f"an update takes the pod on {node} away, which leaves {left} of {desired} nodes an available one (maxUnavailable {most})"
             yield Violation(t=entry.t, object=short_id(owner), summary=text, root="daemons at once")
 
     def _lately(self, pod: Obj, t: float) -> bool:
         """Tell whether a pod became ready, or ceased to be, so short a time ago that the controller may not know."""
         found = condition(pod, "Ready")
-        stamp = parse(found["lastTransitionTime"]) - self.context.facts.get("epoch_s", 0.0) if found is not None else -SEEN_S - 1.0
+        stamp = (
+            parse(found["lastTransitionTime"]) - self.context.facts.get("epoch_s", 0.0)
+            if found is not None
+            else -SEEN_S - 1.0
+        )
         return bool(t - max(stamp, self._turned.get(uid(pod), stamp)) <= SEEN_S)
 
     def _up(self, pod: Obj, t: float) -> bool:
@@ -150,9 +169,13 @@ class _Steps(Sighted):
 
 def _tolerates(entry: Write, owner: Obj) -> Iterable[Violation]:
     have = {
-        (one.get("key"), one.get("effect")): None for one in entry.obj["spec"].get("tolerations") or () if one.get("operator") == "Exists"
+        (one.get("key"), one.get("effect")): None
+        for one in entry.obj["spec"].get("tolerations") or ()
+        if one.get("operator") == "Exists"
     }
-    missing = [f"{key}:{effect}" for key, effect in TOLERATED.items() if (f"node.kubernetes.io/{key}", effect) not in have]
+    missing = [
+        f"{key}:{effect}" for key, effect in TOLERATED.items() if (f"node.kubernetes.io/{key}", effect) not in have
+    ]
     if missing and (None, None) not in have:
         text = f"{entry.obj['metadata']['name']} was made without tolerating {', '.join(missing)}"
         yield Violation(t=entry.t, object=short_id(owner), summary=text, root="daemon tolerations")
@@ -160,9 +183,24 @@ def _tolerates(entry: Write, owner: Obj) -> Iterable[Violation]:
 
 DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/daemonset/"
 PROPERTIES = (
-    declare("KC031", "31", "daemon-per-node", "A DaemonSet runs one pod on every eligible node.",
-            DOCS, _Daemons, Guarantee.WITHOUT_FAULTS,
-            liveness=True),
-    declare("KC131", "31", "daemon-updates", "A rolling update of a DaemonSet leaves all nodes but maxUnavailable an available pod; its pods tolerate"
-            " what befalls nodes.", "https://kubernetes.io/docs/tasks/manage-daemon/update-daemon-set/", _Steps, Guarantee.AS_SEEN),
-)  # fmt: skip
+    declare(
+        "KC031",
+        "31",
+        "daemon-per-node",
+        "A DaemonSet runs one pod on every eligible node.",
+        DOCS,
+        _Daemons,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC131",
+        "31",
+        "daemon-updates",
+        "A rolling update of a DaemonSet leaves all nodes but maxUnavailable an available pod; its pods tolerate"
+        " what befalls nodes.",
+        "https://kubernetes.io/docs/tasks/manage-daemon/update-daemon-set/",
+        _Steps,
+        Guarantee.AS_SEEN,
+    ),
+)

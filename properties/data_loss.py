@@ -19,9 +19,12 @@ from kchaos.properties.common import begins_deletion, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults
 
 PLURALS = {
-    "Deployment": "deployments", "StatefulSet": "statefulsets", "ReplicaSet": "replicasets", "ReplicationController": "replicationcontrollers",
+    "Deployment": "deployments",
+    "StatefulSet": "statefulsets",
+    "ReplicaSet": "replicasets",
+    "ReplicationController": "replicationcontrollers",
     "Pod": "pods",
-}  # fmt: skip
+}
 """Kinds whose data should outlast their pods: a DaemonSet's belongs to its node, a Job's ends with it."""
 MANY = 3
 """Above so many workloads it is one finding: an application that was never meant to keep its data."""
@@ -127,8 +130,13 @@ class _Kept(UnderFaults):
         if found.lasts is Lasts.NODE:
             return self.replicas(workload_of(self.context, pod)) == 1
         volume: Obj = next((one for one in pod["spec"].get("volumes") or () if one["name"] == found.volume), {})
-        space, claim = pod["metadata"].get("namespace", ""), get(volume, "persistentVolumeClaim", "claimName", default="")
-        bound = get(self.context.view.get("persistentvolumeclaims", f"{space}/{claim}") or {}, "spec", "volumeName", default="")
+        space, claim = (
+            pod["metadata"].get("namespace", ""),
+            get(volume, "persistentVolumeClaim", "claimName", default=""),
+        )
+        bound = get(
+            self.context.view.get("persistentvolumeclaims", f"{space}/{claim}") or {}, "spec", "volumeName", default=""
+        )
         spec = (self.context.view.get("persistentvolumes", bound) or {}).get("spec", {})
         return "hostPath" in spec and not spec.get("nodeAffinity")
 
@@ -154,15 +162,23 @@ class _Kept(UnderFaults):
             begun = min(pods.values())
             if found.store.worth is Worth.AGAIN:
                 yield Violation(
-                    t=begun, object=workload, severity=Severity.INFO, root="cache", summary=f"{found.store.program.name} begins empty {_when(found)}",
+                    t=begun,
+                    object=workload,
+                    severity=Severity.INFO,
+                    root="cache",
+                    summary=f"{found.store.program.name} begins empty {_when(found)}",
                     advice=remedy("a cache", how=words(*found)),
-                )  # fmt: skip
+                )
                 continue
             some = len(pods) < get(found.obj, "spec", "replicas", default=1) and not found.store.single
             yield Violation(
-                t=begun, object=workload, severity=Severity.INFO if some else Severity.WARNING, root="data of many" if self._many else f"data {workload}",
-                summary=_summary(found, some), advice=remedy("data in its pod", how=words(*found) + _or_accept(found.store)),
-            )  # fmt: skip
+                t=begun,
+                object=workload,
+                severity=Severity.INFO if some else Severity.WARNING,
+                root="data of many" if self._many else f"data {workload}",
+                summary=_summary(found, some),
+                advice=remedy("data in its pod", how=words(*found) + _or_accept(found.store)),
+            )
 
 
 def _or_accept(found: Store) -> str:
@@ -170,12 +186,16 @@ def _or_accept(found: Store) -> str:
 
 
 def _when(found: _Keeper) -> str:
-    return f"after each {_drain(found)}, update" + (", lost node and crash" if found.store.lasts is Lasts.CONTAINER else " and lost node")
+    return f"after each {_drain(found)}, update" + (
+        ", lost node and crash" if found.store.lasts is Lasts.CONTAINER else " and lost node"
+    )
 
 
 def _drain(found: _Keeper) -> str:
     """Return ``drain``, with the flag that kubectl asks for where the data's emptyDir goes with the pod."""
-    volume: Obj = next((one for one in pod_spec(found.obj).get("volumes") or () if one.get("name") == found.store.volume), {})
+    volume: Obj = next(
+        (one for one in pod_spec(found.obj).get("volumes") or () if one.get("name") == found.store.volume), {}
+    )
     return "drain (--delete-emptydir-data)" if "emptyDir" in volume else "drain"
 
 
@@ -199,5 +219,12 @@ def _summary(found: _Keeper, some: bool) -> str:
 
 K8S = "https://kubernetes.io/docs/"
 PROPERTIES = (
-    declare("KC213", "", "data-kept", "What a database writes outlasts its pods.", K8S + "concepts/storage/volumes/#background", _Kept),
-)  # fmt: skip
+    declare(
+        "KC213",
+        "",
+        "data-kept",
+        "What a database writes outlasts its pods.",
+        K8S + "concepts/storage/volumes/#background",
+        _Kept,
+    ),
+)

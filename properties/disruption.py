@@ -24,16 +24,16 @@ FELT_S = 180.0
 """For so long a fault is felt after it was healed: pods are made anew, placed, started. What comes later comes alone."""
 
 
-
-
-
 def fault_words(faults: list[dict[str, Any]]) -> str:
     """Return what was done, in words; the same done again is counted."""
     counts: dict[str, int] = {}
     for one in faults:
         words = f"{one['name']} of {one['args'].get('target', '?')}"
         counts[words] = counts.get(words, 0) + 1
-    return " and ".join(words if count == 1 else f"{words} ({count} times)" for words, count in counts.items()) or "no fault"
+    return (
+        " and ".join(words if count == 1 else f"{words} ({count} times)" for words, count in counts.items())
+        or "no fault"
+    )
 
 
 class UnderFaults(BaseMonitor):
@@ -66,7 +66,9 @@ class UnderFaults(BaseMonitor):
             return ()
         step = mark.data.get("step", -1)
         if mark.data["action"] == "injected":
-            self._together |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER) or any(until > mark.t for until in self._felt.values())
+            self._together |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER) or any(
+                until > mark.t for until in self._felt.values()
+            )
             self.faults.append(mark.data)
             lasts = mark.data["name"] not in faults_with(Trait.AT_ONCE)
             self._felt[step] = math.inf if lasts else mark.t + FELT_S

@@ -40,7 +40,11 @@ class _Budgets(BaseMonitor):
     def _living(self, budget: Obj, new: Obj | None = None) -> int:
         """Return how many pods a budget selects, with ``new`` as it is about to be, that are not going."""
         fits, space = compile_selector(budget["spec"].get("selector")), budget["metadata"]["namespace"]
-        pods = {pod["metadata"]["name"]: pod for key, pod in self.context.view.table("pods").items() if key.startswith(space + "/")}
+        pods = {
+            pod["metadata"]["name"]: pod
+            for key, pod in self.context.view.table("pods").items()
+            if key.startswith(space + "/")
+        }
         if new is not None:
             pods[new["metadata"]["name"]] = new
         return sum(1 for pod in pods.values() if fits(labels(pod)) and not terminating(pod))
@@ -111,8 +115,14 @@ class _Counted(Sighted):
         status, space = entry.obj.get("status") or {}, entry.obj["metadata"]["namespace"] + "/"
         fits = compile_selector(entry.obj["spec"].get("selector"))
         healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
-        mine = [pod for key, pod in self.context.view.table("pods").items() if key.startswith(space) and fits(labels(pod))]
-        fell = [pod for t, pod in self._fell if entry.t - t <= SEEN_S and pod["metadata"]["namespace"] + "/" == space and fits(labels(pod))]
+        mine = [
+            pod for key, pod in self.context.view.table("pods").items() if key.startswith(space) and fits(labels(pod))
+        ]
+        fell = [
+            pod
+            for t, pod in self._fell
+            if entry.t - t <= SEEN_S and pod["metadata"]["namespace"] + "/" == space and fits(labels(pod))
+        ]
         most = len({uid(pod): None for pod in (*fell, *(pod for pod in mine if self._well(pod, entry.t)))})
         if healthy > most:
             text = f"counts {healthy} healthy pods, and {most} are ready"
@@ -128,7 +138,9 @@ class _Counted(Sighted):
         now = self.context.facts.get("epoch_s", 0.0) + t
         if terminating(pod):
             meta = pod["metadata"]
-            return bool(now - parse(meta["deletionTimestamp"]) + float(meta.get("deletionGracePeriodSeconds") or 0) <= SEEN_S)
+            return bool(
+                now - parse(meta["deletionTimestamp"]) + float(meta.get("deletionGracePeriodSeconds") or 0) <= SEEN_S
+            )
         found = condition(pod, "Ready")
         if found is None or found["status"] == "True":
             return found is not None
@@ -146,9 +158,22 @@ def _charged(entry: Write, prev: Obj) -> Iterable[Violation]:
 
 
 PROPERTIES = (
-    declare("KC037", "37", "budget-binds-evictions",
-            "An eviction is granted only while the disruption budget allows one, and counts against it until the pod is seen to go.",
-            "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/", _Budgets, Guarantee.AS_SEEN),
-    declare("KC137", "37", "budget-counts", "A budget's status counts no more healthy pods than are ready, and allows what is beyond those it wants.",
-            "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/", _Counted, Guarantee.AS_SEEN),
-)  # fmt: skip
+    declare(
+        "KC037",
+        "37",
+        "budget-binds-evictions",
+        "An eviction is granted only while the disruption budget allows one, and counts against it until the pod is seen to go.",
+        "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
+        _Budgets,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC137",
+        "37",
+        "budget-counts",
+        "A budget's status counts no more healthy pods than are ready, and allows what is beyond those it wants.",
+        "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
+        _Counted,
+        Guarantee.AS_SEEN,
+    ),
+)

@@ -46,13 +46,17 @@ def killed(context: Context, faults: Iterable[dict[str, Any]]) -> Iterator[tuple
     for one in faults:
         if one["name"] == "slow-start":
             target = one["args"]["target"]
-            slow[target] = start_s(context, target) + float(catalog().get("slow-start").complete(one["args"])["extra_s"])
+            slow[target] = start_s(context, target) + float(
+                catalog().get("slow-start").complete(one["args"])["extra_s"]
+            )
     told: dict[tuple[str, str], None] = {}
     for pod in context.view.table("pods").values() if slow else ():
         workload = workload_of(context, pod)
         if workload not in slow or terminating(pod):
             continue
-        restarts = {one["name"]: int(one.get("restartCount", 0)) for one in get(pod, "status", "containerStatuses", default=())}
+        restarts = {
+            one["name"]: int(one.get("restartCount", 0)) for one in get(pod, "status", "containerStatuses", default=())
+        }
         for container in pod["spec"]["containers"]:
             found = impatient(container, slow[workload]) if restarts.get(container["name"]) else None
             if found is not None and (workload, container["name"]) not in told:
@@ -85,7 +89,9 @@ class _Starts(UnderFaults):
                 " (a busy node, a cold cache) never does: a rollout on such a day does not end, and a first install does not come up"
             )
             severity, root = (Severity.INFO, PATIENT) if patient else (Severity.WARNING, KILLED)
-            yield Violation(t=t, object=workload, summary=text, severity=severity, root=root, advice=patience(container))
+            yield Violation(
+                t=t, object=workload, summary=text, severity=severity, root=root, advice=patience(container)
+            )
 
 
 # -- updates that wait for a dead node ---------------------------------------------------------------------------------
@@ -101,34 +107,62 @@ class _Daemons(UnderFaults):
         dead = [key for key, node in self.context.view.table("nodes").items() if not is_true(node, "Ready")]
         rolled = dict.fromkeys(one["args"]["target"] for one in self.faults if one["name"] == "rollout")
         for target in rolled if dead else ():
-            daemon = self.context.view.get("daemonsets", target.partition("/")[2]) if target.startswith("DaemonSet/") else None
+            daemon = (
+                self.context.view.get("daemonsets", target.partition("/")[2])
+                if target.startswith("DaemonSet/")
+                else None
+            )
             if daemon is not None:
                 yield from self._waits(mark.t, target, daemon, dead)
 
     def _waits(self, t: float, target: str, daemon: Obj, dead: list[str]) -> Iterable[Violation]:
-        want, have = (int(get(daemon, "status", name, default=0)) for name in ("desiredNumberScheduled", "updatedNumberScheduled"))
+        want, have = (
+            int(get(daemon, "status", name, default=0)) for name in ("desiredNumberScheduled", "updatedNumberScheduled")
+        )
         pods = [pod for pod in self.context.view.table("pods").values() if workload_of(self.context, pod) == target]
         lost = sum(pod["spec"].get("nodeName") in dead for pod in pods)
         rolling = get(daemon, "spec", "updateStrategy", "rollingUpdate", default={})
         value = rolling.get("maxUnavailable", 1)
         surges = rolling.get("maxSurge", 0) not in (0, "0%")
         by_hand = get(daemon, "spec", "updateStrategy", "type") == "OnDelete"
-        grows = isinstance(value, str) and value.endswith("%") and scaled(value, LARGE, True) > lost  # with the cluster: it was thought of
+        grows = (
+            isinstance(value, str) and value.endswith("%") and scaled(value, LARGE, True) > lost
+        )  # with the cluster: it was thought of
         if not lost or have >= len(pods) - lost or scaled(value, want, True) > lost or surges or by_hand or grows:
             return
         down = fault_words([one for one in self.faults if one["name"] != "rollout"])
         text = f"while {down} lasts its update stands still, {have} of {want} pods done: the dead pod uses up maxUnavailable: {value}"
         share = "10%" if scaled("10%", want, True) > lost else f"{lost + 1} (or 10% on more than {10 * lost} nodes)"
         yield Violation(
-            t=t, object=target, summary=text, severity=Severity.INFO, root=f"update waits {target}",
+            t=t,
+            object=target,
+            summary=text,
+            severity=Severity.INFO,
+            root=f"update waits {target}",
             advice=remedy("waits for a dead node", share=share),
-        )  # fmt: skip
+        )
 
 
 K8S = "https://kubernetes.io/docs/"
 PROPERTIES = (
-    declare("KC210", "", "starts-slowly", "A container that needs a minute to start is not killed while it does.",
-            K8S + "concepts/configuration/liveness-readiness-startup-probes/#startup-probe", _Starts, Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC211", "", "update-goes-on", "An update of a DaemonSet does not wait for a dead node.",
-            K8S + "tasks/manage-daemon/update-daemon-set/#daemonset-rolling-update-is-stuck", _Daemons, Guarantee.WITHOUT_FAULTS, liveness=True),
-)  # fmt: skip
+    declare(
+        "KC210",
+        "",
+        "starts-slowly",
+        "A container that needs a minute to start is not killed while it does.",
+        K8S + "concepts/configuration/liveness-readiness-startup-probes/#startup-probe",
+        _Starts,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC211",
+        "",
+        "update-goes-on",
+        "An update of a DaemonSet does not wait for a dead node.",
+        K8S + "tasks/manage-daemon/update-daemon-set/#daemonset-rolling-update-is-stuck",
+        _Daemons,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+)

@@ -55,7 +55,9 @@ def _is_made(entry: Write) -> bool:
 
 def _made_late(job: Obj, pod: Obj) -> bool:
     """Tell whether a pod was made for a Job that had ended, on an older view of it: its controller looks at no pod of such a Job any more."""
-    over = next((one for kind in ("Complete", "Failed") if (one := condition(job, kind)) and one["status"] == "True"), None)
+    over = next(
+        (one for kind in ("Complete", "Failed") if (one := condition(job, kind)) and one["status"] == "True"), None
+    )
     return over is not None and parse(pod["metadata"]["creationTimestamp"]) >= parse(over["lastTransitionTime"])
 
 
@@ -101,29 +103,49 @@ class _Counts(BaseMonitor):
             yield Violation(t=entry.t, object=short_id(job), summary=text, root="parallelism")
         index = notes_of(entry.obj).get(INDEX)
         if index is not None and any(notes_of(pod).get(INDEX) == index for pod in active):
-            yield Violation(t=entry.t, object=short_id(job), summary=f"two active pods have the index {index}", root="index")
+            yield Violation(
+                t=entry.t, object=short_id(job), summary=f"two active pods have the index {index}", root="index"
+            )
 
     def _job(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "DELETED":
             return
         job, status = entry.obj, entry.obj.get("status") or {}
-        count, had = int(status.get("succeeded", 0)), int(get(entry.prev, "status", "succeeded", default=0)) if entry.prev else 0
+        count, had = (
+            int(status.get("succeeded", 0)),
+            int(get(entry.prev, "status", "succeeded", default=0)) if entry.prev else 0,
+        )
         seen = len(self._good.get(uid(job), {})) + self._before.get(uid(job), 0)
         if count < had:
-            yield Violation(t=entry.t, object=short_id(job), summary=f"status.succeeded falls from {had} to {count}", root="falls")
+            yield Violation(
+                t=entry.t, object=short_id(job), summary=f"status.succeeded falls from {had} to {count}", root="falls"
+            )
         if count > seen:
             text = f"status.succeeded is {count}, and only {seen} pods have succeeded"
             yield Violation(t=entry.t, object=short_id(job), summary=text, root="counted twice")
         want = job["spec"].get("completions")
         before = entry.prev is not None and is_true(entry.prev, "Complete")
-        if is_true(job, "Complete") and not before and want is not None and count < want and not job["spec"].get("successPolicy"):
-            yield Violation(t=entry.t, object=short_id(job), summary=f"Complete with {count} of {want} completions", root="too few")
+        if (
+            is_true(job, "Complete")
+            and not before
+            and want is not None
+            and count < want
+            and not job["spec"].get("successPolicy")
+        ):
+            yield Violation(
+                t=entry.t, object=short_id(job), summary=f"Complete with {count} of {want} completions", root="too few"
+            )
 
     def finish(self, t: float) -> Iterable[Violation]:
         """At rest every pod that has ended was counted: its finalizer has gone (KEP-2307)."""
         for pod in self.context.view.table("pods").values():
             job = _job_of(self.context, pod)
-            if job is not None and ended(pod) and FINALIZER in (pod["metadata"].get("finalizers") or ()) and not _made_late(job, pod):
+            if (
+                job is not None
+                and ended(pod)
+                and FINALIZER in (pod["metadata"].get("finalizers") or ())
+                and not _made_late(job, pod)
+            ):
                 text = f"{pod['metadata']['name']} has ended and is not counted: it still has the finalizer {FINALIZER}"
                 yield Violation(t=t, object=short_id(job), summary=text, root="not counted")
 
@@ -140,7 +162,10 @@ def _tried_again(context: Context, entry: Write) -> Iterable[Violation]:
     failed, limit = int(get(job, "status", "failed", default=0)), int(job["spec"].get("backoffLimit", 6))
     if failed > limit:
         yield Violation(
-            t=entry.t, object=short_id(job), summary=f"a pod was made after {failed} failures; backoffLimit is {limit}", root="retries"
+            t=entry.t,
+            object=short_id(job),
+            summary=f"a pod was made after {failed} failures; backoffLimit is {limit}",
+            root="retries",
         )
 
 
@@ -222,7 +247,11 @@ class _Ends(UnderFaults):
         if mark.data["what"] == "run-job" and mark.data["state"] == "refused":
             text = f"it can't be made anew: {mark.data['why']}"
             yield Violation(
-                t=mark.t, object=mark.data["target"], summary=text, severity=Severity.WARNING, root=f"refused {mark.data['target']}"
+                t=mark.t,
+                object=mark.data["target"],
+                summary=text,
+                severity=Severity.WARNING,
+                root=f"refused {mark.data['target']}",
             )
 
     def finish(self, t: float) -> Iterable[Violation]:
@@ -265,7 +294,11 @@ class _Ends(UnderFaults):
         last = max(parse(get(pod, "status", "startTime", default=start)) for pod in _active(self.context, job))
         if last + need <= parse(start) + float(limit):
             return
-        again = f"; begun again {last - parse(start):.0f} s after its start" if last - parse(start) > 60 and need <= float(limit) else ""
+        again = (
+            f"; begun again {last - parse(start):.0f} s after its start"
+            if last - parse(start) > 60 and need <= float(limit)
+            else ""
+        )
         text = f"the Job can't end in time {self._when}: it needs {need:.0f} s{again}, and activeDeadlineSeconds gives it {limit} s"
         yield self._fails(job, text, remedy("past its deadline"), self.chaos_s)
 
@@ -307,8 +340,17 @@ class _Ends(UnderFaults):
         disk = _MULTI_ATTACH.search(waits)
         volume = self.context.view.get("persistentvolumes", disk[1]) if disk else None
         claim = get(volume, "spec", "claimRef", "name") if volume else None
-        root = f"stuck for {claim}" if claim else f"stuck {self._object(job)}"  # all who wait for one disk are one finding
-        return Violation(t=since, object=self._object(job), summary=text, severity=Severity.ERROR, root=root, advice=told(WAITS, waits))
+        root = (
+            f"stuck for {claim}" if claim else f"stuck {self._object(job)}"
+        )  # all who wait for one disk are one finding
+        return Violation(
+            t=since,
+            object=self._object(job),
+            summary=text,
+            severity=Severity.ERROR,
+            root=root,
+            advice=told(WAITS, waits),
+        )
 
     def _why(self, pod: Obj) -> str:
         found = condition(pod, "PodScheduled")
@@ -324,13 +366,40 @@ _MULTI_ATTACH = re.compile(r'Multi-Attach error for volume "([^"]+)"')
 
 _DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/"
 PROPERTIES = (
-    declare("KC032", "32", "job-counts",
-            "Never more than parallelism pods of a Job are active, each index once; each success is counted once, and it completes at completions.",
-            _DOCS + "job/#parallel-jobs", _Counts),
-    declare("KC033", "33", "job-retries", "A Job is given up after more than backoffLimit failures, not before, and makes no pod after that.",
-            _DOCS + "job/#pod-backoff-failure-policy", folded({"pods": _retries, "jobs": _gives_up}), Guarantee.AS_SEEN),
-    declare("KC034", "34", "cron-once", "A CronJob makes one Job for each scheduled time; with Forbid, none while one runs.",
-            _DOCS + "cron-jobs/#concurrency-policy", _Once, Guarantee.AS_SEEN),
-    declare("KC209", "33", "job-ends", "A Job completes, also if one fault meets its pods, or says why it fails.",
-            _DOCS + "job/#job-termination-and-cleanup", _Ends, Guarantee.WITHOUT_FAULTS, liveness=True),
-)  # fmt: skip
+    declare(
+        "KC032",
+        "32",
+        "job-counts",
+        "Never more than parallelism pods of a Job are active, each index once; each success is counted once, and it completes at completions.",
+        _DOCS + "job/#parallel-jobs",
+        _Counts,
+    ),
+    declare(
+        "KC033",
+        "33",
+        "job-retries",
+        "A Job is given up after more than backoffLimit failures, not before, and makes no pod after that.",
+        _DOCS + "job/#pod-backoff-failure-policy",
+        folded({"pods": _retries, "jobs": _gives_up}),
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC034",
+        "34",
+        "cron-once",
+        "A CronJob makes one Job for each scheduled time; with Forbid, none while one runs.",
+        _DOCS + "cron-jobs/#concurrency-policy",
+        _Once,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC209",
+        "33",
+        "job-ends",
+        "A Job completes, also if one fault meets its pods, or says why it fails.",
+        _DOCS + "job/#job-termination-and-cleanup",
+        _Ends,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+)

@@ -43,7 +43,14 @@ AFTER_FAULTS_S = 60.0
 """After a fault, what was cut off has first to find its API server again: a reflector waits up to 30 s, and as much again by its jitter."""
 AFTER_REFUSALS_S = 1005.0
 """A controller whose writes were refused tries again when its work queue's back-off is over, up to 1000 s (DefaultControllerRateLimiter)."""
-REFUSALS = ("request-refused", "request-conflict", "request-throttled", "request-failed-after-commit", "answer-lost", "store-full")
+REFUSALS = (
+    "request-refused",
+    "request-conflict",
+    "request-throttled",
+    "request-failed-after-commit",
+    "answer-lost",
+    "store-full",
+)
 
 
 class _Unready(UnderFaults):
@@ -113,13 +120,17 @@ class _Addresses(_Packets):
             return
         spec = entry.obj["spec"]
         ips = {one for one in spec.get("clusterIPs") or [spec.get("clusterIP")] if one and one != "None"}
-        ports = {(port.get("protocol", "TCP"), port["nodePort"]) for port in spec.get("ports") or () if port.get("nodePort")}
+        ports = {
+            (port.get("protocol", "TCP"), port["nodePort"]) for port in spec.get("ports") or () if port.get("nodePort")
+        }
         for key, other in self.context.view.table("services").items():
             if key == entry.key:
                 continue
             theirs = other["spec"]
             for address in sorted(ips & set(theirs.get("clusterIPs") or [theirs.get("clusterIP")])):
-                yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"has {address}, which is {key}'s", root="cluster IP")
+                yield Violation(
+                    t=entry.t, object=short_id(entry.obj), summary=f"has {address}, which is {key}'s", root="cluster IP"
+                )
             held = {(port.get("protocol", "TCP"), port.get("nodePort")) for port in theirs.get("ports") or ()}
             for protocol, port in sorted(ports & held):
                 text = f"has node port {port}/{protocol}, which is {key}'s"
@@ -157,7 +168,11 @@ class _Leases(BaseMonitor):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._held = {key: str(one["spec"]["podCIDR"]) for key, one in context.view.table("nodes").items() if one["spec"].get("podCIDR")}
+        self._held = {
+            key: str(one["spec"]["podCIDR"])
+            for key, one in context.view.table("nodes").items()
+            if one["spec"].get("podCIDR")
+        }
         self._wrong: dict[str, list[str]] = {}
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
@@ -175,7 +190,12 @@ class _Leases(BaseMonitor):
         if mine == before or not mine:
             return
         if before is not None:
-            yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"had the pod subnet {before}, now {mine}", root="moved lease")
+            yield Violation(
+                t=entry.t,
+                object=short_id(entry.obj),
+                summary=f"had the pod subnet {before}, now {mine}",
+                root="moved lease",
+            )
         self._held[entry.key] = mine
         for key, other in self._held.items():
             if key != entry.key and ip_network(mine).overlaps(ip_network(other)):
@@ -188,7 +208,8 @@ class _Leases(BaseMonitor):
 
     def finish(self, t: float) -> Iterable[Violation]:
         held = sorted(
-            ((ip_network(subnet), node) for node, subnet in self._held.items()), key=lambda at: (at[0].version, int(at[0][0]), at[1])
+            ((ip_network(subnet), node) for node, subnet in self._held.items()),
+            key=lambda at: (at[0].version, int(at[0][0]), at[1]),
         )
         for (one, first), (other, second) in pairwise(held):
             if one.version == other.version and one.overlaps(other):
@@ -215,16 +236,27 @@ class _Names(BaseMonitor):
         want = [own] if own and own != "None" else self._endpoints(key)
         have = list(mark.data["addresses"])
         if sorted(want) != sorted(have):
-            text = f"its name stands for {', '.join(have) or 'nothing'} instead of {', '.join(sorted(want)) or 'nothing'}"
+            text = (
+                f"its name stands for {', '.join(have) or 'nothing'} instead of {', '.join(sorted(want)) or 'nothing'}"
+            )
             yield Violation(t=mark.t, object=f"Service/{key}", summary=text, root="records")
         elif not want and mark.data["rcode"] != "NXDOMAIN":
-            yield Violation(t=mark.t, object=f"Service/{key}", summary="its name exists without any endpoint", root="negative answer")
+            yield Violation(
+                t=mark.t,
+                object=f"Service/{key}",
+                summary="its name exists without any endpoint",
+                root="negative answer",
+            )
 
     def _endpoints(self, key: str) -> list[str]:
         space, _, name = key.partition("/")
         found: dict[str, None] = {}
         for at, one in self.context.view.table("endpointslices").items():
-            if at.startswith(space + "/") and labels(one).get(SERVICE) == name and one.get("addressType", "IPv4") == "IPv4":
+            if (
+                at.startswith(space + "/")
+                and labels(one).get(SERVICE) == name
+                and one.get("addressType", "IPv4") == "IPv4"
+            ):
                 for endpoint in one.get("endpoints") or ():
                     if (endpoint.get("conditions") or {}).get("ready") is not False:
                         found.update(dict.fromkeys(endpoint["addresses"]))
@@ -243,7 +275,9 @@ class _Policies(_Packets):
             return
         if source["spec"].get("nodeName") == target["spec"].get("nodeName") and source["spec"].get("hostNetwork"):
             return
-        allowed = self._open(target, source, "Ingress", data, target) and self._open(source, target, "Egress", data, target)
+        allowed = self._open(target, source, "Ingress", data, target) and self._open(
+            source, target, "Egress", data, target
+        )
         if allowed and data["forbidden"]:
             text = f"is kept from {data['to']} on port {data['port']} although its NetworkPolicies allow it"
             yield Violation(t=t, object=f"Pod/{data['client']}", summary=text, root="kept out")
@@ -273,7 +307,9 @@ class _Policies(_Packets):
         for one in wanted:
             if "ipBlock" in one:
                 block = one["ipBlock"]
-                if address in ip_network(block["cidr"]) and not any(address in ip_network(but) for but in block.get("except") or ()):
+                if address in ip_network(block["cidr"]) and not any(
+                    address in ip_network(but) for but in block.get("except") or ()
+                ):
                     return True
                 continue
             home = peer["metadata"]["namespace"]
@@ -297,7 +333,9 @@ class _Policies(_Packets):
                 continue
             port = one.get("port")
             if isinstance(port, str):
-                offered = [p for c in target["spec"]["containers"] for p in c.get("ports") or () if p.get("name") == port]
+                offered = [
+                    p for c in target["spec"]["containers"] for p in c.get("ports") or () if p.get("name") == port
+                ]
                 if any(int(p["containerPort"]) == data["port"] for p in offered):
                     return True
             elif port is None or port <= data["port"] <= one.get("endPort", port):
@@ -307,17 +345,59 @@ class _Policies(_Packets):
 
 K8S = "https://kubernetes.io/docs/concepts/"
 PROPERTIES = (
-    declare("KC048", "48", "no-traffic-to-unready", "No requests go to a pod that has not been ready for longer than controller and proxy take.",
-            K8S + "workloads/pods/pod-lifecycle/#pod-readiness-gate", _Unready, Guarantee.WITHOUT_FAULTS),
-    declare("KC049", "49", "service-addresses", "Addresses and node ports are unique; externalTrafficPolicy Local never crosses nodes.",
-            K8S + "services-networking/service/", _Addresses),
-    declare("KC050", "50", "pods-reach-pods", "Every pod reaches every pod without address translation.",
-            K8S + "services-networking/#the-kubernetes-network-model", _Reach, Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC051", "51", "leases", "Pod subnets are disjoint and stay; after healing every node's entries equal the leases.",
-            "https://github.com/flannel-io/flannel/blob/master/Documentation/reservations.md", _Leases, Guarantee.WITHOUT_FAULTS,
-            liveness=True),
-    declare("KC052", "52", "dns-follows-endpoints", "DNS answers are the Service's address, or its ready endpoints.",
-            "https://github.com/kubernetes/dns/blob/master/docs/specification.md", _Names, Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC054", "54", "network-policy", "Policies add up to an allow list; a selected pod is closed otherwise.",
-            K8S + "services-networking/network-policies/", _Policies),
-)  # fmt: skip
+    declare(
+        "KC048",
+        "48",
+        "no-traffic-to-unready",
+        "No requests go to a pod that has not been ready for longer than controller and proxy take.",
+        K8S + "workloads/pods/pod-lifecycle/#pod-readiness-gate",
+        _Unready,
+        Guarantee.WITHOUT_FAULTS,
+    ),
+    declare(
+        "KC049",
+        "49",
+        "service-addresses",
+        "Addresses and node ports are unique; externalTrafficPolicy Local never crosses nodes.",
+        K8S + "services-networking/service/",
+        _Addresses,
+    ),
+    declare(
+        "KC050",
+        "50",
+        "pods-reach-pods",
+        "Every pod reaches every pod without address translation.",
+        K8S + "services-networking/#the-kubernetes-network-model",
+        _Reach,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC051",
+        "51",
+        "leases",
+        "Pod subnets are disjoint and stay; after healing every node's entries equal the leases.",
+        "https://github.com/flannel-io/flannel/blob/master/Documentation/reservations.md",
+        _Leases,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC052",
+        "52",
+        "dns-follows-endpoints",
+        "DNS answers are the Service's address, or its ready endpoints.",
+        "https://github.com/kubernetes/dns/blob/master/docs/specification.md",
+        _Names,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC054",
+        "54",
+        "network-policy",
+        "Policies add up to an allow list; a selected pod is closed otherwise.",
+        K8S + "services-networking/network-policies/",
+        _Policies,
+    ),
+)

@@ -50,7 +50,10 @@ class _Noticed(Sighted):
         if data["action"] == "injected" and data["name"] in faults_with(Trait.SILENCES_NODE):
             target = data["args"]["target"]
             nodes = self.context.view.table("nodes")
-            self._silent[step] = (tuple(name for name in nodes if target in (name, labels(nodes[name]).get(ZONE))), mark.t)
+            self._silent[step] = (
+                tuple(name for name in nodes if target in (name, labels(nodes[name]).get(ZONE))),
+                mark.t,
+            )
         elif data["action"] == "healed" and step in self._silent:
             yield from self._judge(step, mark.t)
 
@@ -64,7 +67,11 @@ class _Noticed(Sighted):
 
 
 def _evicting(node: Obj | None) -> list[Obj]:
-    return [taint for taint in get(node, "spec", "taints", default=()) if taint["effect"] == "NoExecute"] if node is not None else []
+    return (
+        [taint for taint in get(node, "spec", "taints", default=()) if taint["effect"] == "NoExecute"]
+        if node is not None
+        else []
+    )
 
 
 def _stays_s(pod: Obj, taint: Obj) -> float | None:
@@ -139,7 +146,10 @@ class _Evictions(Sighted):
         name = node["metadata"]["name"] if node is not None else ""
         if node is None or (not taints and entry.t - self._removed.get(name, -SEEN_S - 1.0) <= SEEN_S):
             return
-        due = [(self._since.get(name, {}).get(taint["key"], 0.0), _stays_s(entry.obj, taint), taint["key"]) for taint in taints]
+        due = [
+            (self._since.get(name, {}).get(taint["key"], 0.0), _stays_s(entry.obj, taint), taint["key"])
+            for taint in taints
+        ]
         if any(stays is not None and entry.t >= since + stays - 1.0 for since, stays, _ in due):
             return
         told = (
@@ -147,7 +157,9 @@ class _Evictions(Sighted):
             if due and due[0][1]
             else "no taint asks for it"
         )
-        yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"was evicted from {name}: {told}", root="evicted too early")
+        yield Violation(
+            t=entry.t, object=short_id(entry.obj), summary=f"was evicted from {name}: {told}", root="evicted too early"
+        )
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         if mark.data["name"] == "heal":
@@ -164,7 +176,9 @@ class _Evictions(Sighted):
                     continue
                 stays = _stays_s(pod, taint)
                 bound = condition(pod, "PodScheduled")
-                stamp = parse(bound["lastTransitionTime"]) if bound is not None and bound.get("lastTransitionTime") else 0.0
+                stamp = (
+                    parse(bound["lastTransitionTime"]) if bound is not None and bound.get("lastTransitionTime") else 0.0
+                )
                 begun = max(since, stamp - self.context.facts.get("epoch_s", 0.0))
                 if stays is not None and t > begun + stays + LATE_S:
                     text = f"is still on {name}, {t - begun:.0f} s after {taint['key']}, which it tolerates for {stays:g} s"
@@ -179,16 +193,42 @@ def _node_conditions(context: Context, t: float) -> Iterable[Violation]:
             text = f"is still not ready after healing: Ready is {found['status']}"
             yield Violation(t=t, object=short_id(node), summary=text, root="node recovery")
         elif left:
-            yield Violation(t=t, object=short_id(node), summary=f"is ready again, and still has the taint {left[0]}", root="node recovery")
+            yield Violation(
+                t=t,
+                object=short_id(node),
+                summary=f"is ready again, and still has the taint {left[0]}",
+                root="node recovery",
+            )
 
 
 K8S = "https://kubernetes.io/docs/concepts/"
 PROPERTIES = (
-    declare("KC040", "40", "node-recovers", "A node that renews its Lease again is Ready again, and loses the taints of its silence.",
-            K8S + "architecture/nodes/#heartbeats", folded(end=_node_conditions), Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC140", "40", "silence-is-noticed", "A node that is silent for longer than the grace period is not Ready any more.",
-            K8S + "architecture/nodes/#heartbeats", _Noticed, Guarantee.AS_SEEN),
-    declare("KC041", "41", "eviction-by-taints",
-            "Pods leave a tainted node when their tolerations end, not before; nodes of a zone are tainted one in ten seconds, none if no zone is up.",
-            K8S + "scheduling-eviction/taint-and-toleration/#taint-based-evictions", _Evictions, Guarantee.AS_SEEN),
-)  # fmt: skip
+    declare(
+        "KC040",
+        "40",
+        "node-recovers",
+        "A node that renews its Lease again is Ready again, and loses the taints of its silence.",
+        K8S + "architecture/nodes/#heartbeats",
+        folded(end=_node_conditions),
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC140",
+        "40",
+        "silence-is-noticed",
+        "A node that is silent for longer than the grace period is not Ready any more.",
+        K8S + "architecture/nodes/#heartbeats",
+        _Noticed,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC041",
+        "41",
+        "eviction-by-taints",
+        "Pods leave a tainted node when their tolerations end, not before; nodes of a zone are tainted one in ten seconds, none if no zone is up.",
+        K8S + "scheduling-eviction/taint-and-toleration/#taint-based-evictions",
+        _Evictions,
+        Guarantee.AS_SEEN,
+    ),
+)

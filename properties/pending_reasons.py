@@ -71,7 +71,10 @@ def of_container(context: Context, pod: Obj, status: Obj, workload: str) -> str:
 
 def of_pod(context: Context, pod: Obj, workload: str) -> str:
     """Return what the containers of a pod wait for."""
-    statuses = [*get(pod, "status", "initContainerStatuses", default=()), *get(pod, "status", "containerStatuses", default=())]
+    statuses = [
+        *get(pod, "status", "initContainerStatuses", default=()),
+        *get(pod, "status", "containerStatuses", default=()),
+    ]
     found = (of_container(context, pod, one, workload) for one in statuses if not one.get("ready"))
     return next((words for words in found if words), "not ready")
 
@@ -93,9 +96,12 @@ def together(waits: Iterable[tuple[str, str]]) -> str:
 
 CREATES = ("FailedCreate", "ReplicaSetCreateError")
 MAKERS = {
-    "ReplicaSet": "replicasets", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets", "Deployment": "deployments",
+    "ReplicaSet": "replicasets",
+    "StatefulSet": "statefulsets",
+    "DaemonSet": "daemonsets",
+    "Deployment": "deployments",
     "ReplicationController": "replicationcontrollers",
-}  # fmt: skip
+}
 
 
 class Refused:
@@ -172,6 +178,9 @@ class Room:
                 owners.update({owner: rank for rank, owner, _ in above})
         if not owners:
             return ""
-        shown = [f"{owner.replace('/', ' ', 1)} ({rank})" for owner, rank in sorted(owners.items(), key=lambda one: (-one[1], one[0]))[:3]]
+        shown = [
+            f"{owner.replace('/', ' ', 1)} ({rank})"
+            for owner, rank in sorted(owners.items(), key=lambda one: (-one[1], one[0]))[:3]
+        ]
         more = f" and {len(owners) - 3} more" if len(owners) > 3 else ""
         return f" Pods of higher priority have the room: {', '.join(shown)}{more}; its own priority is {priority}"

@@ -91,7 +91,9 @@ def _tolerated(pod: Obj, taint: Obj) -> bool:
 def _bound(entry: Write) -> bool:
     """Tell whether a write is the scheduler's binding of a pod."""
     before = entry.prev["spec"].get("nodeName") if entry.prev is not None else None
-    return entry.type == "MODIFIED" and entry.actor == SCHEDULER and bool(entry.obj["spec"].get("nodeName")) and not before
+    return (
+        entry.type == "MODIFIED" and entry.actor == SCHEDULER and bool(entry.obj["spec"].get("nodeName")) and not before
+    )
 
 
 class _Rules(Sighted):
@@ -99,7 +101,9 @@ class _Rules(Sighted):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._cordoned = {key: 0.0 for key, node in context.view.table("nodes").items() if node["spec"].get("unschedulable")}
+        self._cordoned = {
+            key: 0.0 for key, node in context.view.table("nodes").items() if node["spec"].get("unschedulable")
+        }
         self._left: list[tuple[float, Obj]] = []
         """Pods that went a moment ago, and when: the scheduler may count them or not."""
 
@@ -122,7 +126,12 @@ class _Rules(Sighted):
         node = self.context.view.get("nodes", pod["spec"]["nodeName"])
         if node is None:
             return
-        found = (*self._own(pod, node, entry.t), *self._ports(pod, node), *self._apart(pod, node), *self._spread(pod, node))
+        found = (
+            *self._own(pod, node, entry.t),
+            *self._ports(pod, node),
+            *self._apart(pod, node),
+            *self._spread(pod, node),
+        )
         for root, why in found:
             text = f"was bound to {node['metadata']['name']}, {why}"
             yield Violation(t=entry.t, object=short_id(pod), summary=text, root=root)
@@ -142,8 +151,14 @@ class _Rules(Sighted):
     def _volumes(self, pod: Obj) -> Iterator[Obj]:
         space = pod["metadata"]["namespace"]
         for one in pod["spec"].get("volumes") or ():
-            claim = self.context.view.get("persistentvolumeclaims", f"{space}/{get(one, 'persistentVolumeClaim', 'claimName')}")
-            volume = self.context.view.get("persistentvolumes", get(claim, "spec", "volumeName", default="")) if claim else None
+            claim = self.context.view.get(
+                "persistentvolumeclaims", f"{space}/{get(one, 'persistentVolumeClaim', 'claimName')}"
+            )
+            volume = (
+                self.context.view.get("persistentvolumes", get(claim, "spec", "volumeName", default=""))
+                if claim
+                else None
+            )
             if volume is not None:
                 yield volume
 
@@ -158,7 +173,9 @@ class _Rules(Sighted):
         """Yield which of its host ports are taken."""
         wanted = dict.fromkeys(_host_ports(pod))
         for other, where in self._placed() if wanted else ():
-            taken = [one for one in _host_ports(other) if one in wanted] if where is node and uid(other) != uid(pod) else []
+            taken = (
+                [one for one in _host_ports(other) if one in wanted] if where is node and uid(other) != uid(pod) else []
+            )
             if taken:
                 yield "host port", f"whose port {taken[0][1]}/{taken[0][0]} {other['metadata']['name']} has"
 
@@ -181,12 +198,19 @@ class _Rules(Sighted):
             if one["whenUnsatisfiable"] != "DoNotSchedule" or not plain:
                 continue
             key, fits = one["topologyKey"], compile_selector(one.get("labelSelector"))
-            nodes = [n for n in self.context.view.table("nodes").values() if key in labels(n) and node_fits(pod["spec"], n)]
+            nodes = [
+                n for n in self.context.view.table("nodes").values() if key in labels(n) and node_fits(pod["spec"], n)
+            ]
             counts = dict.fromkeys((labels(n)[key] for n in nodes), 0)
             space = pod["metadata"]["namespace"]
             for other, where in self._placed():
                 value = labels(where).get(key)
-                if value in counts and not terminating(other) and other["metadata"]["namespace"] == space and fits(labels(other)):
+                if (
+                    value in counts
+                    and not terminating(other)
+                    and other["metadata"]["namespace"] == space
+                    and fits(labels(other))
+                ):
                     counts[value] += uid(other) != uid(pod)
             mine = counts.get(labels(node).get(key, ""), 0) + 1
             for _, gone in self._left:  # still there for who has not seen them go
@@ -251,11 +275,31 @@ def _priority(pod: Obj) -> int:
 
 K8S = "https://kubernetes.io/docs/concepts/scheduling-eviction/"
 PROPERTIES = (
-    declare("KC038", "38", "no-overcommit", "The scheduler never binds beyond allocatable nor against a NoSchedule taint.",
-            K8S + "kube-scheduler/", _Fit, Guarantee.AS_SEEN),
-    declare("KC138", "38", "bound-where-it-may-run",
-            "A pod is bound to no cordoned node, and only where its node affinity, volumes, host ports, anti-affinity and hard spreading allow.",
-            K8S + "assign-pod-node/", _Rules, Guarantee.AS_SEEN),
-    declare("KC039", "39", "preemption", "Preemption takes pods of lower priority only; a gated pod is not bound.",
-            K8S + "pod-priority-preemption/", _Preemption, Guarantee.AS_SEEN),
-)  # fmt: skip
+    declare(
+        "KC038",
+        "38",
+        "no-overcommit",
+        "The scheduler never binds beyond allocatable nor against a NoSchedule taint.",
+        K8S + "kube-scheduler/",
+        _Fit,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC138",
+        "38",
+        "bound-where-it-may-run",
+        "A pod is bound to no cordoned node, and only where its node affinity, volumes, host ports, anti-affinity and hard spreading allow.",
+        K8S + "assign-pod-node/",
+        _Rules,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC039",
+        "39",
+        "preemption",
+        "Preemption takes pods of lower priority only; a gated pod is not bound.",
+        K8S + "pod-priority-preemption/",
+        _Preemption,
+        Guarantee.AS_SEEN,
+    ),
+)

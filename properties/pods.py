@@ -27,7 +27,9 @@ def _one_node(context: Context, entry: Write) -> Iterable[Violation]:
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"moved from {before} to {after}", root="moved")
     old, new = phase(entry.prev), phase(entry.obj)
     if _RANK.get(new, 0) < _RANK.get(old, 0) or (old != new and _RANK.get(old) == 2):
-        yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"phase went from {old} back to {new}", root="phase")
+        yield Violation(
+            t=entry.t, object=short_id(entry.obj), summary=f"phase went from {old} back to {new}", root="phase"
+        )
 
 
 def _restart_counts(context: Context, entry: Write) -> Iterable[Violation]:
@@ -46,13 +48,19 @@ def _ready_means_ready(context: Context, entry: Write) -> Iterable[Violation]:
         return
     status = entry.obj.get("status") or {}
     late = [c["name"] for c in status.get("containerStatuses") or () if not c.get("ready")]
-    gates = [g["conditionType"] for g in entry.obj["spec"].get("readinessGates") or () if not is_true(entry.obj, g["conditionType"])]
+    gates = [
+        g["conditionType"]
+        for g in entry.obj["spec"].get("readinessGates") or ()
+        if not is_true(entry.obj, g["conditionType"])
+    ]
     if late or gates:
         text = f"Ready although {', '.join([*late, *gates])} is not"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="ready")
     found = condition(entry.obj, "ContainersReady")
     if found is not None and found["status"] != "True":
-        yield Violation(t=entry.t, object=short_id(entry.obj), summary="Ready although ContainersReady is not", root="ready")
+        yield Violation(
+            t=entry.t, object=short_id(entry.obj), summary="Ready although ContainersReady is not", root="ready"
+        )
 
 
 def _init_first(context: Context, entry: Write) -> Iterable[Violation]:
@@ -132,8 +140,15 @@ class _Stopping(BaseMonitor):
         grace = float(data.get("grace_s", 0))
         hook = self._sleep_s(data) if "prestop-done" in seen else grace
         if event == "sigterm" and grace > 0 and "prestop" not in seen and self._sleep_s(data) > 0:
-            yield Violation(t=mark.t, object=who, summary=f"{data['container']}: SIGTERM without its preStop hook", root="hook")
-        if self._timed and event == "sigterm" and "prestop" in seen and mark.t < seen["prestop"] + min(hook, grace) - 1e-6:
+            yield Violation(
+                t=mark.t, object=who, summary=f"{data['container']}: SIGTERM without its preStop hook", root="hook"
+            )
+        if (
+            self._timed
+            and event == "sigterm"
+            and "prestop" in seen
+            and mark.t < seen["prestop"] + min(hook, grace) - 1e-6
+        ):
             yield Violation(
                 t=mark.t,
                 object=who,
@@ -141,7 +156,9 @@ class _Stopping(BaseMonitor):
                 root="stop order",
             )
         if event == "sigkill" and "sigterm" not in seen:
-            yield Violation(t=mark.t, object=who, summary=f"{data['container']}: killed without SIGTERM", root="stop order")
+            yield Violation(
+                t=mark.t, object=who, summary=f"{data['container']}: killed without SIGTERM", root="stop order"
+            )
         elif event == "sigkill":
             begun = seen.get("prestop", seen["sigterm"])
             if self._timed and mark.t < begun + grace - 1e-6:
@@ -195,17 +212,62 @@ class _Life(NamedTuple):
 FIRST_S, LONGEST_S, RESET_S = 10.0, 300.0, 600.0
 SAFETY = "https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/"
 PROPERTIES = (
-    declare("KC012", "12", "one-node", "A pod is bound to one node for life and its phase only advances.",
-            "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md", folded({"pods": _one_node})),
-    declare("KC112", "12", "runs-once", "The processes of one pod run on one node only.",
-            "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md", _Lives),
-    declare("KC013", "13", "stop-order", "preStop, SIGTERM, the rest of grace, SIGKILL: in this order, and not early.",
-            SAFETY + "#pod-termination", _Stopping),
-    declare("KC014", "14", "restart-count", "restartCount never falls.", SAFETY + "#restart-policy", folded({"pods": _restart_counts})),
-    declare("KC114", "14", "restart-back-off", "A container that ends again and again is started after 10 s, 20 s … 300 s; 10 min of running begin that anew.",
-            SAFETY + "#restart-policy", _BackOff, Guarantee.AS_SEEN),
-    declare("KC015", "15", "init-first", "Init containers run to success before any app container starts.",
-            "https://kubernetes.io/docs/concepts/workloads/pods/init-containers/", folded({"pods": _init_first})),
-    declare("KC016", "16", "ready-means-ready", "A pod is Ready only if every container and readiness gate is.",
-            SAFETY + "#pod-conditions", folded({"pods": _ready_means_ready}), Guarantee.AS_SEEN),
-)  # fmt: skip
+    declare(
+        "KC012",
+        "12",
+        "one-node",
+        "A pod is bound to one node for life and its phase only advances.",
+        "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md",
+        folded({"pods": _one_node}),
+    ),
+    declare(
+        "KC112",
+        "12",
+        "runs-once",
+        "The processes of one pod run on one node only.",
+        "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md",
+        _Lives,
+    ),
+    declare(
+        "KC013",
+        "13",
+        "stop-order",
+        "preStop, SIGTERM, the rest of grace, SIGKILL: in this order, and not early.",
+        SAFETY + "#pod-termination",
+        _Stopping,
+    ),
+    declare(
+        "KC014",
+        "14",
+        "restart-count",
+        "restartCount never falls.",
+        SAFETY + "#restart-policy",
+        folded({"pods": _restart_counts}),
+    ),
+    declare(
+        "KC114",
+        "14",
+        "restart-back-off",
+        "A container that ends again and again is started after 10 s, 20 s … 300 s; 10 min of running begin that anew.",
+        SAFETY + "#restart-policy",
+        _BackOff,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC015",
+        "15",
+        "init-first",
+        "Init containers run to success before any app container starts.",
+        "https://kubernetes.io/docs/concepts/workloads/pods/init-containers/",
+        folded({"pods": _init_first}),
+    ),
+    declare(
+        "KC016",
+        "16",
+        "ready-means-ready",
+        "A pod is Ready only if every container and readiness gate is.",
+        SAFETY + "#pod-conditions",
+        folded({"pods": _ready_means_ready}),
+        Guarantee.AS_SEEN,
+    ),
+)

@@ -50,7 +50,12 @@ class _Preempted(UnderFaults):
         other = next((pod for pod in pods.values() if pod["metadata"]["uid"] in mark.data["message"]), None)
         if victim is not None and other is not None:
             spec = other["spec"]
-            by = _By(mark.t, workload_of(self.context, other), int(spec.get("priority") or 0), str(spec.get("priorityClassName", "")))
+            by = _By(
+                mark.t,
+                workload_of(self.context, other),
+                int(spec.get("priority") or 0),
+                str(spec.get("priorityClassName", "")),
+            )
             self._by.setdefault(workload_of(self.context, victim), by)
         return ()
 
@@ -62,9 +67,10 @@ class _Preempted(UnderFaults):
 
     def _places(self, workload: str) -> tuple[int, int]:
         pods: list[Obj] = [
-            pod for pod in self.context.view.table("pods").values()
+            pod
+            for pod in self.context.view.table("pods").values()
             if not terminating(pod) and not ended(pod) and workload_of(self.context, pod) == workload
-        ]  # fmt: skip
+        ]
         placed = sum(bool(pod["spec"].get("nodeName")) for pod in pods)
         return len(pods) - placed, placed
 
@@ -83,22 +89,39 @@ class _Preempted(UnderFaults):
                 f" {left or missing} of its {self.replicas(workload)} pods {find} no room again{ends}"
             )
             yield Violation(
-                t=by.t, object=workload, summary=text, severity=Severity.INFO if self.beyond else severity, root=f"preempted {workload}",
-                figures={"unbounded": bool(left)}, advice=remedy("preempted", name=by.klass),
-            )  # fmt: skip
+                t=by.t,
+                object=workload,
+                summary=text,
+                severity=Severity.INFO if self.beyond else severity,
+                root=f"preempted {workload}",
+                figures={"unbounded": bool(left)},
+                advice=remedy("preempted", name=by.klass),
+            )
 
 
 def one_cause(found: Sequence[tuple[Property, Violation]]) -> list[tuple[Property, Violation]]:
     """Return the violations of a run without those that only say what it costs a workload to be preempted, or to have its disk in a lost zone."""
     causes = {one.object: (prop.id, one.severity.rank) for prop, one in found if prop.id == RULE or one.root == ZONAL}
     return [
-        (prop, one) for prop, one in found
-        if prop.id not in FOLLOWS or one.object not in causes or prop.id == causes[one.object][0] or causes[one.object][1] > one.severity.rank
-    ]  # fmt: skip
+        (prop, one)
+        for prop, one in found
+        if prop.id not in FOLLOWS
+        or one.object not in causes
+        or prop.id == causes[one.object][0]
+        or causes[one.object][1] > one.severity.rank
+    ]
 
 
 K8S = "https://kubernetes.io/docs/"
 PROPERTIES = (
-    declare(RULE, "", "room-again", "Whoever is preempted finds room again.",
-            K8S + "concepts/scheduling-eviction/pod-priority-preemption/#preemption", _Preempted, Guarantee.WITHOUT_FAULTS, liveness=True),
-)  # fmt: skip
+    declare(
+        RULE,
+        "",
+        "room-again",
+        "Whoever is preempted finds room again.",
+        K8S + "concepts/scheduling-eviction/pod-priority-preemption/#preemption",
+        _Preempted,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+)

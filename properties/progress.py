@@ -61,9 +61,13 @@ class _Drains(UnderFaults):
             told = self.drains and not all_drained(self.context, owner)  # else nowhere is left to go
             severity = Severity.WARNING if told else Severity.INFO if self.beyond else Severity.ERROR
             yield Violation(
-                t=blocked.t, object=owner, summary=text, severity=severity, root=f"drain {owner}" if self.drains or not self.beyond else BEYOND,
+                t=blocked.t,
+                object=owner,
+                summary=text,
+                severity=severity,
+                root=f"drain {owner}" if self.drains or not self.beyond else BEYOND,
                 advice=of_drain(self.context, self._evicted(blocked.data["pod"], owner)),
-            )  # fmt: skip
+            )
 
     def _evicted(self, key: str, owner: str) -> Obj | None:
         """Return the pod that could not be evicted, or a sibling of it."""
@@ -85,9 +89,13 @@ class _Drains(UnderFaults):
                 held = "".join(f", held by finalizer {one}" for one in pod["metadata"].get("finalizers") or ())
                 text = f"the drain of {mark.data['target']} never ends: {name} is still there {late:.0f} s after its grace period{held}"
                 yield Violation(
-                    t=mark.t, object=owner, summary=text, severity=Severity.ERROR, root=f"drain {owner}",
+                    t=mark.t,
+                    object=owner,
+                    summary=text,
+                    severity=Severity.ERROR,
+                    root=f"drain {owner}",
                     advice=remedy("held by a finalizer"),
-                )  # fmt: skip
+                )
 
 
 class _Rollouts(UnderFaults):
@@ -128,9 +136,13 @@ class _Rollouts(UnderFaults):
         more = ", and nobody serves" if alone else ""
         text = f"a bad template was undone, yet the StatefulSet is stuck: {why}{more}. The broken pod must be deleted by hand"
         return Violation(
-            t=begun, object=target, summary=text, severity=Severity.INFO, root="stuck after a bad template",
+            t=begun,
+            object=target,
+            summary=text,
+            severity=Severity.INFO,
+            root="stuck after a bad template",
             advice=remedy("behind a broken pod"),
-        )  # fmt: skip
+        )
 
     @staticmethod
     def _serves(found: Obj) -> bool:
@@ -151,14 +163,20 @@ class _Rollouts(UnderFaults):
             cause = placement(" ".join(self._told.get(target, {}).values()))
             if self.beyond and not cause and found["kind"] == "Deployment" and self._serves(found):
                 continue  # all serve, and a back-off that two faults at once have lengthened may still run
-            if target in self._bad and kind == "StatefulSet":  # whatever was rolled out since waits behind the broken pod
+            if (
+                target in self._bad and kind == "StatefulSet"
+            ):  # whatever was rolled out since waits behind the broken pod
                 yield self._stuck(target, found, begun, why)
             else:
                 text = f"the {what} never ends: {why}." + (f" {cause}" if cause else "")
                 yield Violation(  # what keeps new pods from being placed stops every update, also one that undoes another
-                    t=begun, object=target, summary=text, severity=Severity.ERROR, root=f"{'rollout' if cause else what} {target}",
+                    t=begun,
+                    object=target,
+                    summary=text,
+                    severity=Severity.ERROR,
+                    root=f"{'rollout' if cause else what} {target}",
                     advice=of_rollout(cause, found),
-                )  # fmt: skip
+                )
 
 
 def _unfinished(obj: Obj) -> str | None:
@@ -206,10 +224,13 @@ class _Placed(UnderFaults):
         volume = "volume" in text.lower()
         alone = self.replicas(owner) < 2
         yield Violation(
-            t=t, object=owner, summary=f"its replacement can't be placed while {fault_words(self.faults)} lasts: {text}",
-            severity=Severity.WARNING if volume and alone else Severity.INFO, root=ZONAL if volume else f"no place {owner}",
+            t=t,
+            object=owner,
+            summary=f"its replacement can't be placed while {fault_words(self.faults)} lasts: {text}",
+            severity=Severity.WARNING if volume and alone else Severity.INFO,
+            root=ZONAL if volume else f"no place {owner}",
             advice=remedy("a disk in a lost zone") if volume else of_placement(text, lost=True),
-        )  # fmt: skip
+        )
 
     @staticmethod
     def _text(pod: Obj, room: Room) -> str:
@@ -226,13 +247,21 @@ class _Placed(UnderFaults):
             summary = f"{pod['metadata']['name']} can't be placed: {self._text(pod, room)}"
             owner = workload_of(self.context, pod)
             yield Violation(
-                t=t, object=owner, summary=summary, severity=Severity.ERROR, root=f"placement {owner}", advice=of_placement(summary)
+                t=t,
+                object=owner,
+                summary=summary,
+                severity=Severity.ERROR,
+                root=f"placement {owner}",
+                advice=of_placement(summary),
             )
 
     def _forgotten(self, t: float) -> Iterable[Violation]:
         """Long after healing the scheduler has bound a pod or has said why it can't."""
         for pod in _unplaced(self.context):
-            if condition(pod, "PodScheduled") is None and pod["spec"].get("schedulerName", "default-scheduler") == "default-scheduler":
+            if (
+                condition(pod, "PodScheduled") is None
+                and pod["spec"].get("schedulerName", "default-scheduler") == "default-scheduler"
+            ):
                 owner = workload_of(self.context, pod)
                 text = f"{pod['metadata']['name']} waits for a node after healing, and the scheduler has said nothing of it"
                 yield Violation(t=t, object=owner, summary=text, severity=Severity.ERROR, root=f"forgotten {owner}")
@@ -266,14 +295,26 @@ class _ComesUp(UnderFaults):
                 cause = self._told.why(owner)
                 text = f"{made} of {want} pods are made, without any fault" + (f": {cause}" if cause else "")
                 yield Violation(
-                    t=t, object=owner, summary=text, severity=Severity.ERROR, root=f"comes up {owner}", advice=of_refusal(cause)
+                    t=t,
+                    object=owner,
+                    summary=text,
+                    severity=Severity.ERROR,
+                    root=f"comes up {owner}",
+                    advice=of_refusal(cause),
                 )
         for owner, (up, all_) in counts.items():
             if up < all_ and owner not in placed:
                 waits = _waits(self.context, owner)
-                text = f"{up} of {all_} pods are ready, without any fault" + (f"; still waiting: {waits}" if waits else "")
+                text = f"{up} of {all_} pods are ready, without any fault" + (
+                    f"; still waiting: {waits}" if waits else ""
+                )
                 yield Violation(
-                    t=t, object=owner, summary=text, severity=Severity.ERROR, root=f"comes up {owner}", advice=told(WAITS, waits)
+                    t=t,
+                    object=owner,
+                    summary=text,
+                    severity=Severity.ERROR,
+                    root=f"comes up {owner}",
+                    advice=told(WAITS, waits),
                 )
 
     def _asked(self) -> Iterable[str]:
@@ -288,7 +329,10 @@ def _unplaced(context: Context) -> list[Obj]:
     return [
         pod
         for pod in context.view.table("pods").values()
-        if not pod["spec"].get("nodeName") and not terminating(pod) and not ended(pod) and not pod["spec"].get("schedulingGates")
+        if not pod["spec"].get("nodeName")
+        and not terminating(pod)
+        and not ended(pod)
+        and not pod["spec"].get("schedulingGates")
     ]
 
 
@@ -306,19 +350,27 @@ def _recovered(context: Context, t: float) -> Iterable[Violation]:
         want = _wanted(context, workload, had, size)
         if now.get(workload, 0) < want and workload not in stuck and size.whole(workload):
             waits = _waits(context, workload)
-            text = f"{now.get(workload, 0)} of {want} pods are ready after healing" + (f"; still waiting: {waits}" if waits else "")
+            text = f"{now.get(workload, 0)} of {want} pods are ready after healing" + (
+                f"; still waiting: {waits}" if waits else ""
+            )
             homeless = any(workload_of(context, pod) == workload for pod in _unplaced(context))
             yield Violation(
-                t=t, object=workload, summary=text, severity=Severity.ERROR, root=f"recovery {workload}",
+                t=t,
+                object=workload,
+                summary=text,
+                severity=Severity.ERROR,
+                root=f"recovery {workload}",
                 advice=of_placement(waits) if homeless else "",
-            )  # fmt: skip
+            )
 
 
 def _wanted(context: Context, workload: str, had: int, size: UnderFaults) -> int:
     """Return how many of the pods that were ready before are still asked for."""
     kind, _, key = workload.partition("/")
     if kind == "Pod":
-        return had if context.view.get("pods", key) is not None else 0  # nothing makes a bare Pod again: no-outage says that
+        return (
+            had if context.view.get("pods", key) is not None else 0
+        )  # nothing makes a bare Pod again: no-outage says that
     if kind == "Job":
         return min(had, _work_left(context.view.get("jobs", key)))
     return min(had, size.replicas(workload)) if kind in SIZED else had
@@ -354,14 +406,54 @@ def _waits(context: Context, workload: str) -> str:
 
 K8S = "https://kubernetes.io/docs/"
 PROPERTIES = (
-    declare("KC201", "39", "placed", "Every pod finds a node.", K8S + "concepts/scheduling-eviction/", _Placed,
-            Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC203", "", "drain-ends", "A drain ends.", K8S + "tasks/administer-cluster/safely-drain-node/", _Drains,
-            Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC204", "", "rollout-ends", "A rollout ends, and undoing a bad one restores what was.",
-            K8S + "concepts/workloads/controllers/deployment/#failed-deployment", _Rollouts, Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC206", "39", "comes-up", "Without any fault, every pod becomes ready.", K8S + "concepts/workloads/pods/pod-lifecycle/", _ComesUp,
-            Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC069", "69", "stable-again", "Once faults stop, the desired state is reached and stays.",
-            "https://www.usenix.org/conference/osdi24/presentation/sun-xudong", folded(end=_recovered), Guarantee.ALWAYS, liveness=True),
-)  # fmt: skip
+    declare(
+        "KC201",
+        "39",
+        "placed",
+        "Every pod finds a node.",
+        K8S + "concepts/scheduling-eviction/",
+        _Placed,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC203",
+        "",
+        "drain-ends",
+        "A drain ends.",
+        K8S + "tasks/administer-cluster/safely-drain-node/",
+        _Drains,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC204",
+        "",
+        "rollout-ends",
+        "A rollout ends, and undoing a bad one restores what was.",
+        K8S + "concepts/workloads/controllers/deployment/#failed-deployment",
+        _Rollouts,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC206",
+        "39",
+        "comes-up",
+        "Without any fault, every pod becomes ready.",
+        K8S + "concepts/workloads/pods/pod-lifecycle/",
+        _ComesUp,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC069",
+        "69",
+        "stable-again",
+        "Once faults stop, the desired state is reached and stays.",
+        "https://www.usenix.org/conference/osdi24/presentation/sun-xudong",
+        folded(end=_recovered),
+        Guarantee.ALWAYS,
+        liveness=True,
+    ),
+)

@@ -75,12 +75,24 @@ class _Together(UnderFaults):
             if self.beyond and group not in never:
                 severity, root = (Severity.WARNING, f"two drains {group}") if self.drains else (Severity.INFO, BEYOND)
             yield Violation(
-                t=start, object=self._names.get(group, group), summary=text, severity=severity, root=root,
-                figures={"outage_s": round(length, 1), "quorum": needs}, advice=remedy("members side by side"),
-            )  # fmt: skip
+                t=start,
+                object=self._names.get(group, group),
+                summary=text,
+                severity=severity,
+                root=root,
+                figures={"outage_s": round(length, 1), "quorum": needs},
+                advice=remedy("members side by side"),
+            )
 
 
 PROPERTIES = (
-    declare("KC214", "", "quorum-of-several", "A group whose members are several workloads keeps its quorum.",
-            "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/", _Together, Guarantee.WITHOUT_FAULTS),
-)  # fmt: skip
+    declare(
+        "KC214",
+        "",
+        "quorum-of-several",
+        "A group whose members are several workloads keeps its quorum.",
+        "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
+        _Together,
+        Guarantee.WITHOUT_FAULTS,
+    ),
+)

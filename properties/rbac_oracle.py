@@ -19,14 +19,19 @@ EVERYTHING: Obj = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}
 
 
 def _words(values: Iterable[str] | None) -> str:
-    parts = ["[^ ]*" if one == "*" else "[^ /]+" + re.escape(one[1:]) if one.startswith("*/") else re.escape(one) for one in values or ()]
+    parts = [
+        "[^ ]*" if one == "*" else "[^ /]+" + re.escape(one[1:]) if one.startswith("*/") else re.escape(one)
+        for one in values or ()
+    ]
     return f"(?:{'|'.join(parts)})" if parts else "(?!)"
 
 
 def pattern(rule: Obj) -> re.Pattern[str]:
     """Return what a rule for resources matches."""
     names = _words(rule["resourceNames"]) if rule.get("resourceNames") else "[^ ]*"
-    return re.compile(f"{_words(rule.get('verbs'))} {_words(rule.get('apiGroups'))} {_words(rule.get('resources'))} {names}")
+    return re.compile(
+        f"{_words(rule.get('verbs'))} {_words(rule.get('apiGroups'))} {_words(rule.get('resources'))} {names}"
+    )
 
 
 class Rights:
@@ -72,11 +77,16 @@ class Rights:
         if "system:masters" in groups:
             return True
         line = f"{verb} {group} {resource} {name}"
-        return any(self._pattern(rule).fullmatch(line) for rule in self.rules(user, groups, space) if rule.get("resources"))
+        return any(
+            self._pattern(rule).fullmatch(line) for rule in self.rules(user, groups, space) if rule.get("resources")
+        )
 
     def lines(self, rules: list[Obj]) -> set[str]:
         """Return all that rules for resources allow, in words that occur and words that never do."""
-        said = [{word for rule in rules for word in rule.get(field) or () if word != "*"} for field in ("verbs", "apiGroups", "resources")]
+        said = [
+            {word for rule in rules for word in rule.get(field) or () if word != "*"}
+            for field in ("verbs", "apiGroups", "resources")
+        ]
         verbs, groups = {"never", *said[0]}, {"never", *said[1]}
         places = {"never", "never/scale", "never/log", "never/never"}
         places |= {place.replace("*/", "never/") for place in said[2]}
@@ -87,7 +97,11 @@ class Rights:
                 continue
             fits = self._pattern(rule)
             mine = (
-                [one for one in words if "*" in (rule.get(field) or ()) or any(_like(one, word) for word in rule.get(field) or ())]
+                [
+                    one
+                    for one in words
+                    if "*" in (rule.get(field) or ()) or any(_like(one, word) for word in rule.get(field) or ())
+                ]
                 for words, field in ((verbs, "verbs"), (groups, "apiGroups"), (places, "resources"))
             )
             for verb, group, place in itertools.product(*mine):
@@ -104,7 +118,9 @@ class Rights:
         held = [self._pattern(rule) for rule in self.rules(user, groups, space) if rule.get("resources")]
         return any(not any(one.fullmatch(line) for one in held) for line in self.lines(rules))
 
-    def may_write(self, user: str, groups: Groups, plural: str, space: str, path: str, obj: Obj, old: Obj | None) -> bool:
+    def may_write(
+        self, user: str, groups: Groups, plural: str, space: str, path: str, obj: Obj, old: Obj | None
+    ) -> bool:
         """Tell whether somebody may write that role or binding, apart from the right to write any."""
         if old is not None and _same(old, obj):
             return True

@@ -49,9 +49,11 @@ def _code(value: Any) -> CodeType | None:
 
 def _names(holder: Any) -> dict[str, Any]:
     return {
-        name: value for name, value in vars(holder).items()
-        if not (name.startswith(OWN) and name.endswith(OWN) and _code(value) is None) and not isinstance(value, ModuleType)
-    }  # fmt: skip
+        name: value
+        for name, value in vars(holder).items()
+        if not (name.startswith(OWN) and name.endswith(OWN) and _code(value) is None)
+        and not isinstance(value, ModuleType)
+    }
 
 
 def _places() -> Iterator[_Place]:
@@ -77,7 +79,9 @@ def _changed(place: _Place) -> list[str]:
     """Return the names that stand for something else than when they were loaded."""
     found = _names(place.holder)
     known = place.names
-    out = [name for name in {**known, **found} if name not in found or name not in known or found[name] is not known[name]]
+    out = [
+        name for name in {**known, **found} if name not in found or name not in known or found[name] is not known[name]
+    ]
     out += [name for name, code in place.code.items() if name not in out and _code(found[name]) is not code]
     return out + [name for name, table in place.tables.items() if name not in out and found[name] != table]
 

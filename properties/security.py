@@ -115,8 +115,14 @@ class _NoEscalation(_Judging):
 
     def _written(self, entry: Write) -> Iterable[Violation]:
         self._last = entry
-        if entry.type == "MODIFIED" and entry.prev is not None and entry.prev.get("roleRef") != entry.obj.get("roleRef"):
-            yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"{entry.actor} changed its roleRef", root="roleRef")
+        if (
+            entry.type == "MODIFIED"
+            and entry.prev is not None
+            and entry.prev.get("roleRef") != entry.obj.get("roleRef")
+        ):
+            yield Violation(
+                t=entry.t, object=short_id(entry.obj), summary=f"{entry.actor} changed its roleRef", root="roleRef"
+            )
 
     def _audited(self, mark: Mark) -> Iterable[Violation]:
         write, data = self._last, mark.data
@@ -131,7 +137,9 @@ class _NoEscalation(_Judging):
             return
         path = data["name"]
         space = write.obj["metadata"].get("namespace", "")
-        if not self.rights(write).may_write(data["user"], data["groups"], write.resource, space, path, write.obj, write.prev):
+        if not self.rights(write).may_write(
+            data["user"], data["groups"], write.resource, space, path, write.obj, write.prev
+        ):
             text = f"{data['user']} gave away more than it held: it may neither do all of this nor escalate or bind"
             yield Violation(t=mark.t, object=short_id(write.obj), summary=text, root="escalation")
 
@@ -179,7 +187,10 @@ def _baseline(spec: Obj) -> Iterable[str]:
 
 def _restricted(spec: Obj) -> Iterable[str]:
     for one in (*(spec.get("initContainers") or ()), *spec.get("containers", ())):
-        if get(one, "securityContext", "allowPrivilegeEscalation") is not False and get(spec, "os", "name") != "windows":
+        if (
+            get(one, "securityContext", "allowPrivilegeEscalation") is not False
+            and get(spec, "os", "name") != "windows"
+        ):
             yield f"privilege escalation ({one['name']})"
         if not (get(one, "securityContext", "runAsNonRoot", default=get(spec, "securityContext", "runAsNonRoot"))):
             yield f"root ({one['name']})"
@@ -217,22 +228,47 @@ def _nodes(context: Context, entry: Write) -> Iterable[Violation]:
     if entry.type != "MODIFIED" or entry.actor != "kubelet" or entry.prev is None:
         return
     if (get(entry.prev, "spec", "taints") or []) != (get(entry.obj, "spec", "taints") or []):
-        yield Violation(t=entry.t, object=short_id(entry.obj), summary="a kubelet changed the taints of a Node", root="node restriction")
+        yield Violation(
+            t=entry.t,
+            object=short_id(entry.obj),
+            summary="a kubelet changed the taints of a Node",
+            root="node restriction",
+        )
 
 
 _DOCS = "https://kubernetes.io/docs/reference/access-authn-authz/"
 PROPERTIES = (
-    declare("KC055", "55", "requests-in-order",
-            "No request is served before authentication, authorisation and admission: what one of them refused is not written,"
-            " and the audit sees every write.",
-            "https://kubernetes.io/docs/concepts/security/controlling-access/", _InOrder),
-    declare("KC056", "56", "no-escalation",
-            "Nobody creates or widens a role past what they hold without escalate, nor binds past it without bind; roleRef never changes.",
-            _DOCS + "rbac/#privilege-escalation-prevention-and-bootstrapping", _NoEscalation),
-    declare("KC057", "57", "granted-only",
-            f"Every request that is served was allowed by a role that the user holds; a revocation is effective within {REVOKED_S:g} s.",
-            _DOCS + "rbac/", _Granted),
-    declare("KC058", "58", "admission-holds",
-            "Pods keep the level that their namespace enforces and the maxima of its LimitRanges; kubelets leave taints alone.",
-            _DOCS + "admission-controllers/", folded({"pods": _pods, "nodes": _nodes})),
-)  # fmt: skip
+    declare(
+        "KC055",
+        "55",
+        "requests-in-order",
+        "No request is served before authentication, authorisation and admission: what one of them refused is not written,"
+        " and the audit sees every write.",
+        "https://kubernetes.io/docs/concepts/security/controlling-access/",
+        _InOrder,
+    ),
+    declare(
+        "KC056",
+        "56",
+        "no-escalation",
+        "Nobody creates or widens a role past what they hold without escalate, nor binds past it without bind; roleRef never changes.",
+        _DOCS + "rbac/#privilege-escalation-prevention-and-bootstrapping",
+        _NoEscalation,
+    ),
+    declare(
+        "KC057",
+        "57",
+        "granted-only",
+        f"Every request that is served was allowed by a role that the user holds; a revocation is effective within {REVOKED_S:g} s.",
+        _DOCS + "rbac/",
+        _Granted,
+    ),
+    declare(
+        "KC058",
+        "58",
+        "admission-holds",
+        "Pods keep the level that their namespace enforces and the maxima of its LimitRanges; kubelets leave taints alone.",
+        _DOCS + "admission-controllers/",
+        folded({"pods": _pods, "nodes": _nodes}),
+    ),
+)

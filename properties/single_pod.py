@@ -57,13 +57,19 @@ def only_votes(context: Context, workload: str) -> bool:
     return found is not None and found.votes
 
 
-def of_single(context: Context, workload: str, faults: Iterable[dict[str, Any]], held: bool, by_hand: bool = False) -> Cause:
+def of_single(
+    context: Context, workload: str, faults: Iterable[dict[str, Any]], held: bool, by_hand: bool = False
+) -> Cause:
     """Return why a workload of one pod did not serve.
 
     ``held``: it did not serve again before the fault was healed. ``by_hand``: it needs a person after each start.
     """
     faults = list(faults)
-    obj, names, earlier = workload_object(context, workload), {one["name"] for one in faults}, _earlier(workload, faults)
+    obj, names, earlier = (
+        workload_object(context, workload),
+        {one["name"] for one in faults},
+        _earlier(workload, faults),
+    )
     if workload.startswith("Pod/"):
         return Cause(BARE, remedy("a bare pod", more=", with two or more replicas"), earlier)
     if obj is None:
@@ -74,19 +80,33 @@ def of_single(context: Context, workload: str, faults: Iterable[dict[str, Any]],
         return Cause(TAKES_ALL, why, "")
     claim, program = one_node(context, obj), database(context, obj)
     surges = can_surge(context, obj)
-    if obj["kind"] == "Deployment" and names & faults_with(Trait.ROLLS) and surges and not claim and not all("readinessProbe" in one for one in containers_of(obj)):
+    if (
+        obj["kind"] == "Deployment"
+        and names & faults_with(Trait.ROLLS)
+        and surges
+        and not claim
+        and not all("readinessProbe" in one for one in containers_of(obj))
+    ):
         return Cause(TOO_EARLY, READY_TOO_EARLY, "")  # with one, a rollout would keep the old pod
     if held and names & faults_with(Trait.SILENCES_NODE) and _stays(obj):
         says = ": it tolerates that its node does not answer, and stays there"
         return Cause("stays on a dead node", remedy("stays on a dead node"), earlier, says)
-    if held and names & faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE) and (found := _on_a_dead_node(context, obj)):
+    if (
+        held
+        and names & faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE)
+        and (found := _on_a_dead_node(context, obj))
+    ):
         return found
     if program:
         return Cause("one database", remedy("one database", program=program), earlier)
     if claim:
         return Cause("one pod with a disk", remedy("one pod with a disk", claim=claim), earlier)
     if place := only_place(context, obj, names):
-        says = "" if surges or not names & faults_with(Trait.ROLLS) else ": a new one can't run beside it on its node (hostPort, hostNetwork or anti-affinity)"
+        says = (
+            ""
+            if surges or not names & faults_with(Trait.ROLLS)
+            else ": a new one can't run beside it on its node (hostPort, hostNetwork or anti-affinity)"
+        )
         more = f", and {two_or_more(context, workload)}{BORNE}"
         return Cause("kept in one place", remedy("kept in one place", place=place, more=more), earlier, says)
     return Cause("one pod", remedy("one pod", more=two_or_more(context, workload)), earlier)
@@ -102,10 +122,20 @@ def _on_a_dead_node(context: Context, obj: Obj) -> Cause | None:
     """Return what keeps a replacement away until somebody says that the node is dead; None if nothing does."""
     if obj["kind"] == "StatefulSet":
         says = ": nothing replaces a StatefulSet's pod on a node that does not answer"
-        return Cause("held by a dead node", remedy("held by a dead node", what="its name and its disks"), "single StatefulSet replica", says)
+        return Cause(
+            "held by a dead node",
+            remedy("held by a dead node", what="its name and its disks"),
+            "single StatefulSet replica",
+            says,
+        )
     if disk := kept_disk(context, obj):
         says = ": its disk stays on the dead node, and the new pod waits for it until somebody acts"
-        return Cause("held by a dead node", remedy("held by a dead node", what=f"the disk of claim {disk}"), "a disk stays on a dead node", says)
+        return Cause(
+            "held by a dead node",
+            remedy("held by a dead node", what=f"the disk of claim {disk}"),
+            "a disk stays on a dead node",
+            says,
+        )
     return None
 
 

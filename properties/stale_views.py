@@ -26,6 +26,9 @@ class Sighted(BaseMonitor):
 
     def fault(self, mark: Mark) -> Iterable[Violation]:
         """Note a fault."""
-        if mark.data["action"] == "injected" and mark.data["name"] not in (*faults_with(Trait.KEEPS_VIEWS_FRESH), *self.stands):
+        if mark.data["action"] == "injected" and mark.data["name"] not in (
+            *faults_with(Trait.KEEPS_VIEWS_FRESH),
+            *self.stands,
+        ):
             self.sighted = False
         return ()

@@ -14,7 +14,16 @@ from kchaos.models.apiserver.store import key_of
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import remedy
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded, running_at_start, serves, stops_serving
+from kchaos.properties.common import (
+    SEEN_S,
+    Obj,
+    begins_deletion,
+    declare,
+    folded,
+    running_at_start,
+    serves,
+    stops_serving,
+)
 from kchaos.properties.stale_views import Sighted
 
 CONTROLLER = "statefulset-controller"
@@ -112,7 +121,9 @@ class _Ordered(_AsSeen):
             for below in range(start, mine):
                 pod = pods.get(below)
                 if (pod is None or not serves(pod)) and not self.served(owner, below, entry.t):
-                    state = "does not exist" if pod is None else "is terminating" if terminating(pod) else "is not ready"
+                    state = (
+                        "does not exist" if pod is None else "is terminating" if terminating(pod) else "is not ready"
+                    )
                     text = f"was created although {owner['metadata']['name']}-{below} {state}"
                     yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="create order")
                     return
@@ -121,7 +132,11 @@ class _Ordered(_AsSeen):
             if old and mine < start + self.sizes(owner, entry.t)[1]:
                 return  # taken for an update, by a controller that has not seen the new size
             wall = self.context.facts.get("epoch_s", 0.0) + entry.t
-            above = [index for index, pod in pods.items() if index > mine and wall - parse(pod["metadata"]["creationTimestamp"]) > SEEN_S]
+            above = [
+                index
+                for index, pod in pods.items()
+                if index > mine and wall - parse(pod["metadata"]["creationTimestamp"]) > SEEN_S
+            ]
             if above:
                 text = f"was deleted to scale down although {owner['metadata']['name']}-{above[0]} is still there"
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="delete order")
@@ -188,7 +203,11 @@ class _Identity(BaseMonitor):
         return {"pod": self._mark, "fault": self._fault}
 
     def _write(self, entry: Write) -> Iterable[Violation]:
-        if entry.type == "DELETED" and entry.key in self._running and (entry.actor == "user" or self._given_up(entry.obj)):
+        if (
+            entry.type == "DELETED"
+            and entry.key in self._running
+            and (entry.actor == "user" or self._given_up(entry.obj))
+        ):
             self._running[entry.key].pop(entry.obj["metadata"]["uid"], None)
         return ()
 
@@ -200,7 +219,9 @@ class _Identity(BaseMonitor):
         """Without power nothing runs, and nobody is left to say so."""
         if mark.data["action"] == "injected" and mark.data["name"] in faults_with(Trait.CUTS_POWER):
             target = mark.data["args"]["target"]
-            off = {name for name, node in self.context.view.table("nodes").items() if labels(node).get(ZONE) == target} | {target}
+            off = {
+                name for name, node in self.context.view.table("nodes").items() if labels(node).get(ZONE) == target
+            } | {target}
             for here in self._running.values():
                 for key in [key for key, node in here.items() if node in off]:
                     del here[key]
@@ -227,9 +248,12 @@ class _Identity(BaseMonitor):
                 text += ": with a grace period of 0 a pod is deleted without asking its node"
                 advice = remedy("deleted without asking")
             yield Violation(
-                t=mark.t, object=short_id(owner) if owner is not None else f"Pod/{data['pod']}", summary=text, root="two of one ordinal",
+                t=mark.t,
+                object=short_id(owner) if owner is not None else f"Pod/{data['pod']}",
+                summary=text,
+                root="two of one ordinal",
                 advice=advice,
-            )  # fmt: skip
+            )
 
 
 def _claims(context: Context, entry: Write) -> Iterable[Violation]:
@@ -257,7 +281,9 @@ def _set_behind(context: Context, claim: Obj, ref: Obj) -> Obj | None:
     if ref["kind"] == "Pod":
         pod = context.view.get("pods", f"{space}/{ref['name']}")
         return _set_of(context, pod) if pod is not None else None
-    found: Obj | None = context.view.get("statefulsets", f"{space}/{ref['name']}") if ref["kind"] == "StatefulSet" else None
+    found: Obj | None = (
+        context.view.get("statefulsets", f"{space}/{ref['name']}") if ref["kind"] == "StatefulSet" else None
+    )
     return found
 
 
@@ -269,7 +295,9 @@ def _converge(context: Context, t: float) -> Iterable[Violation]:
         mine = {ordinal(pod): pod for pod in context.view.table("pods").values() if _owns(owner, pod)}
         extra = [i for i in sorted(mine) if not start <= i < start + want]
         # in order: none of these goes before all that stay are ready, which a bad template keeps them from
-        waits = owner["spec"].get("podManagementPolicy") != "Parallel" and any(not ready(pod) for i, pod in mine.items() if i not in extra)
+        waits = owner["spec"].get("podManagementPolicy") != "Parallel" and any(
+            not ready(pod) for i, pod in mine.items() if i not in extra
+        )
         if extra and not waits:
             text = f"pod {owner['metadata']['name']}-{extra[0]} is left although replicas is {want}"
             yield Violation(t=t, object=short_id(owner), summary=text, root="extra ordinals")
@@ -277,14 +305,49 @@ def _converge(context: Context, t: float) -> Iterable[Violation]:
 
 DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/"
 PROPERTIES = (
-    declare("KC025", "25", "one-per-ordinal", "For each ordinal at most one pod runs at any time, cluster-wide.",
-            "https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/", _Identity, Guarantee.UNTIL_FORCED),
-    declare("KC026", "26", "ordered-ready", "OrderedReady: pod k is created only when all below are ready, deleted only when all above are gone.",
-            DOCS + "#deployment-and-scaling-guarantees", _Ordered, Guarantee.AS_SEEN),
-    declare("KC027", "27", "ordinals-converge", "No pod outside the ordinals of spec.replicas is left.",
-            DOCS + "#parallel-pod-management", folded(end=_converge), Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC028", "28", "update-order", "A rolling update goes from the largest ordinal down, one at a time, not below the partition.",
-            DOCS + "#rolling-updates", _Rolling, Guarantee.AS_SEEN),
-    declare("KC029", "29", "claims-kept", "Claims survive scale-down and deletion unless the retention policy says otherwise.",
-            DOCS + "#persistentvolumeclaim-retention", folded({"persistentvolumeclaims": _claims})),
-)  # fmt: skip
+    declare(
+        "KC025",
+        "25",
+        "one-per-ordinal",
+        "For each ordinal at most one pod runs at any time, cluster-wide.",
+        "https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/",
+        _Identity,
+        Guarantee.UNTIL_FORCED,
+    ),
+    declare(
+        "KC026",
+        "26",
+        "ordered-ready",
+        "OrderedReady: pod k is created only when all below are ready, deleted only when all above are gone.",
+        DOCS + "#deployment-and-scaling-guarantees",
+        _Ordered,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC027",
+        "27",
+        "ordinals-converge",
+        "No pod outside the ordinals of spec.replicas is left.",
+        DOCS + "#parallel-pod-management",
+        folded(end=_converge),
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC028",
+        "28",
+        "update-order",
+        "A rolling update goes from the largest ordinal down, one at a time, not below the partition.",
+        DOCS + "#rolling-updates",
+        _Rolling,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC029",
+        "29",
+        "claims-kept",
+        "Claims survive scale-down and deletion unless the retention policy says otherwise.",
+        DOCS + "#persistentvolumeclaim-retention",
+        folded({"persistentvolumeclaims": _claims}),
+    ),
+)

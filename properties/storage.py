@@ -40,7 +40,9 @@ def _volumes(context: Context, entry: Write) -> Iterable[Violation]:
     if entry.prev is not None:
         before, after = entry.prev["spec"].get("volumeName"), entry.obj["spec"].get("volumeName")
         if before and before != after:
-            yield Violation(t=entry.t, object=short_id(entry.obj), summary=f"moved from volume {before} to {after}", root="rebound")
+            yield Violation(
+                t=entry.t, object=short_id(entry.obj), summary=f"moved from volume {before} to {after}", root="rebound"
+            )
     volume = entry.obj["spec"].get("volumeName")
     if not volume:
         return
@@ -95,16 +97,38 @@ def _retained(context: Context, entry: Write) -> Iterable[Violation]:
     policy = get(entry.prev, "spec", "persistentVolumeReclaimPolicy") if entry.prev is not None else None
     if policy == "Retain" and begins_deletion(entry) and entry.actor != "user":
         yield Violation(
-            t=entry.t, object=short_id(entry.obj), summary=f"was deleted by {entry.actor}; its reclaim policy is Retain", root="retained"
+            t=entry.t,
+            object=short_id(entry.obj),
+            summary=f"was deleted by {entry.actor}; its reclaim policy is Retain",
+            root="retained",
         )
 
 
 K8S = "https://kubernetes.io/docs/concepts/storage/persistent-volumes/"
 PROPERTIES = (
-    declare("KC045", "45", "one-volume-per-claim", "A claim binds one volume and the reverse, for ever.",
-            K8S + "#binding", folded({"persistentvolumeclaims": _volumes, "persistentvolumes": _rebound})),
-    declare("KC145", "45", "attached-once", "A volume of access mode ReadWriteOnce is attached to one node at a time.",
-            K8S + "#access-modes", _Attached, Guarantee.AS_SEEN),
-    declare("KC245", "45", "storage-kept", "A claim that a pod uses is not removed; a volume whose policy is Retain is deleted by people only.",
-            K8S + "#storage-object-in-use-protection", folded({"persistentvolumeclaims": _in_use, "persistentvolumes": _retained})),
-)  # fmt: skip
+    declare(
+        "KC045",
+        "45",
+        "one-volume-per-claim",
+        "A claim binds one volume and the reverse, for ever.",
+        K8S + "#binding",
+        folded({"persistentvolumeclaims": _volumes, "persistentvolumes": _rebound}),
+    ),
+    declare(
+        "KC145",
+        "45",
+        "attached-once",
+        "A volume of access mode ReadWriteOnce is attached to one node at a time.",
+        K8S + "#access-modes",
+        _Attached,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC245",
+        "45",
+        "storage-kept",
+        "A claim that a pod uses is not removed; a volume whose policy is Retain is deleted by people only.",
+        K8S + "#storage-object-in-use-protection",
+        folded({"persistentvolumeclaims": _in_use, "persistentvolumes": _retained}),
+    ),
+)

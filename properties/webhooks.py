@@ -18,9 +18,12 @@ TOLD_S = 15.0
 _FAILED = re.compile(r'failed calling webhook "([^"]+)"')
 _KINDS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 _PLURALS = {
-    "ReplicaSet": "replicasets", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets", "Job": "jobs",
+    "ReplicaSet": "replicasets",
+    "StatefulSet": "statefulsets",
+    "DaemonSet": "daemonsets",
+    "Job": "jobs",
     "ReplicationController": "replicationcontrollers",
-}  # fmt: skip
+}
 
 
 class _FailClosed(UnderFaults):
@@ -47,7 +50,11 @@ class _FailClosed(UnderFaults):
         owner = self.context.view.get(_PLURALS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
         if owner is not None:
             above = controller_of(owner)
-            head = f"{above['kind']}/{data['namespace']}/{above['name']}" if above else f"{data['kind']}/{data['namespace']}/{data['name']}"
+            head = (
+                f"{above['kind']}/{data['namespace']}/{above['name']}"
+                if above
+                else f"{data['kind']}/{data['namespace']}/{data['name']}"
+            )
             self._since.setdefault((found[1], head), mark.t)
         return ()
 
@@ -67,13 +74,19 @@ class _FailClosed(UnderFaults):
             if length > TOLD_S and not any(name == hook for name, _ in self._since):
                 text = f"no pod of {_words(workload)} could be made for {length:.0f} s during {fault_words(self.faults)}: webhook {hook} did not answer, and fails closed"
                 yield Violation(
-                    t=since, object=self._place(hook), summary=text, severity=Severity.INFO, root=f"away {hook}",
+                    t=since,
+                    object=self._place(hook),
+                    summary=text,
+                    severity=Severity.INFO,
+                    root=f"away {hook}",
                     advice=remedy("a webhook of one pod"),
-                )  # fmt: skip
+                )
 
     def _for_ever(self, hook: str, t: float) -> Iterator[Violation]:
         """Say that pods can't be made any more: nothing brings a webhook back whose own pods it refuses."""
-        stuck = {workload: since for (name, workload), since in self._since.items() if name == hook and t - since > TOLD_S}
+        stuck = {
+            workload: since for (name, workload), since in self._since.items() if name == hook and t - since > TOLD_S
+        }
         if not stuck:
             return
         behind = list(self._behind(hook))
@@ -81,13 +94,19 @@ class _FailClosed(UnderFaults):
         after = fault_words(self.faults)
         if own:
             others = [_words(one) for one in stuck if one != own]
-            more = f"; nor can any of {', '.join(others[:3])}{f' and {len(others) - 3} more' if len(others) > 3 else ''}" if others else ""
+            more = (
+                f"; nor can any of {', '.join(others[:3])}{f' and {len(others) - 3} more' if len(others) > 3 else ''}"
+                if others
+                else ""
+            )
             text = f"after {after} no pod of {_words(own)} can be made any more: webhook {hook}, which it answers, is asked about its own pods and fails closed{more}"
             advice = remedy("asked about its own pods", space=own.split("/")[1])
         else:
             text = f"after {after} no pod of {_words(next(iter(stuck)))} can be made any more: webhook {hook} does not answer, and fails closed"
             advice = remedy("a webhook that stays away")
-        yield Violation(t=min(stuck.values()), object=self._place(hook), summary=text, root=f"webhook {hook}", advice=advice)
+        yield Violation(
+            t=min(stuck.values()), object=self._place(hook), summary=text, root=f"webhook {hook}", advice=advice
+        )
 
     def _configurations(self, hook: str) -> Iterator[tuple[Obj, Obj]]:
         for kind in _KINDS:
@@ -111,7 +130,14 @@ def _words(workload: str) -> str:
 
 
 PROPERTIES = (
-    declare("KC208", "58", "webhook-comes-back", "A webhook that fails closed never keeps pods from being made for good, least of all its own.",
-            "https://kubernetes.io/docs/concepts/cluster-administration/admission-webhooks-good-practice/#avoid-deadlocks", _FailClosed,
-            Guarantee.WITHOUT_FAULTS, liveness=True),
-)  # fmt: skip
+    declare(
+        "KC208",
+        "58",
+        "webhook-comes-back",
+        "A webhook that fails closed never keeps pods from being made for good, least of all its own.",
+        "https://kubernetes.io/docs/concepts/cluster-administration/admission-webhooks-good-practice/#avoid-deadlocks",
+        _FailClosed,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+)

@@ -26,7 +26,9 @@ def owned(context: Context, resource: str, owner: Obj) -> list[Obj]:
     mine = uid(owner)
     space = owner["metadata"].get("namespace", "") + "/"
     return [
-        one for key, one in context.view.table(resource).items() if key.startswith(space) and (controller_of(one) or {}).get("uid") == mine
+        one
+        for key, one in context.view.table(resource).items()
+        if key.startswith(space) and (controller_of(one) or {}).get("uid") == mine
     ]
 
 
@@ -41,14 +43,17 @@ def _replicasets_converge(context: Context, t: float) -> Iterable[Violation]:
     for resource in ("replicasets", "replicationcontrollers"):
         for owner in context.view.table(resource).values():
             if terminating(owner) or any(
-                c["type"] == "ReplicaFailure" and c["status"] == "True" for c in get(owner, "status", "conditions", default=())
+                c["type"] == "ReplicaFailure" and c["status"] == "True"
+                for c in get(owner, "status", "conditions", default=())
             ):
                 continue
             want = owner["spec"].get("replicas", 1)
             have = sum(1 for pod in owned(context, "pods", owner) if active(pod))
             if have != want:
                 text = f"has {have} pods that are not terminating, spec.replicas is {want}"
-                yield Violation(t=t, object=short_id(owner), summary=text, root="replicas", figures={"have": have, "want": want})
+                yield Violation(
+                    t=t, object=short_id(owner), summary=text, root="replicas", figures={"have": have, "want": want}
+                )
 
 
 class _Surplus(Sighted):
@@ -79,7 +84,9 @@ class _Surplus(Sighted):
 
     def _written(self, entry: Write) -> Iterable[Violation]:
         yield from self._pod(entry)
-        if entry.prev is not None and entry.prev["metadata"].get("ownerReferences") != entry.obj["metadata"].get("ownerReferences"):
+        if entry.prev is not None and entry.prev["metadata"].get("ownerReferences") != entry.obj["metadata"].get(
+            "ownerReferences"
+        ):
             self._count(entry.prev, False)
         self._count(entry.obj, entry.type != "DELETED" and active(entry.obj))
 
@@ -89,7 +96,10 @@ class _Surplus(Sighted):
         return super().fault(mark)
 
     def _set(self, entry: Write) -> Iterable[Violation]:
-        before, after = get(entry.prev, "spec", "replicas", default=1) if entry.prev else 0, get(entry.obj, "spec", "replicas", default=1)
+        before, after = (
+            get(entry.prev, "spec", "replicas", default=1) if entry.prev else 0,
+            get(entry.obj, "spec", "replicas", default=1),
+        )
         if after < before:
             self._wanted[uid(entry.obj)] = (entry.t, before)
         return ()
@@ -203,7 +213,10 @@ class _RolloutBounds(BaseMonitor):
     def _fault(self, mark: Mark) -> Iterable[Violation]:
         step, name = mark.data.get("step", -1), mark.data["name"]
         if mark.data["action"] == "injected":
-            of_sets = name in ("events-held", "events-missed", "events-reordered") and mark.data["args"].get("target") == "replicasets"
+            of_sets = (
+                name in ("events-held", "events-missed", "events-reordered")
+                and mark.data["args"].get("target") == "replicasets"
+            )
             if of_sets or name == "stale-apiserver":
                 self._unseen[step] = math.inf
         elif step in self._unseen:
@@ -227,12 +240,21 @@ class _RolloutBounds(BaseMonitor):
         if old["spec"].get("replicas", 1) != entry.obj["spec"].get("replicas", 1):
             self._resized[uid(entry.obj)] = entry.t
         was = self._available(old, entry.t)
-        if get(entry.obj, "status", "availableReplicas", default=0) < get(old, "status", "availableReplicas", default=0):
+        if get(entry.obj, "status", "availableReplicas", default=0) < get(
+            old, "status", "availableReplicas", default=0
+        ):
             self._fell[uid(entry.obj)] = (entry.t, was)
         deployment = _deployment_of(self.context, entry.obj)
-        if entry.actor != "deployment-controller" or deployment is None or get(deployment, "spec", "strategy", "type") == "Recreate":
+        if (
+            entry.actor != "deployment-controller"
+            or deployment is None
+            or get(deployment, "spec", "strategy", "type") == "Recreate"
+        ):
             return
-        desired = [(one["metadata"].get("annotations") or {}).get("deployment.kubernetes.io/desired-replicas") for one in (old, entry.obj)]
+        desired = [
+            (one["metadata"].get("annotations") or {}).get("deployment.kubernetes.io/desired-replicas")
+            for one in (old, entry.obj)
+        ]
         if any(one not in (None, str(deployment["spec"].get("replicas", 1))) for one in desired):
             return  # being scaled, or scaled on a size that was changed again meanwhile, by an autoscaler for one
         before, after = old["spec"].get("replicas", 1), entry.obj["spec"].get("replicas", 1)
@@ -241,13 +263,17 @@ class _RolloutBounds(BaseMonitor):
         if after < before:
             up = was + sum(self._available(one, entry.t) for one in sets)
             taken = max(0, was - after)
-            known_ill = get(old, "status", "availableReplicas", default=0) <= after  # then it takes those away that are not available
+            known_ill = (
+                get(old, "status", "availableReplicas", default=0) <= after
+            )  # then it takes those away that are not available
             if taken and up - taken < floor and not known_ill:
                 text = f"{taken} available pods taken away, {up - taken} left; at least {floor} must stay"
                 yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="floor")
         total = after + sum(one["spec"].get("replicas", 1) for one in sets)
         seen = all(until < entry.t for until in self._unseen.values())
-        if self.context.facts.get("noise"):  # messages are late now and then: what it asked for a moment ago it may not see yet
+        if self.context.facts.get(
+            "noise"
+        ):  # messages are late now and then: what it asked for a moment ago it may not see yet
             seen = seen and all(entry.t - self._resized.get(uid(one), -math.inf) > SEEN_S for one in sets)
         if after > before and total > ceiling and seen:  # it asks for what is missing of those that it sees
             text = f"{total} pods asked for during a rollout; at most {ceiling} may be"
@@ -298,7 +324,11 @@ class _Recreate(BaseMonitor):
                 yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="recreate")
 
     def _left(self, replicaset: Obj, decided: int) -> list[str]:
-        pods = [pod for pod in owned(self.context, "pods", replicaset) if get(pod, "status", "phase") not in ("Succeeded", "Failed")]
+        pods = [
+            pod
+            for pod in owned(self.context, "pods", replicaset)
+            if get(pod, "status", "phase") not in ("Succeeded", "Failed")
+        ]
         return [pod["metadata"]["name"] for pod in pods if self._made.get(uid(pod), 0) < decided]
 
 
@@ -313,12 +343,23 @@ def _history(context: Context, t: float) -> Iterable[Violation]:
             continue
         status, want = deployment.get("status") or {}, deployment["spec"].get("replicas", 1)
         counts = [status.get(field, 0) for field in ("replicas", "updatedReplicas", "availableReplicas")]
-        done = counts == [want] * 3 and status.get("observedGeneration", 0) >= deployment["metadata"].get("generation", 0)
+        done = counts == [want] * 3 and status.get("observedGeneration", 0) >= deployment["metadata"].get(
+            "generation", 0
+        )
         sets = [one for one in owned(context, "replicasets", deployment) if not terminating(one)]
         newest = max(sets, key=_revision, default=None)
-        old = [one for one in sets if one is not newest and not one["spec"].get("replicas") and not get(one, "status", "replicas")]
+        old = [
+            one
+            for one in sets
+            if one is not newest and not one["spec"].get("replicas") and not get(one, "status", "replicas")
+        ]
         if done and len(old) > limit:
-            yield Violation(t=t, object=short_id(deployment), summary=f"{len(old)} old ReplicaSets kept, limit {limit}", root="history")
+            yield Violation(
+                t=t,
+                object=short_id(deployment),
+                summary=f"{len(old)} old ReplicaSets kept, limit {limit}",
+                root="history",
+            )
 
 
 class _Deadline(Sighted):
@@ -341,30 +382,95 @@ class _Deadline(Sighted):
         if deadline is None or deadline >= 2**31 - 1 or progressing is None or deployment["spec"].get("paused"):
             return
         late = self.context.facts.get("epoch_s", 0.0) + t - parse(progressing["lastUpdateTime"]) - deadline
-        complete = status.get("updatedReplicas", 0) == status.get("availableReplicas", 0) == deployment["spec"].get("replicas", 1)
-        if not complete and progressing["status"] == "True" and progressing.get("reason") != "NewReplicaSetAvailable" and late > 30:
+        complete = (
+            status.get("updatedReplicas", 0)
+            == status.get("availableReplicas", 0)
+            == deployment["spec"].get("replicas", 1)
+        )
+        if (
+            not complete
+            and progressing["status"] == "True"
+            and progressing.get("reason") != "NewReplicaSetAvailable"
+            and late > 30
+        ):
             text = f"no progress for {late + deadline:.0f} s, yet Progressing is True (deadline {deadline} s)"
             yield Violation(t=t, object=short_id(deployment), summary=text, root="deadline")
 
 
 DEPLOY = "https://kubernetes.io/docs/concepts/workloads/controllers/deployment/"
 PROPERTIES = (
-    declare("KC017", "17", "replicas-converge", "A ReplicaSet converges to exactly spec.replicas pods that are not terminating.",
-            "https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/", folded(end=_replicasets_converge),
-            Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC117", "17", "no-surplus", "A ReplicaSet's controller makes no pod beyond spec.replicas.",
-            "pkg/controller/controller_utils.go, ControllerExpectations", _Surplus, Guarantee.AS_SEEN),
-    declare("KC018", "18", "one-controller", "At most one controller owns an object.",
-            "pkg/controller/controller_ref_manager.go", folded(everywhere(_one_controller))),
-    declare("KC020", "20", "victims", "A scale-down takes pods that are not ready before ready ones.",
-            "https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/#scaling-a-replicaset", _Victims, Guarantee.AS_SEEN),
-    declare("KC021", "21", "rollout-bounds",
-            "A rollout never takes available pods below replicas - maxUnavailable nor asks for more than replicas + maxSurge.",
-            DEPLOY + "#rolling-update-deployment", _RolloutBounds, Guarantee.AS_SEEN),
-    declare("KC022", "22", "recreate", "Strategy Recreate makes no new pod before the old ones are gone.",
-            DEPLOY + "#recreate-deployment", _Recreate, Guarantee.AS_SEEN),
-    declare("KC023", "23", "history-limit", "No more than revisionHistoryLimit old ReplicaSets are kept.",
-            DEPLOY + "#clean-up-policy", folded(end=_history), Guarantee.WITHOUT_FAULTS, liveness=True),
-    declare("KC024", "24", "progress-deadline", "Progressing turns False after progressDeadlineSeconds without progress.",
-            DEPLOY + "#progress-deadline-seconds", _Deadline, Guarantee.WITHOUT_FAULTS, liveness=True),
-)  # fmt: skip
+    declare(
+        "KC017",
+        "17",
+        "replicas-converge",
+        "A ReplicaSet converges to exactly spec.replicas pods that are not terminating.",
+        "https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/",
+        folded(end=_replicasets_converge),
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC117",
+        "17",
+        "no-surplus",
+        "A ReplicaSet's controller makes no pod beyond spec.replicas.",
+        "pkg/controller/controller_utils.go, ControllerExpectations",
+        _Surplus,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC018",
+        "18",
+        "one-controller",
+        "At most one controller owns an object.",
+        "pkg/controller/controller_ref_manager.go",
+        folded(everywhere(_one_controller)),
+    ),
+    declare(
+        "KC020",
+        "20",
+        "victims",
+        "A scale-down takes pods that are not ready before ready ones.",
+        "https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/#scaling-a-replicaset",
+        _Victims,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC021",
+        "21",
+        "rollout-bounds",
+        "A rollout never takes available pods below replicas - maxUnavailable nor asks for more than replicas + maxSurge.",
+        DEPLOY + "#rolling-update-deployment",
+        _RolloutBounds,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC022",
+        "22",
+        "recreate",
+        "Strategy Recreate makes no new pod before the old ones are gone.",
+        DEPLOY + "#recreate-deployment",
+        _Recreate,
+        Guarantee.AS_SEEN,
+    ),
+    declare(
+        "KC023",
+        "23",
+        "history-limit",
+        "No more than revisionHistoryLimit old ReplicaSets are kept.",
+        DEPLOY + "#clean-up-policy",
+        folded(end=_history),
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC024",
+        "24",
+        "progress-deadline",
+        "Progressing turns False after progressDeadlineSeconds without progress.",
+        DEPLOY + "#progress-deadline-seconds",
+        _Deadline,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+)

@@ -20,7 +20,9 @@ _STYLE = {"+": "green", "-": "red", "@": "cyan"}
 def show(change: ChangeResult, diff: str, console: Console) -> None:
     """Print the section; of its ``diff`` no row can steer the terminal."""
     console.print("\nWhat to change:", style="bold")
-    console.print(Text(f"  {headline(change)}", style="green" if change.passes and change.found else ""), soft_wrap=True)
+    console.print(
+        Text(f"  {headline(change)}", style="green" if change.passes and change.found else ""), soft_wrap=True
+    )
     rows = [visible(row.removesuffix("\r")) for row in diff.split("\n")[:-1]]
     for row in rows[:SHOWN]:
         plain = row.startswith(("+++", "---"))
@@ -85,7 +87,11 @@ def counts(score: tuple[int, int]) -> str:
 def facts(change: ChangeResult) -> Iterator[tuple[str, str]]:
     """Yield what to know of the change: label, words."""
     if change.found:
-        cost = [f"{n} more {word}{'' if n == 1 else 's'}" for n, word in ((change.pods, "pod"), (change.nodes, "node")) if n > 0]
+        cost = [
+            f"{n} more {word}{'' if n == 1 else 's'}"
+            for n, word in ((change.pods, "pod"), (change.nodes, "node"))
+            if n > 0
+        ]
         yield "costs", " and ".join(cost) or "no pod and no node more"
     if change.gives_up:
         yield "gives up", "; ".join(change.gives_up)

@@ -13,7 +13,14 @@ COLUMNS = tuple(
     for column in dict.fromkeys((*_FIRST, *(kind.column for kind in catalog() if kind.column)))
 )
 """Each column with its faults. A column that only a new fault names comes last."""
-ENDLESS = {"KC203": "never ends", "KC204": "never ends", "KC201": "no place", "KC069": "not again", "KC210": "never up", "KC212": "no room"}
+ENDLESS = {
+    "KC203": "never ends",
+    "KC204": "never ends",
+    "KC201": "no place",
+    "KC069": "not again",
+    "KC210": "never up",
+    "KC212": "no room",
+}
 """What a cell says of violations that are not seconds without an answer."""
 _RANK = {"error": 0, "warning": 1, "info": 2, "": 3}
 
@@ -62,7 +69,11 @@ def ranked(result: Result) -> list[WorkloadResult]:
 
     def key(one: WorkloadResult) -> tuple[int, float, str]:
         cells = list(one.faults.values())
-        return (min((_RANK[c.severity] for c in cells), default=3), -max((c.outage_s for c in cells), default=0.0), one.workload)
+        return (
+            min((_RANK[c.severity] for c in cells), default=3),
+            -max((c.outage_s for c in cells), default=0.0),
+            one.workload,
+        )
 
     return sorted(result.workloads, key=key)
 
@@ -94,5 +105,9 @@ def headline(result: Result) -> str:
     if result.verdict in ("pass", "fail"):
         return f"{word}: {tried}"
     why = f": {result.reasons[0]}" if result.reasons else ""
-    more = f" (and {len(result.reasons) - 1} more reason{'s' if len(result.reasons) > 2 else ''})" if len(result.reasons) > 1 else ""
+    more = (
+        f" (and {len(result.reasons) - 1} more reason{'s' if len(result.reasons) > 2 else ''})"
+        if len(result.reasons) > 1
+        else ""
+    )
     return f"{word}{why}{more}; {tried}"

@@ -107,11 +107,22 @@ class _Drawing:
             self._draw_curve(curve)
         self._axis(top)
         self._violation()
-        caption = f"Put together or left out: {'; '.join(self._of.left_out)}." if self._of.left_out else "Nothing is left out."
+        caption = (
+            f"Put together or left out: {'; '.join(self._of.left_out)}."
+            if self._of.left_out
+            else "Nothing is left out."
+        )
         return Picture(
-            self._y + 22, [*self._shades, *self._rects], self._lines, self._marks, self._labels, self._curves, words(self._of),
-            caption, list(self._states),
-        )  # fmt: skip
+            self._y + 22,
+            [*self._shades, *self._rects],
+            self._lines,
+            self._marks,
+            self._labels,
+            self._curves,
+            words(self._of),
+            caption,
+            list(self._states),
+        )
 
     def _name(self, text: str, middle: float, note: str = "") -> None:
         self._labels.append(Label(LEFT - 8, middle + 4, cut(text, 18), "name", "end"))
@@ -140,12 +151,21 @@ class _Drawing:
         self._name(CONTROL, self._y + height / 2)
         for tick in self._of.ticks:
             kind = "tick refused" if tick.refused else "tick"
-            self._marks.append(Rect(self.x(tick.t) - 1.5, self._y + 5, 3, height - 10, kind, f"{tick.t:.1f} s: {tick.text}"))
+            self._marks.append(
+                Rect(self.x(tick.t) - 1.5, self._y + 5, 3, height - 10, kind, f"{tick.t:.1f} s: {tick.text}")
+            )
             later = [self.x(other.t) for other in self._of.ticks if other.t > tick.t]
             room = int((min(later, default=float(RIGHT)) - self.x(tick.t) - 10) / LETTER)
             if tick.refused and room >= 16:
                 self._labels.append(
-                    Label(self.x(tick.t) + 6, self._y + height / 2 + 4, cut(tick.text, room), "said", at=self.x(tick.t), full=tick.text)
+                    Label(
+                        self.x(tick.t) + 6,
+                        self._y + height / 2 + 4,
+                        cut(tick.text, room),
+                        "said",
+                        at=self.x(tick.t),
+                        full=tick.text,
+                    )
                 )
         self._y += height
 
@@ -154,7 +174,11 @@ class _Drawing:
         height = max(36, len(rows) * ROW + 6)
         self._rule(self._y)
         middle = self._y + height / 2 - (6 if lane.zone or lane.more else 0)
-        self._name("on no node" if lane.name == UNPLACED else lane.name, middle, f"+{lane.more} pods" if lane.more else lane.zone)
+        self._name(
+            "on no node" if lane.name == UNPLACED else lane.name,
+            middle,
+            f"+{lane.more} pods" if lane.more else lane.zone,
+        )
         for number, row in enumerate(rows):
             y = self._y + 2 + number * ROW
             for index in row:
@@ -163,9 +187,17 @@ class _Drawing:
                 for part in bar.parts:
                     width = max(1.2, self.x(part.end) - self.x(part.start))
                     title = f"{part.state}, {part.start:.1f} s to {part.end:.1f} s"
-                    self._rects.append(Rect(self.x(part.start), y + 13, width, BAR if part.state == "ready" else THIN, part.state, title))
+                    self._rects.append(
+                        Rect(
+                            self.x(part.start), y + 13, width, BAR if part.state == "ready" else THIN, part.state, title
+                        )
+                    )
                     self._states[part.state] = None
-                later = [self.x(lane.bars[other].parts[0].start) for other in row if lane.bars[other].parts[0].start >= bar.parts[-1].end]
+                later = [
+                    self.x(lane.bars[other].parts[0].start)
+                    for other in row
+                    if lane.bars[other].parts[0].start >= bar.parts[-1].end
+                ]
                 room = int((min(later, default=float(RIGHT)) - begin - 4) / LETTER)
                 if room >= 6:
                     self._labels.append(Label(begin, y + 10, tail(bar.pod, room), "pod", full=bar.pod))
@@ -178,12 +210,16 @@ class _Drawing:
             for name in dict.fromkeys(band.lanes):
                 if name in self._tops:
                     y, height = self._tops[name]
-                    self._shades.append(Rect(self.x(band.start), y, max(3.0, self.x(band.end) - self.x(band.start)), height, "shade"))
+                    self._shades.append(
+                        Rect(self.x(band.start), y, max(3.0, self.x(band.end) - self.x(band.start)), height, "shade")
+                    )
 
     def _draw_curve(self, curve: Curve) -> None:
         self._rule(self._y)
         top, bottom = self._y + 10, self._y + CURVE - 8
-        most = max(1.0, *(value for _, value in curve.points)) if len(curve.points) > 1 else max(1.0, curve.points[0][1])
+        most = (
+            max(1.0, *(value for _, value in curve.points)) if len(curve.points) > 1 else max(1.0, curve.points[0][1])
+        )
         self._name(curve.of.rpartition("/")[2], self._y + CURVE / 2 - 6, _NOTES.get(curve.label, curve.label))
         for value in (0.0, most):
             y = bottom - (bottom - top) * value / most
@@ -238,7 +274,10 @@ def words(timeline: Timeline) -> str:
     told = [f"{one.label} from {one.start:.1f} s to {one.end:.1f} s" for one in timeline.bands]
     out = [f"Faults: {'; '.join(told)}." if told else "No fault."]
     for lane in timeline.lanes:
-        pods = [f"{bar.pod} {', '.join(f'{part.state} until {part.end:.0f} s' for part in bar.parts[:5])}" for bar in lane.bars[:4]]
+        pods = [
+            f"{bar.pod} {', '.join(f'{part.state} until {part.end:.0f} s' for part in bar.parts[:5])}"
+            for bar in lane.bars[:4]
+        ]
         more = len(lane.bars) - 4 + lane.more
         where = "On no node" if lane.name == UNPLACED else f"On {lane.name}"
         out.append(f"{where}: {'; '.join(pods) or 'no pod'}{f'; and {more} more' if more > 0 else ''}.")

@@ -67,15 +67,22 @@ def _page(result: Result, limits: Limits) -> str:
     columns = [fault.name for fault in result.faults if any(worst(one, (fault.name,)) for one in result.workloads)]
     open_ = [f for f in result.findings if not f.accepted and not f.please_report]
     values = {
-        "r": result, "headline": headline(result), "rows": ranked(result), "columns": columns,
+        "r": result,
+        "headline": headline(result),
+        "rows": ranked(result),
+        "columns": columns,
         "matrix": table(result.matrix, [one.id for one in result.properties]),
         "sorts": [(name, faults) for name, faults in COLUMNS if any(fault in columns for fault in faults)],
-        "loud": [f for f in open_ if f.severity.value != "info"], "quiet": [f for f in open_ if f.severity.value == "info"],
+        "loud": [f for f in open_ if f.severity.value != "info"],
+        "quiet": [f for f in open_ if f.severity.value == "info"],
         "accepted": [f for f in result.findings if f.accepted and not f.please_report],
-        "ours": [f for f in result.findings if f.please_report], "please_report": PLEASE_REPORT,
+        "ours": [f for f in result.findings if f.please_report],
+        "please_report": PLEASE_REPORT,
         "timelines": dict(list(result.timelines.items())[: limits.pictures]),
-    }  # fmt: skip
-    return fill("report.html.j2", {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}, values)
+    }
+    return fill(
+        "report.html.j2", {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}, values
+    )
 
 
 def sentence(text: str, moment: Moment) -> str:
@@ -88,8 +95,19 @@ def sentence(text: str, moment: Moment) -> str:
 
 
 _HELPERS: dict[str, Any] = {
-    "text": text, "seconds": seconds, "count": count, "pods": pods, "worst": worst, "sentence": sentence, "diagram": diagram, "frame": (WIDTH, LEFT, RIGHT),
-    "change": change, "topologies": topologies, "recoveries": recovery.rows, "states": states, "topology_width": TOPOLOGY,
+    "text": text,
+    "seconds": seconds,
+    "count": count,
+    "pods": pods,
+    "worst": worst,
+    "sentence": sentence,
+    "diagram": diagram,
+    "frame": (WIDTH, LEFT, RIGHT),
+    "change": change,
+    "topologies": topologies,
+    "recoveries": recovery.rows,
+    "states": states,
+    "topology_width": TOPOLOGY,
     "replay_command": replay_command,
-}  # fmt: skip
+}
 """What templates may call."""

@@ -32,7 +32,13 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
     for finding in findings:
         name = _name(finding)
         names[name] += 1
-        _finding(_case(suite, name if names[name] == 1 else f"{name} ({names[name]})"), finding, fail_on, finding.id in idle, result.again)
+        _finding(
+            _case(suite, name if names[name] == 1 else f"{name} ({names[name]})"),
+            finding,
+            fail_on,
+            finding.id in idle,
+            result.again,
+        )
     rules = {**{ident: prop.name for ident, prop in CATALOG.items()}, **{one.id: one.name for one in result.properties}}
     for ident in sorted(rules.keys() - {one.id for one in findings}):
         case = _case(suite, f"{ident} {rules[ident]}")
@@ -40,7 +46,9 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
             ElementTree.SubElement(case, "skipped", message=UNJUDGED)
     if result.verdict == "unknown":
         why = "; ".join(result.reasons)
-        ElementTree.SubElement(_case(suite, "verdict"), "error", message=_clean(why)[:500], type="unknown").text = _clean(why)
+        ElementTree.SubElement(
+            _case(suite, "verdict"), "error", message=_clean(why)[:500], type="unknown"
+        ).text = _clean(why)
     for counted, element in (("tests", ""), ("failures", "/failure"), ("errors", "/error"), ("skipped", "/skipped")):
         suite.set(counted, str(len(suite.findall(f"testcase{element}"))))
     body: bytes = ElementTree.tostring(suite, encoding="utf-8", xml_declaration=True)
@@ -63,8 +71,15 @@ def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, idl
         case.set("file", _clean(finding.file))
     title = _clean(f"{finding.object}: {finding.summary}" if finding.object else finding.summary)
     where = [f"{finding.file}:{finding.line}"] if finding.file else []
-    lines = [f"{finding.severity.value}: {title}", *where, *([f"→ {finding.advice}"] if finding.advice else []), *finding.story]
-    told = _clean("\n".join([*lines, *([f"The same again: {replay_command(finding.replay, again)}"] if finding.replay else [])]))
+    lines = [
+        f"{finding.severity.value}: {title}",
+        *where,
+        *([f"→ {finding.advice}"] if finding.advice else []),
+        *finding.story,
+    ]
+    told = _clean(
+        "\n".join([*lines, *([f"The same again: {replay_command(finding.replay, again)}"] if finding.replay else [])])
+    )
     if finding.fails(fail_on):
         ElementTree.SubElement(case, "failure", message=title[:500], type=finding.severity.value).text = told
     elif finding.accepted or finding.known:

@@ -46,7 +46,9 @@ def markdown(result: Result) -> str:
     parts += _compared(result)
     quiet = sum(f.severity.value == "info" and not f.accepted and not f.known for f in judged)
     accepted = sum(bool(f.accepted) for f in judged)
-    beside = [f"{count} {word}" for count, word in ((quiet, "of level info"), (accepted, "accepted in kchaos.yaml")) if count]
+    beside = [
+        f"{count} {word}" for count, word in ((quiet, "of level info"), (accepted, "accepted in kchaos.yaml")) if count
+    ]
     if beside:
         parts.append(f"Not in the table: {', '.join(beside)}.\n")
     parts += _to_report([f for f in result.findings if f.please_report])
@@ -78,7 +80,8 @@ def _to_report(findings: list[Finding]) -> list[str]:
     if not findings:
         return []
     lines = [
-        f"- {prose(one.id)} {prose(_object(one))}: {prose(one.summary)}" + (f" (shown by {code(one.replay)})" if one.replay else "")
+        f"- {prose(one.id)} {prose(_object(one))}: {prose(one.summary)}"
+        + (f" (shown by {code(one.replay)})" if one.replay else "")
         for one in findings[:LISTED]
     ]
     more = [f"- … {len(findings) - LISTED} more"] if len(findings) > LISTED else []

@@ -46,16 +46,23 @@ def fill(template: str, helpers: Mapping[str, Any], values: Mapping[str, Any], p
     """
     packages = [__package__, *([package] if package else [])]
     environment = Environment(
-        autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True, bytecode_cache=_COMPILED,
+        autoescape=True,
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        bytecode_cache=_COMPILED,
         loader=DictLoader({name: text for one in packages for name, text in _files(one, ".j2").items()}),
-    )  # fmt: skip
+    )
     environment.globals.update(helpers)
     environment.filters["zip"] = zip
     style = "\n".join(text for one in packages for text in _files(one, ".css").values())
     script = _files(__package__, ".js")["report.js"]
     page = environment.get_template(template).render(
-        values, script=Markup(script), style=Markup(style), script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
-    )  # fmt: skip
+        values,
+        script=Markup(script),
+        style=Markup(style),
+        script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
+    )
     return _UNFIT.sub("\ufffd", page)
 
 

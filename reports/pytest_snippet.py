@@ -15,14 +15,14 @@ from kchaos.engine.support.output import harmless
 
 FOR_CHARTS = tuple(FLAGS[name] for name in ("values", "sets", "release_name"))
 
-_FILE = '''from kchaos import replay
+_FILE = """from kchaos import replay
 
 
 def test_{name}() -> None:
     {claim}
     found = replay({arguments})
     assert not found.violations, str(found)
-'''
+"""
 
 
 def pytest_file(finding: Finding, result: Result) -> str:
@@ -32,14 +32,17 @@ def pytest_file(finding: Finding, result: Result) -> str:
     """
     claim = f"{finding.id} {finding.property}: {finding.object or finding.summary}"
     return _FILE.format(
-        name=f"{finding.id}_{finding.fingerprint[:8]}".lower(), claim=python_text(harmless(claim)),
+        name=f"{finding.id}_{finding.fingerprint[:8]}".lower(),
+        claim=python_text(harmless(claim)),
         arguments=", ".join([python_text(finding.replay), *_options(finding, result)]),
-    )  # fmt: skip
+    )
 
 
 def _options(finding: Finding, result: Result) -> Iterator[str]:
     asked = read(result.again)
-    if asked and not any(flag in asked for flag in FOR_CHARTS):  # what a chart makes of values only its own command knows
+    if asked and not any(
+        flag in asked for flag in FOR_CHARTS
+    ):  # what a chart makes of values only its own command knows
         yield f"manifests=[{', '.join(map(python_text, asked[WITH]))}]"
         beside = [name for name in result.inputs if PurePath(name).name == FILE]
         for file in asked.get("--config", beside)[:1]:

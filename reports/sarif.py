@@ -49,23 +49,37 @@ def repository(folder: Path) -> Path:
 def sarif(result: Result, folder: Path, root: Path) -> bytes:
     """Return the document. The result's paths count from ``folder``; URIs are relative to ``root``, the repository's."""
     used = {finding.id: finding.property for finding in result.findings}
-    known: Mapping[str, Property | Rule | PropertyResult] = {**CATALOG, **BY_ID, **{one.id: one for one in result.properties}}
+    known: Mapping[str, Property | Rule | PropertyResult] = {
+        **CATALOG,
+        **BY_ID,
+        **{one.id: one for one in result.properties},
+    }
     rules = sorted({**dict.fromkeys(known), **used})
     index = {ident: number for number, ident in enumerate(rules)}
     places = Places(folder, result.inputs)
     told = [one for one in result.findings if not (one.accepted or one.known or one.please_report)]
     placed = [(one, place) for one in told if (place := places.of(one)) is not None]
     run = {
-        "tool": {"driver": {
-            "name": "kchaos", "version": result.kchaos, "semanticVersion": result.kchaos, "rules": [_rule(ident, known.get(ident), used) for ident in rules],
-        }},
+        "tool": {
+            "driver": {
+                "name": "kchaos",
+                "version": result.kchaos,
+                "semanticVersion": result.kchaos,
+                "rules": [_rule(ident, known.get(ident), used) for ident in rules],
+            }
+        },
         "invocations": [_invocation(result)],
         "originalUriBaseIds": {ROOT: {"description": {"text": "The root of the repository."}}},
         "artifacts": _artifacts(result, places, root),
         "columnKind": "unicodeCodePoints",
         "results": _results(result, placed, index, root),
-        "properties": {"verdict": result.verdict, "seed": result.seed, "digest": result.digest, "kubernetes": result.kubernetes},
-    }  # fmt: skip
+        "properties": {
+            "verdict": result.verdict,
+            "seed": result.seed,
+            "digest": result.digest,
+            "kubernetes": result.kubernetes,
+        },
+    }
     return json.dumps({"$schema": SCHEMA, "version": "2.1.0", "runs": [run]}, indent=1).encode() + b"\n"
 
 
@@ -76,23 +90,31 @@ def _rule(ident: str, known: Property | Rule | PropertyResult | None, used: dict
     source = {"helpUri": known.source} if known.source.startswith("https://") else {}
     told = f"{known.claim}\n\nSource: {known.source}\n\n"
     return {
-        "id": ident, "name": known.name, "shortDescription": {"text": _text(known.claim)}, "fullDescription": {"text": _text(known.claim)},
+        "id": ident,
+        "name": known.name,
+        "shortDescription": {"text": _text(known.claim)},
+        "fullDescription": {"text": _text(known.claim)},
         "help": {"text": _text(told) + f"kchaos explain {ident}", "markdown": f"{told}`kchaos explain {ident}`"},
-        **source, "properties": {"tags": ["kubernetes", "reliability"]},
-    }  # fmt: skip
+        **source,
+        "properties": {"tags": ["kubernetes", "reliability"]},
+    }
 
 
 def _invocation(result: Result) -> dict[str, Any]:
     """Return how it was run; an unknown verdict is an invocation without success, for it answers nothing."""
     answered = result.verdict != "unknown" and not result.examples.interrupted
     return {
-        "commandLine": _clean(result.command), "exitCode": result.exit_code, "exitCodeDescription": _clean(headline(result)),
+        "commandLine": _clean(result.command),
+        "exitCode": result.exit_code,
+        "exitCodeDescription": _clean(headline(result)),
         "executionSuccessful": answered,
         "toolExecutionNotifications": [{"level": "warning", "message": {"text": _text(one)}} for one in result.reasons],
-    }  # fmt: skip
+    }
 
 
-def _results(result: Result, placed: Sequence[tuple[Finding, Place]], index: Mapping[str, int], root: Path) -> list[dict[str, Any]]:
+def _results(
+    result: Result, placed: Sequence[tuple[Finding, Place]], index: Mapping[str, int], root: Path
+) -> list[dict[str, Any]]:
     """Return the results. Two of one rule at one line would become one alert: the hash of all but the first has the finding's own behind it."""
     out: dict[tuple[str, Path, str], dict[str, Any]] = {}
     for finding, place in placed:
@@ -107,10 +129,18 @@ def _results(result: Result, placed: Sequence[tuple[Finding, Place]], index: Map
 
 def _result(finding: Finding, told: str, index: int, location: dict[str, Any], line: str) -> dict[str, Any]:
     return {
-        "ruleId": finding.id, "ruleIndex": index, "level": LEVELS[finding.severity], "message": {"text": _text(told)},
-        "locations": [location], "partialFingerprints": {LINE: line, PRINT: finding.fingerprint},
-        "properties": {"fault": _clean(finding.fault), "examples": finding.examples, "affected": [_clean(one) for one in finding.affected[:AFFECTED]]},
-    }  # fmt: skip
+        "ruleId": finding.id,
+        "ruleIndex": index,
+        "level": LEVELS[finding.severity],
+        "message": {"text": _text(told)},
+        "locations": [location],
+        "partialFingerprints": {LINE: line, PRINT: finding.fingerprint},
+        "properties": {
+            "fault": _clean(finding.fault),
+            "examples": finding.examples,
+            "affected": [_clean(one) for one in finding.affected[:AFFECTED]],
+        },
+    }
 
 
 def _told(finding: Finding, result: Result) -> str:
@@ -127,7 +157,9 @@ def _told(finding: Finding, result: Result) -> str:
 
 
 def _location(finding: Finding, place: Place, root: Path) -> dict[str, Any]:
-    out: dict[str, Any] = {"physicalLocation": {"artifactLocation": _artifact(place.path, root), "region": {"startLine": place.line}}}
+    out: dict[str, Any] = {
+        "physicalLocation": {"artifactLocation": _artifact(place.path, root), "region": {"startLine": place.line}}
+    }
     if finding.object:
         out["logicalLocations"] = [{"fullyQualifiedName": _clean(finding.object), "kind": "resource"}]
     return out
@@ -135,8 +167,16 @@ def _location(finding: Finding, place: Place, root: Path) -> dict[str, Any]:
 
 def _artifacts(result: Result, places: Places, root: Path) -> list[dict[str, Any]]:
     """Return the input files, each once, with its digest; what was rendered is no file."""
-    found = {places.path(name): hash_ for name, hash_ in result.inputs.items() if name != STDIN and not name.endswith(RENDERED)}
-    return [{"location": _artifact(path, root), "hashes": {"sha-256": hash_}} for path, hash_ in found.items() if not path.is_dir()]
+    found = {
+        places.path(name): hash_
+        for name, hash_ in result.inputs.items()
+        if name != STDIN and not name.endswith(RENDERED)
+    }
+    return [
+        {"location": _artifact(path, root), "hashes": {"sha-256": hash_}}
+        for path, hash_ in found.items()
+        if not path.is_dir()
+    ]
 
 
 def _artifact(path: Path, root: Path) -> dict[str, str]:

@@ -37,11 +37,15 @@ def render(document: Mapping[str, Any], suffix: str) -> bytes:
     counts = {word: sum(row.verdict == word for row in rows) for word in ORDER}
     script = resources.files(__package__).joinpath("report.js").read_text(encoding="utf-8")
     environment = Environment(autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True)
-    template = environment.from_string(resources.files(__package__).joinpath("session.html.j2").read_text(encoding="utf-8"))
+    template = environment.from_string(
+        resources.files(__package__).joinpath("session.html.j2").read_text(encoding="utf-8")
+    )
     page = template.render(
-        rows=rows, verdict=next((word for word in ORDER if counts[word]), "unknown"), counts={k: n for k, n in counts.items() if n},
+        rows=rows,
+        verdict=next((word for word in ORDER if counts[word]), "unknown"),
+        counts={k: n for k, n in counts.items() if n},
         script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
-    )  # fmt: skip
+    )
     return page.encode("utf-8", "replace")
 
 
@@ -50,10 +54,20 @@ def _rows(document: Mapping[str, Any]) -> list[Row]:
     for entry in document["campaigns"]:
         if entry["result"] is None:
             words = entry.get("words", "no answer: see the test's own failure")
-            out.append(Row(entry["name"], entry.get("verdict", "unknown"), words, entry["tests"], "", entry.get("text", "")))
+            out.append(
+                Row(entry["name"], entry.get("verdict", "unknown"), words, entry["tests"], "", entry.get("text", ""))
+            )
             continue
         result = msgspec.convert(entry["result"], Result)
         out.append(Row(entry["name"], result.verdict, headline(result), entry["tests"], html(result)))
     for nodeid in document["lost"]:
-        out.append(Row(nodeid, "unknown", "a worker died during the campaign: what it would have found is not known", {nodeid: "lost"}, ""))
+        out.append(
+            Row(
+                nodeid,
+                "unknown",
+                "a worker died during the campaign: what it would have found is not known",
+                {nodeid: "lost"},
+                "",
+            )
+        )
     return out

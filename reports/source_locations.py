@@ -72,11 +72,15 @@ class Places:
         if found:
             path, one = max(found, key=lambda pair: len(_name(pair[1])))
             return path, one.line
-        return next((folder / name for name in KUSTOMIZATION if (folder / name).is_file()), folder / KUSTOMIZATION[0]), 1
+        return next(
+            (folder / name for name in KUSTOMIZATION if (folder / name).is_file()), folder / KUSTOMIZATION[0]
+        ), 1
 
     def _hash(self, path: Path, line: int) -> str:
         if path not in self._hashes:
-            self._hashes[path] = line_hashes(path.read_text(encoding="utf-8", errors="replace")) if path.is_file() else ()
+            self._hashes[path] = (
+                line_hashes(path.read_text(encoding="utf-8", errors="replace")) if path.is_file() else ()
+            )
         hashes = self._hashes[path]
         return hashes[line - 1] if line <= len(hashes) else ""
 

@@ -30,7 +30,13 @@ STYLE = {
     "fail": "bold red",
     "unknown": "bold magenta",
 }
-SHORT = {"Deployment": "deploy", "StatefulSet": "sts", "DaemonSet": "ds", "ReplicaSet": "rs", "ReplicationController": "rc"}
+SHORT = {
+    "Deployment": "deploy",
+    "StatefulSet": "sts",
+    "DaemonSet": "ds",
+    "ReplicaSet": "rs",
+    "ReplicationController": "rc",
+}
 """kubectl's short names."""
 ROWS = 25
 LISTED = 12
@@ -49,7 +55,12 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     for reason in result.reasons[first:5] if result.verdict != "pass" else ():
         console.print(Text(f"  {reason}", style="magenta"), soft_wrap=True)
     _notes(result, console)
-    console.print(f"on {result.topology}; Kubernetes {result.kubernetes}, seed {result.seed}", style="dim", highlight=False, soft_wrap=True)
+    console.print(
+        f"on {result.topology}; Kubernetes {result.kubernetes}, seed {result.seed}",
+        style="dim",
+        highlight=False,
+        soft_wrap=True,
+    )
     _table(result, console)
     _own(result, console)
     _findings(result, console)
@@ -83,12 +94,18 @@ def _notes(result: Result, console: Console) -> None:
 def _table(result: Result, console: Console) -> None:
     if not result.workloads:
         return
-    columns = [(name, faults) for name, faults in COLUMNS if any(worst(w, faults) is not None for w in result.workloads)]
+    columns = [
+        (name, faults) for name, faults in COLUMNS if any(worst(w, faults) is not None for w in result.workloads)
+    ]
     if not columns:
         return
     rows = ranked(result)
     spaces = dict.fromkeys(one.workload.split("/")[1] for one in rows)
-    console.print("\nseconds in which nobody answered (requests lost): the worst single fault of each sort", style="dim", soft_wrap=True)
+    console.print(
+        "\nseconds in which nobody answered (requests lost): the worst single fault of each sort",
+        style="dim",
+        soft_wrap=True,
+    )
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False, padding=(0, 0, 0, 1))
     quiet, hidden = _left_out(columns, rows, (console.width - 9 - 18) // 9)
     columns = [(name, faults) for name, faults in columns if name not in (*quiet, *hidden)]
@@ -103,9 +120,10 @@ def _table(result: Result, console: Console) -> None:
     for one in rows[:ROWS]:
         cells = [worst(one, faults) for _, faults in columns]
         table.add_row(
-            Text(_middle(labels[one.workload], room)), pods(one),
+            Text(_middle(labels[one.workload], room)),
+            pods(one),
             *(Text(text(cell), style=STYLE[cell.severity] if cell is not None else "dim") for cell in cells),
-        )  # fmt: skip
+        )
     console.print(table)
     if quiet:
         console.print(f"  ok everywhere, and left out for want of room: {', '.join(quiet)}", style="dim")
@@ -117,14 +135,18 @@ def _table(result: Result, console: Console) -> None:
         console.print("  + lasts until somebody repairs the fault", style="dim")
 
 
-def _left_out(columns: Sequence[tuple[str, tuple[str, ...]]], rows: Sequence[WorkloadResult], room: int) -> tuple[list[str], list[str]]:
+def _left_out(
+    columns: Sequence[tuple[str, tuple[str, ...]]], rows: Sequence[WorkloadResult], room: int
+) -> tuple[list[str], list[str]]:
     """Return the columns to leave out so that at most ``room`` (one at least) are shown: those that are ok everywhere, and others.
 
     Then those go that rarely tell more than a rollout does, and of the rest the last.
     """
     calm = {name for name, faults in columns if all(text(worst(one, faults)) in ("ok", "-") for one in rows)}
     names = [name for name, _ in columns]
-    order = sorted(names, key=lambda name: (name not in calm, name not in ("scaling", "slow start"), -names.index(name)))
+    order = sorted(
+        names, key=lambda name: (name not in calm, name not in ("scaling", "slow start"), -names.index(name))
+    )
     gone = set(order[: max(0, len(names) - max(1, room))])
     return [name for name in names if name in gone & calm], [name for name in names if name in gone - calm]
 
@@ -177,7 +199,8 @@ def _own(result: Result, console: Console) -> None:
     for one in result.properties[:ROWS]:
         style = STYLE["fail"] if one.violated else STYLE["pass"] if one.exercised else STYLE["unknown"]
         console.print(
-            Text(f" {one.id:{wide}}  ").append(one.standing, style=style).append(f"  {_short(one.claim)}", style="dim"), soft_wrap=True
+            Text(f" {one.id:{wide}}  ").append(one.standing, style=style).append(f"  {_short(one.claim)}", style="dim"),
+            soft_wrap=True,
         )
     if len(result.properties) > ROWS:
         console.print(f"  … and {len(result.properties) - ROWS} more, which the report has", style="dim")
@@ -187,7 +210,11 @@ def _findings(result: Result, console: Console) -> None:
     found = [f for f in result.findings if not f.please_report]
     rows = [f for f in found if f.severity.value != "info" or f.accepted]
     infos = [f for f in found if f.severity.value == "info" and not f.accepted and not f.figures.get("unknown")]
-    counts = [f"{len(found)} {word}{'s' if len(found) > 1 else ''}" for found, word in ((rows, "finding"), (infos, "remark")) if found]
+    counts = [
+        f"{len(found)} {word}{'s' if len(found) > 1 else ''}"
+        for found, word in ((rows, "finding"), (infos, "remark"))
+        if found
+    ]
     if counts:
         console.print(f"\n{' and '.join(counts)}:", style="bold")
     for finding in rows[:LISTED]:
@@ -196,11 +223,15 @@ def _findings(result: Result, console: Console) -> None:
         console.print(f"  … {len(rows) - LISTED} more: see the report, or --json", style="dim")
     if result.baseline is not None:
         for finding in result.baseline.mended[:LISTED]:
-            console.print(Text(f"mended  {finding.id} {finding.object}: {finding.summary}", style="green"), soft_wrap=True)
+            console.print(
+                Text(f"mended  {finding.id} {finding.object}: {finding.summary}", style="green"), soft_wrap=True
+            )
         if len(result.baseline.mended) > LISTED:
             console.print(f"  … {len(result.baseline.mended) - LISTED} more are mended", style="dim")
         for finding in result.baseline.untried[:LISTED]:
-            console.print(Text(f"not tried again  {finding.id} {finding.object}: {finding.summary}", style="dim"), soft_wrap=True)
+            console.print(
+                Text(f"not tried again  {finding.id} {finding.object}: {finding.summary}", style="dim"), soft_wrap=True
+            )
         if len(result.baseline.untried) > LISTED:
             console.print(f"  … {len(result.baseline.untried) - LISTED} more were not tried again", style="dim")
     for finding in infos[:3]:
@@ -210,16 +241,22 @@ def _findings(result: Result, console: Console) -> None:
 
 
 def _story(result: Result, console: Console) -> None:
-    first = next((f for f in result.findings if f.story and not f.accepted and not f.known and f.severity.value != "info"), None)
+    first = next(
+        (f for f in result.findings if f.story and not f.accepted and not f.known and f.severity.value != "info"), None
+    )
     if first is None:
         return
     figures = first.figures
-    shrunk = f" (shrunk from {figures['shrunk_from']} steps to {figures['shrunk_to']})" if "shrunk_from" in figures else ""
+    shrunk = (
+        f" (shrunk from {figures['shrunk_from']} steps to {figures['shrunk_to']})" if "shrunk_from" in figures else ""
+    )
     console.print(f"\nHow it came to {first.id}{shrunk}:", style="bold", highlight=False)
     for sentence in first.story:
         console.print(Text(f"  {sentence}"), soft_wrap=True)
     if first.replay:
-        console.print(Text(f"  the same again: {replay_command(first.replay, result.again)}", style="dim"), soft_wrap=True)
+        console.print(
+            Text(f"  the same again: {replay_command(first.replay, result.again)}", style="dim"), soft_wrap=True
+        )
 
 
 def _to_report(result: Result, console: Console) -> None:
@@ -232,7 +269,9 @@ def _to_report(result: Result, console: Console) -> None:
         about = f"{finding.object}: " if finding.object else ""
         console.print(Text(f"  {finding.id} {about}{finding.summary}"), soft_wrap=True)
         if finding.replay:
-            console.print(Text(f"        the file that shows it: {shlex.quote(finding.replay)}", style="dim"), soft_wrap=True)
+            console.print(
+                Text(f"        the file that shows it: {shlex.quote(finding.replay)}", style="dim"), soft_wrap=True
+            )
     if len(found) > LISTED:
         console.print(f"  … {len(found) - LISTED} more: see the report, or --json", style="dim")
 

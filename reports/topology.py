@@ -74,7 +74,13 @@ def _picture(moment: Moment, said: bool) -> Picture:
     if len(zones) > 1:
         drawn.zones(list(zones.items()))
     else:
-        drawn.zones([(f"{name} " if index else name, part) for name, part in zones.items() for index, part in enumerate(_dealt(part))])
+        drawn.zones(
+            [
+                (f"{name} " if index else name, part)
+                for name, part in zones.items()
+                for index, part in enumerate(_dealt(part))
+            ]
+        )
     for place in moment.places:
         if place.name == UNPLACED:
             drawn.unplaced(place)
@@ -105,13 +111,17 @@ class _Drawing:
             for column, (name, places) in enumerate(row):
                 x = column * (width + GAP)
                 if name.strip():
-                    self.labels.append(Label(x + 2, self.y + 11, _cut(name, width) if not name.endswith(" ") else "", "zone"))
+                    self.labels.append(
+                        Label(x + 2, self.y + 11, _cut(name, width) if not name.endswith(" ") else "", "zone")
+                    )
                 for number, place in enumerate(places):
                     self._node(place, x, self.y + NAME + number * (self._box + 4), width)
             self.y += NAME + deepest * (self._box + 4) + 4
 
     def _node(self, place: Place, x: float, y: float, width: float) -> None:
-        self.rects.append(Rect(round(x + 1, 1), round(y, 1), round(width - 2, 1), self._box, f"node {place.state}".strip()))
+        self.rects.append(
+            Rect(round(x + 1, 1), round(y, 1), round(width - 2, 1), self._box, f"node {place.state}".strip())
+        )
         self.labels.append(Label(x + 6, y + 12, tail(place.name, int((width - 12) / LETTER)), "name"))
         self._pods(place, x + 12, y + NAME + DOT + 3, int((width - 12) / STEP))
         if place.says:
@@ -120,7 +130,9 @@ class _Drawing:
     def _pods(self, place: Place, x: float, y: float, room: int) -> None:
         pods = [state for state in ORDER for _ in range(place.pods.get(state, 0))]
         shown = pods if len(pods) <= room else pods[: max(1, room - 2)]
-        self.marks += [Mark(state, shape(state, round(x + number * STEP, 1), round(y, 1))) for number, state in enumerate(shown)]
+        self.marks += [
+            Mark(state, shape(state, round(x + number * STEP, 1), round(y, 1))) for number, state in enumerate(shown)
+        ]
         if len(pods) > len(shown):
             self.labels.append(Label(x + len(shown) * STEP - 4, y + 4, f"+{len(pods) - len(shown)}", "note"))
 

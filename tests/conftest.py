@@ -43,13 +43,17 @@ hypothesis.settings.load_profile("seeded")
 def tool(name: str) -> str | None:
     """Return the path of a tool, None if it is not installed."""
     if name == "browser":
-        return next((found for one in ("chromium", "google-chrome", "chromium-browser") if (found := shutil.which(one))), None)
+        return next(
+            (found for one in ("chromium", "google-chrome", "chromium-browser") if (found := shutil.which(one))), None
+        )
     if name == "other-python":
         return str(OTHER_PYTHON) if OTHER_PYTHON.exists() else None
     if name == "axe-core":
         return str(AXE) if AXE.exists() else None
     if name == "setuptools":  # new enough to build a wheel without a network
-        new_enough = int(version("setuptools").partition(".")[0]) >= SETUPTOOLS if find_spec("setuptools") is not None else False
+        new_enough = (
+            int(version("setuptools").partition(".")[0]) >= SETUPTOOLS if find_spec("setuptools") is not None else False
+        )
         return name if new_enough else None
     if name == "docker":  # the program alone is of no use
         return _docker("info")
@@ -68,7 +72,9 @@ def _mounts() -> str | None:
     mount, unshare = shutil.which("mount"), shutil.which("unshare")
     if mount is None or unshare is None:
         return None
-    tried = subprocess.run([unshare, "--mount", mount, "-t", "tmpfs", "tmpfs", "/mnt"], capture_output=True, check=False)  # gone with its namespace
+    tried = subprocess.run(
+        [unshare, "--mount", mount, "-t", "tmpfs", "tmpfs", "/mnt"], capture_output=True, check=False
+    )  # gone with its namespace
     return mount if tried.returncode == 0 else None
 
 
@@ -76,14 +82,19 @@ def _mounts() -> str | None:
 def _docker(*command: str) -> str | None:
     docker = shutil.which("docker")
     try:
-        answered = docker is not None and subprocess.run([docker, *command], capture_output=True, timeout=30, check=False).returncode == 0
+        answered = (
+            docker is not None
+            and subprocess.run([docker, *command], capture_output=True, timeout=30, check=False).returncode == 0
+        )
     except subprocess.TimeoutExpired:
         answered = False
     return docker if answered else None
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # a job in a shell's background; programs that are started would ignore Ctrl-C too
+    if (
+        signal.getsignal(signal.SIGINT) is signal.SIG_IGN
+    ):  # a job in a shell's background; programs that are started would ignore Ctrl-C too
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:  # likewise under nohup
         signal.signal(signal.SIGHUP, signal.SIG_DFL)

@@ -34,7 +34,9 @@ def scenarios(count: int, seed: int) -> list[Scenario]:
         for _ in range(rng.randint(1, 3)):
             name = rng.choice(names)
             when = (
-                At(round(rng.uniform(0, 60), 3)) if rng.random() < 0.7 else Nth({"verb": "create", "resource": "pods"}, rng.randint(1, 4))
+                At(round(rng.uniform(0, 60), 3))
+                if rng.random() < 0.7
+                else Nth({"verb": "create", "resource": "pods"}, rng.randint(1, 4))
             )
             steps.append(Step(do=name, args={"target": rng.choice(targets[catalog().get(name).target])}, when=when))
         noise = {"type": "seeded", "seed": index, "p": 0.05} if rng.random() < 0.5 else {"type": "quiet"}

@@ -22,12 +22,29 @@ SPACES = ("one", "two")
 USERS = ("ann", "ben", "cyd", "dot")
 TEAMS = ("red", "blue", "green")
 VERBS = ("get", "list", "create", "update", "patch", "delete", "watch")
-KINDS = {"roles": "Role", "clusterroles": "ClusterRole", "rolebindings": "RoleBinding", "clusterrolebindings": "ClusterRoleBinding"}
+KINDS = {
+    "roles": "Role",
+    "clusterroles": "ClusterRole",
+    "rolebindings": "RoleBinding",
+    "clusterrolebindings": "ClusterRoleBinding",
+}
 PLACES = (
-    ("", "pods"), ("", "pods/log"), ("", "pods/status"), ("", "secrets"), ("", "configmaps"), ("apps", "deployments"),
-    ("apps", "deployments/scale"), ("apps", "statefulsets/scale"), (RBAC, "roles"), (RBAC, "rolebindings"), (RBAC, "clusterroles"),
-    (RBAC, "clusterrolebindings"), ("", "users"), ("", "groups"), ("", "nodes"),
-)  # fmt: skip
+    ("", "pods"),
+    ("", "pods/log"),
+    ("", "pods/status"),
+    ("", "secrets"),
+    ("", "configmaps"),
+    ("apps", "deployments"),
+    ("apps", "deployments/scale"),
+    ("apps", "statefulsets/scale"),
+    (RBAC, "roles"),
+    (RBAC, "rolebindings"),
+    (RBAC, "clusterroles"),
+    (RBAC, "clusterrolebindings"),
+    ("", "users"),
+    ("", "groups"),
+    ("", "nodes"),
+)
 READ = (("", "configmaps"), ("", "secrets"), (RBAC, "roles"), (RBAC, "rolebindings"))
 """What the walk reads."""
 NAMES = ("a", "b", "c")
@@ -55,7 +72,9 @@ class Walk:
         for space in SPACES:
             for name in NAMES:
                 for kind in ("ConfigMap", "Secret"):
-                    self.control.create({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": space}})
+                    self.control.create(
+                        {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": space}}
+                    )
 
         verbs = ["create", "update", "delete", "get", "list"]
         writer = {"verbs": verbs, "apiGroups": [RBAC], "resources": list(KINDS)}
@@ -63,7 +82,8 @@ class Walk:
         people = [{"kind": "User", "apiGroup": RBAC, "name": user} for user in USERS[:2]]
         ref = {"apiGroup": RBAC, "kind": "ClusterRole", "name": "writer"}
         self._stored(
-            "clusterrolebindings", {"kind": "ClusterRoleBinding", "metadata": {"name": "writers"}, "roleRef": ref, "subjects": people}
+            "clusterrolebindings",
+            {"kind": "ClusterRoleBinding", "metadata": {"name": "writers"}, "roleRef": ref, "subjects": people},
         )
 
     def _stored(self, plural: str, obj: Obj) -> None:
@@ -106,12 +126,18 @@ class Walk:
         """Return a drawn rule."""
         rng = self.rng
         if rng.random() < 0.12:
-            return {"verbs": ["impersonate"], "apiGroups": [""], "resources": rng.choice((["users"], ["users", "groups"], ["groups"]))}
+            return {
+                "verbs": ["impersonate"],
+                "apiGroups": [""],
+                "resources": rng.choice((["users"], ["users", "groups"], ["groups"])),
+            }
         places = rng.sample(PLACES, 1) + rng.sample(READ, rng.randint(1, 2))
         verbs = (
             ["*"]
             if rng.random() < 0.15
-            else self._some(("get", "list", *VERBS, *(("bind", "escalate", "impersonate") if rng.random() < 0.3 else ())), 4)
+            else self._some(
+                ("get", "list", *VERBS, *(("bind", "escalate", "impersonate") if rng.random() < 0.3 else ())), 4
+            )
         )
         resources = [place for _, place in places]
         if rng.random() < 0.1:
@@ -230,7 +256,9 @@ class Walk:
             options["field_selector"] = f"metadata.name={asked}"
         group = RBAC if plural not in ("configmaps", "secrets") else ""
         expected = self.oracle.may(who.user, who.groups, verb, group, plural, space, asked)
-        self.told(f"{verb} {plural}", self.ask(who, verb, plural, space, name, options=options), expected, who, space, asked)
+        self.told(
+            f"{verb} {plural}", self.ask(who, verb, plural, space, name, options=options), expected, who, space, asked
+        )
 
     def review(self) -> None:
         """An administrator asks what somebody may."""
@@ -244,7 +272,14 @@ class Walk:
             place = place.replace("*/", "never/")
             resource, _, sub = place.partition("/")
             name = rng.choice(rule.get("resourceNames") or (name,))
-        asked = {"verb": verb, "group": group, "resource": resource, "subresource": sub, "namespace": space, "name": name}
+        asked = {
+            "verb": verb,
+            "group": group,
+            "resource": resource,
+            "subresource": sub,
+            "namespace": space,
+            "name": name,
+        }
         body = {"spec": {"user": who.user, "groups": list(who.groups), "resourceAttributes": asked}}
         answer = self.api.execute(Request("create", "subjectaccessreviews", body=body, identity=ADMIN))
         expected = self.oracle.may(who.user, who.groups, verb, group, place, space, name)
@@ -268,8 +303,18 @@ class Walk:
         for _ in range(4):
             changed = False
             for name, role in list(roles.items()):
-                if role.get("aggregationRule") and (rules := aggregated(role, roles.values())) != (role.get("rules") or []):
-                    error = self.ask(AGGREGATION, "patch", "clusterroles", "", name, body={"rules": rules}, options={"patch_type": "merge"})
+                if role.get("aggregationRule") and (rules := aggregated(role, roles.values())) != (
+                    role.get("rules") or []
+                ):
+                    error = self.ask(
+                        AGGREGATION,
+                        "patch",
+                        "clusterroles",
+                        "",
+                        name,
+                        body={"rules": rules},
+                        options={"patch_type": "merge"},
+                    )
                     assert error is None, error
                     changed = True
             if not changed:

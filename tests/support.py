@@ -53,4 +53,6 @@ def ask(paths: Sequence[Path], **options: Any) -> Answer:
     nodes, zones = options.pop("nodes", None), options.pop("zones", None)
     budget = options.pop("budget", None)
     budget = budget if isinstance(budget, BudgetOption) else BudgetOption.of(budget)
-    return execute(Question(texts=texts, machines=lambda objects: of_numbers(nodes, zones, objects), budget=budget, **options))
+    return execute(
+        Question(texts=texts, machines=lambda objects: of_numbers(nodes, zones, objects), budget=budget, **options)
+    )

@@ -25,28 +25,40 @@ def on_files(files: Files, *, config: Any) -> Files:
 
 def properties() -> str:
     """Return the page of all rules: what is claimed, since when it is promised, by which source."""
-    rows, etcd = ([(f"`{p.id}`", p.name, p.claim, p.guarantee.value, _link(p.source)) for p in known.values()] for known in (CATALOG, ETCD))
+    rows, etcd = (
+        [(f"`{p.id}`", p.name, p.claim, p.guarantee.value, _link(p.source)) for p in known.values()]
+        for known in (CATALOG, ETCD)
+    )
     notes = [(f"`{r.id}`", r.name, r.claim, _link(r.source)) for r in RULES]
-    return "\n".join([
-        "# Properties\n",
-        "What is judged in every run. `kchaos explain KC202` shows one of them in the terminal.\n",
-        *_table(("id", "name", "claim", "guaranteed", "source"), rows),
-        "\n## Of etcd\n",
-        "What is judged in every run of `kchaos etcd`, on a real cluster.\n",
-        *_table(("id", "name", "claim", "guaranteed", "source"), etcd),
-        "\n## Rules of the input\n",
-        "What is said of the files themselves, before anything runs.\n",
-        *_table(("id", "name", "rule", "source"), notes),
-        "",
-    ])  # fmt: skip
+    return "\n".join(
+        [
+            "# Properties\n",
+            "What is judged in every run. `kchaos explain KC202` shows one of them in the terminal.\n",
+            *_table(("id", "name", "claim", "guaranteed", "source"), rows),
+            "\n## Of etcd\n",
+            "What is judged in every run of `kchaos etcd`, on a real cluster.\n",
+            *_table(("id", "name", "claim", "guaranteed", "source"), etcd),
+            "\n## Rules of the input\n",
+            "What is said of the files themselves, before anything runs.\n",
+            *_table(("id", "name", "rule", "source"), notes),
+            "",
+        ]
+    )
 
 
 def faults() -> str:
     """Return the page of all faults and operations."""
     rows = [
-        (f"`{k.name}`", k.klass, k.target, k.summary, k.evidence, "; ".join(f"`{one.name}`: {one.words} ({one.default})" for one in k.arguments))
+        (
+            f"`{k.name}`",
+            k.klass,
+            k.target,
+            k.summary,
+            k.evidence,
+            "; ".join(f"`{one.name}`: {one.words} ({one.default})" for one in k.arguments),
+        )
         for k in catalog()
-    ]  # fmt: skip
+    ]
     head = "# Faults and operations\n\nWhat `--faults` can name, what each does, and what shows that it bit. How targets are written: [fault](../fault.md).\n"
     return "\n".join([head, *_table(("name", "class", "target", "what happens", "evidence", "arguments"), rows), ""])
 

@@ -17,7 +17,9 @@ ROOT = Path(__file__).parent.parent
 PICTURES = ROOT / "docs" / "pictures"
 MOST = 150_000
 """Bytes of a picture."""
-ALONE = "const one = document.querySelector('{0}'); one.open = true; document.querySelector('main').replaceChildren(one);"
+ALONE = (
+    "const one = document.querySelector('{0}'); one.open = true; document.querySelector('main').replaceChildren(one);"
+)
 """Leaves of a page one element."""
 
 
@@ -42,7 +44,9 @@ SHOTS = (
 
 def browser() -> str:
     """Return the path of a Chromium."""
-    found = next((path for name in ("chromium", "google-chrome", "chromium-browser") if (path := shutil.which(name))), None)
+    found = next(
+        (path for name in ("chromium", "google-chrome", "chromium-browser") if (path := shutil.which(name))), None
+    )
     if found is None:
         raise SystemExit("needs Chromium: make tools installs it on Debian")
     return found
@@ -57,7 +61,10 @@ def report(application: str, folder: Path) -> Path:
         raise SystemExit(done.returncode)
     page = out / "report.html"
     text = page.read_text(encoding="utf-8")
-    page.write_text(text.replace(f" --corpus none --quiet --out {out}", "").replace(f"{out}/", f".kchaos/{application}/"), encoding="utf-8")
+    page.write_text(
+        text.replace(f" --corpus none --quiet --out {out}", "").replace(f"{out}/", f".kchaos/{application}/"),
+        encoding="utf-8",
+    )
     return page
 
 
@@ -68,9 +75,20 @@ def take(shot: Shot, page: Path, dark: bool, folder: Path) -> Path:
         page = folder / "part.html"
         page.write_text(text.replace("</body>", f"<script>{ALONE.format(shot.only)}</script></body>"), encoding="utf-8")
     target = PICTURES / f"{shot.name}-{'dark' if dark else 'light'}.png"
-    options = ["--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", f"--user-data-dir={folder / 'profile'}"]
-    options += [f"--window-size={shot.width},{shot.height}", f"--blink-settings=preferredColorScheme={0 if dark else 1}"]
-    subprocess.run([browser(), *options, f"--screenshot={target}", page.as_uri()], check=True, capture_output=True, timeout=120)
+    options = [
+        "--headless",
+        "--no-sandbox",
+        "--disable-gpu",
+        "--hide-scrollbars",
+        f"--user-data-dir={folder / 'profile'}",
+    ]
+    options += [
+        f"--window-size={shot.width},{shot.height}",
+        f"--blink-settings=preferredColorScheme={0 if dark else 1}",
+    ]
+    subprocess.run(
+        [browser(), *options, f"--screenshot={target}", page.as_uri()], check=True, capture_output=True, timeout=120
+    )
     return target
 
 
@@ -80,7 +98,10 @@ def main() -> int:
     code = 0
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        pages = {application: report(application, folder) for application in dict.fromkeys(shot.application for shot in SHOTS)}
+        pages = {
+            application: report(application, folder)
+            for application in dict.fromkeys(shot.application for shot in SHOTS)
+        }
         for shot in SHOTS:
             for dark in (False, True):
                 target = take(shot, pages[shot.application], dark, folder)

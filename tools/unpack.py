@@ -45,7 +45,9 @@ def main(archive: str, folder: str, *names: str) -> int:
             target.chmod(0o755)
             found.append(base)
     missing = [name for name in names if name not in found]
-    sys.stdout.write(f"installed: {', '.join(found) or 'nothing'}" + (f"; not found: {', '.join(missing)}" if missing else "") + "\n")
+    sys.stdout.write(
+        f"installed: {', '.join(found) or 'nothing'}" + (f"; not found: {', '.join(missing)}" if missing else "") + "\n"
+    )
     return 1 if missing else 0
 
 

@@ -63,7 +63,9 @@ class Context:
     are figures of the scenario (constants, topology); ``shared`` is what monitors of one run keep in common, by its type.
     """
 
-    def __init__(self, view: View | None = None, settings: dict[str, Any] | None = None, facts: dict[str, Any] | None = None) -> None:
+    def __init__(
+        self, view: View | None = None, settings: dict[str, Any] | None = None, facts: dict[str, Any] | None = None
+    ) -> None:
         self.view = view if view is not None else View()
         self.settings = settings or {}
         self.facts = facts or {}

@@ -27,7 +27,10 @@ class Application(NamedTuple):
 def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application:
     """Return what is asked about. Raises InvalidScenario for options that can't be meant."""
     check_namespace(options["namespace"])
-    check_chart_options([FLAGS[name] for name in given(options) if name in ("values", "sets", "release_name")], (*paths, *options["beside"]))
+    check_chart_options(
+        [FLAGS[name] for name in given(options) if name in ("values", "sets", "release_name")],
+        (*paths, *options["beside"]),
+    )
     for file in (options["config"], options["topology"], *options["python"]):
         if file is not None:
             only_files(file)
@@ -36,17 +39,25 @@ def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application
     constants(version)  # refuses unknown versions
     helm = HelmOptions(options["values"], options["sets"], options["namespace"], options["release_name"], version)
     question = Question(
-        texts=read_paths(paths, helm), machines=_machines(options), settings=settings, context=read_paths(options["beside"], helm),
-        kubernetes=version, namespace=options["namespace"], properties=[one for file in options["python"] for one in declared_in(str(file))],
+        texts=read_paths(paths, helm),
+        machines=_machines(options),
+        settings=settings,
+        context=read_paths(options["beside"], helm),
+        kubernetes=version,
+        namespace=options["namespace"],
+        properties=[one for file in options["python"] for one in declared_in(str(file))],
         again=again(paths, options),
-    )  # fmt: skip
+    )
     return Application(question, helm)
 
 
 def _settings(config: Path | None, paths: Sequence[str]) -> Settings:
     if config is not None:
         return load_settings(config)
-    for folder in (Path(), *(Path(path) if Path(path).is_dir() else Path(path).parent for path in paths if path != "-")):
+    for folder in (
+        Path(),
+        *(Path(path) if Path(path).is_dir() else Path(path).parent for path in paths if path != "-"),
+    ):
         if (folder / FILE).is_file():
             return load_settings(folder / FILE)
     return Settings()

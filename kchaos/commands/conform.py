@@ -45,7 +45,11 @@ def _unheld(story: dict[str, Any], why: str) -> list[Fact]:
     if is_network(story):
         return unheld(story, why)
     if "pods" in story:
-        return [Fact(key, "the story could not be executed", False, why) for pod in story["pods"] for key in pod.get("expect") or ()]
+        return [
+            Fact(key, "the story could not be executed", False, why)
+            for pod in story["pods"]
+            for key in pod.get("expect") or ()
+        ]
     return [fact._replace(holds=False, seen=why) for fact in judge(story, [])]
 
 
@@ -63,7 +67,9 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
             facts = judge_network(story) if is_network(story) else judge(story, run_story(story))
         except KchaosError as error:
             failure = str(error)
-        except Exception as error:  # a defect here must not hide what the other stories show; all facts of this one count as not held
+        except (
+            Exception
+        ) as error:  # a defect here must not hide what the other stories show; all facts of this one count as not held
             failure = f"{type(error).__name__}: {error}"
         if failure:
             facts = _unheld(story, failure)
@@ -73,7 +79,13 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
         totals[0] += held
         totals[1] += len(facts)
         totals[2] += 1
-        line: dict[str, Any] = {"story": name_of(story), "file": str(path), "group": group, "held": held, "of": len(facts)}
+        line: dict[str, Any] = {
+            "story": name_of(story),
+            "file": str(path),
+            "group": group,
+            "held": held,
+            "of": len(facts),
+        }
         if failure:
             line["not_executed"] = failure
         line["failed"] = [[fact.sort, fact.text, fact.seen] for fact in facts if not fact.holds]
@@ -93,7 +105,12 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
     }
     missing = [line["story"] for line in stories if "not_executed" in line]
     if as_json:
-        click.echo(json.dumps({"stories": stories, "facts": {"held": held, "of": of}, "groups": table, "not_executed": missing}, indent=1))
+        click.echo(
+            json.dumps(
+                {"stories": stories, "facts": {"held": held, "of": of}, "groups": table, "not_executed": missing},
+                indent=1,
+            )
+        )
     else:
         for name, row in table.items():
             share = f"{100 * row['share']:5.1f} %" if row["share"] is not None else "      -"

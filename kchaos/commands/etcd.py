@@ -73,13 +73,20 @@ def etcd(options: dict[str, Any]) -> int:
         raise InvalidScenario(f"--rate {options['rate']} is no rate", hint="write operations per second, such as 500")
     members = tuple(f"m{n}" for n in range(1, count + 1))
     scenario = Scenario(
-        name=SYSTEM, system=SYSTEM, seed=options["seed"], topology={"backend": options["backend"], "members": list(members)},
+        name=SYSTEM,
+        system=SYSTEM,
+        seed=options["seed"],
+        topology={"backend": options["backend"], "members": list(members)},
         inputs={
-            "faults": [kind.name for kind in kinds], "named": _named(options["faults"]), "clients": options["clients"], "rate": options["rate"],
+            "faults": [kind.name for kind in kinds],
+            "named": _named(options["faults"]),
+            "clients": options["clients"],
+            "rate": options["rate"],
             "command": _command(),
         },
-        steps=draw(options["seed"], kinds, members, chaos_s), budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
-    )  # fmt: skip
+        steps=draw(options["seed"], kinds, members, chaos_s),
+        budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
+    )
     out: Path = options["out"] or Path(OUT)
     cluster = cluster_of(options["backend"], count, image=options["image"], binary=options["binary"])
     with claimed(out):
@@ -97,13 +104,23 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
     try:
         cluster.start()
         try:
-            run = drive(cluster, scenario, Load(options["clients"], options["rate"]), line, {"python": platform.python_version()})
+            run = drive(
+                cluster,
+                scenario,
+                Load(options["clients"], options["rate"]),
+                line,
+                {"python": platform.python_version()},
+            )
         except Interrupted as stop:
             _line_off(line)
             where = _saved(stop.run, out, errors)
             if options["keep"]:
                 _keep_logs(cluster, where.parent, errors)
-            errors.print(harmless(f"interrupted: what was recorded so far is in {where}; `kchaos etcd check {where}` judges it"), style="magenta", soft_wrap=True)
+            errors.print(
+                harmless(f"interrupted: what was recorded so far is in {where}; `kchaos etcd check {where}` judges it"),
+                style="magenta",
+                soft_wrap=True,
+            )
             if isinstance(stop.__cause__, KeyboardInterrupt):
                 raise stop.__cause__ from None
             raise
@@ -142,7 +159,9 @@ def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
     """Keep the members' logs; that it can't be done changes no verdict."""
     try:
         kept = cluster.keep_logs(folder / "logs")
-        errors.print(harmless(f"logs of the members: {', '.join(map(str, kept))}"), style="dim", highlight=False, soft_wrap=True)
+        errors.print(
+            harmless(f"logs of the members: {', '.join(map(str, kept))}"), style="dim", highlight=False, soft_wrap=True
+        )
     except HarnessError as error:
         _warn(errors, error)
 
@@ -163,10 +182,14 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
     try:
         result, page = _judged(run, str(file), kinds)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        raise InvalidScenario(f"{file} is not a run of etcd: an entry is spoilt ({error})", hint="the file was edited; run it again") from error
+        raise InvalidScenario(
+            f"{file} is not a run of etcd: an entry is spoilt ({error})", hint="the file was edited; run it again"
+        ) from error
     if changed and result.verdict is Verdict.PASS:
         reasons = ("the file was changed since it was written",)
-        result = msgspec.structs.replace(result, verdict=Verdict.UNKNOWN, exit_code=int(ExitCode.UNKNOWN), reasons=reasons)
+        result = msgspec.structs.replace(
+            result, verdict=Verdict.UNKNOWN, exit_code=int(ExitCode.UNKNOWN), reasons=reasons
+        )
         page = _page(result, run)
     _conclude(result, page, folder, as_json, quiet)
     return result.exit_code
@@ -185,7 +208,9 @@ def _kinds(names: str | None, members: int) -> tuple[Any, ...]:
         raise InvalidScenario("--faults names no fault", hint="write for example kill,isolate; `all`, or `none`")
     left_out = [kind.name for kind in asked if kind not in fitting(asked, members)]
     if left_out:
-        raise InvalidScenario(f"{', '.join(left_out)} can't happen with {members} members", hint="ask for --members 5, or leave it out")
+        raise InvalidScenario(
+            f"{', '.join(left_out)} can't happen with {members} members", hint="ask for --members 5, or leave it out"
+        )
     return asked
 
 
@@ -230,11 +255,15 @@ def _finish(run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ..
 def _conclude(result: EtcdResult, page: str, folder: Path, as_json: bool, quiet: bool) -> None:
     """Write result and report into a folder, and print."""
     document = msgspec.json.format(msgspec.json.encode(result), indent=2) + b"\n"
-    where, problems = write_all(folder, lambda _: {REPORT: partial(_text, page), RESULT: lambda path: path.write_bytes(document)}, keep=True)
+    where, problems = write_all(
+        folder, lambda _: {REPORT: partial(_text, page), RESULT: lambda path: path.write_bytes(document)}, keep=True
+    )
     _tell(result, document, where, as_json, quiet, problems)
 
 
-def _tell(result: EtcdResult, document: bytes, folder: Path | None, as_json: bool, quiet: bool, problems: list[str]) -> None:
+def _tell(
+    result: EtcdResult, document: bytes, folder: Path | None, as_json: bool, quiet: bool, problems: list[str]
+) -> None:
     from kchaos.reports.etcd.terminal import show
 
     out = cast("TextIO | None", sys.stdout)  # None if it was closed before we began: nobody wants to be told
@@ -269,5 +298,3 @@ def _text(text: str, path: Path) -> None:
 def _line_off(line: _Line | None) -> None:
     if line is not None:
         line.stop()
-
-

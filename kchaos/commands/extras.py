@@ -13,7 +13,9 @@ def needed(extra: str, modules: Sequence[str]) -> None:
     """Raise HarnessError if a module of an extra is not installed."""
     missing = [name for name in modules if not _there(name)]
     if missing:
-        command = f"{sys.executable} -m pip install 'kchaos[{extra}]'"  # the pip of this environment: the name is on no index
+        command = (
+            f"{sys.executable} -m pip install 'kchaos[{extra}]'"  # the pip of this environment: the name is on no index
+        )
         raise HarnessError(f"this needs Python packages that are not installed ({', '.join(missing)}): {command}")
 
 

@@ -26,8 +26,12 @@ class Sort(NamedTuple):
 SCENARIO_FILE = Sort("a scenario", "`kchaos replay {file}` runs it again, `kchaos explain {file}` tells its story")
 RUN_FILE = Sort("a run", "`kchaos explain {file}` tells its story")
 ETCD_RUN = Sort("a run of etcd", "`kchaos etcd check {file}` judges it and writes its report")
-RESULT = Sort("the result of a run", "`kchaos report {file}` writes reports of it, `kchaos explain {file}` tells what was found")
-ETCD_RESULT = Sort("the result of a run of etcd", "`kchaos etcd check` with the etcd.run.jsonl beside it writes its report")
+RESULT = Sort(
+    "the result of a run", "`kchaos report {file}` writes reports of it, `kchaos explain {file}` tells what was found"
+)
+ETCD_RESULT = Sort(
+    "the result of a run of etcd", "`kchaos etcd check` with the etcd.run.jsonl beside it writes its report"
+)
 SESSION = Sort("the report of a pytest session", "each of its campaigns has a `result` of its own")
 SARIF = Sort("a SARIF report", "it is for code scanning; the same run's result.json (-o json) has all that was found")
 DOCUMENT = Sort("what a command has printed as JSON", "give the file that the command was given")
@@ -39,10 +43,12 @@ TEST = Sort("a pytest file", "`python -m pytest {file}` runs it")
 SETTINGS = Sort("a kchaos.yaml", "`kchaos run PATH --config {file}` heeds it")
 MANIFESTS = Sort("YAML", "`kchaos run {file}` tries manifests")
 _TEXTS = (
-    (re.compile(rb"<\?xml[^>]*>\s*<testsuites? "), JUNIT), (re.compile(rb"\s*<!doctype html>(?s:.)*<title>kchaos", re.IGNORECASE), PAGE),
-    (re.compile("### (✅|❌|❔) ".encode()), MARKDOWN), (re.compile(rb"(diff --git |--- (a/|/dev/null))"), PATCH),
+    (re.compile(rb"<\?xml[^>]*>\s*<testsuites? "), JUNIT),
+    (re.compile(rb"\s*<!doctype html>(?s:.)*<title>kchaos", re.IGNORECASE), PAGE),
+    (re.compile("### (✅|❌|❔) ".encode()), MARKDOWN),
+    (re.compile(rb"(diff --git |--- (a/|/dev/null))"), PATCH),
     (re.compile(rb"(?s:.)*^from kchaos import ", re.MULTILINE), TEST),
-)  # fmt: skip
+)
 
 
 def sort_of(file: Path) -> Sort | None:
@@ -68,7 +74,11 @@ def refuse(file: Path, *wanted: Sort) -> None:
     except OSError:
         return
     if found is not None and found not in wanted:
-        raise InvalidScenario(f"this is {found.name}, not {wanted[0].name}", location=Location(str(file)), hint=found.use.format(file=file))
+        raise InvalidScenario(
+            f"this is {found.name}, not {wanted[0].name}",
+            location=Location(str(file)),
+            hint=found.use.format(file=file),
+        )
 
 
 def _json(data: bytes) -> Any:

@@ -43,12 +43,17 @@ class _Silent:
 
 def places(texts: Sequence[Text], out: Path) -> Places:
     """Return which texts are files of the user, their names in a diff that is applied in the current folder, and what the rest came from."""
-    files = {text.name: str(Path(text.name).resolve()) for text in texts if text.name != "-" and Path(text.name).is_file()}
+    files = {
+        text.name: str(Path(text.name).resolve()) for text in texts if text.name != "-" and Path(text.name).is_file()
+    }
     rendered = [text.name for text in texts if text.name != "-" and text.name not in files]
     root, names = placed(files, str(Path.cwd())) if files else ("", {})
     folder = next((Path(name) for name in rendered if Path(name).is_dir()), None)
     if folder is not None:  # a kustomization: patches go on top of it
-        base, says = Path(os.path.relpath(folder, out / FIX)).as_posix(), [f"kubectl kustomize {shlex.quote(str(out / FIX))}"]
+        base, says = (
+            Path(os.path.relpath(folder, out / FIX)).as_posix(),
+            [f"kubectl kustomize {shlex.quote(str(out / FIX))}"],
+        )
     else:
         base, says = "rendered.yaml", _helm(texts, out)
     return Places(tuple(rendered), root, {**names, "-": STDIN}, base, says)
@@ -89,7 +94,11 @@ def how_to_apply(change: ChangeResult, folder: Path) -> list[str]:
         if f"+++ b/{STDIN}\n" in change.diff:
             out.append(f"  (the input came from standard input: save it as {STDIN} first)")
     if change.patches:
-        head = [line.removeprefix("# ") for line in change.patches["kustomization.yaml"].split("\n") if line.startswith("# ")]
+        head = [
+            line.removeprefix("# ")
+            for line in change.patches["kustomization.yaml"].split("\n")
+            if line.startswith("# ")
+        ]
         out.append(f"What was rendered is changed by the kustomization {shlex.quote(str(folder / FIX))}:")
         out += [f"  {line}" for line in head]
     return out

@@ -28,14 +28,30 @@ def faults(as_json: bool, system: str = "kubernetes") -> int:
     """List the faults of the simulated Kubernetes, or of a real etcd."""
     kinds: list[Kind[Any]] = list(catalog()) if system == "kubernetes" else list(etcd_catalog())
     if as_json:
-        click.echo(json.dumps([
-            {
-                "name": k.name, "summary": k.summary, "class": k.klass, "target": k.target, "planned": k.planned, "evidence": k.evidence,
-                "symbols": words_for(k, k.target) if system == "kubernetes" else list(SYMBOLS) if k.target == "member" else [],
-                "arguments": [{"name": one.name, "default": one.default, "is": one.words} for one in k.arguments],
-            }
-            for k in kinds
-        ], indent=2))  # fmt: skip
+        click.echo(
+            json.dumps(
+                [
+                    {
+                        "name": k.name,
+                        "summary": k.summary,
+                        "class": k.klass,
+                        "target": k.target,
+                        "planned": k.planned,
+                        "evidence": k.evidence,
+                        "symbols": words_for(k, k.target)
+                        if system == "kubernetes"
+                        else list(SYMBOLS)
+                        if k.target == "member"
+                        else [],
+                        "arguments": [
+                            {"name": one.name, "default": one.default, "is": one.words} for one in k.arguments
+                        ],
+                    }
+                    for k in kinds
+                ],
+                indent=2,
+            )
+        )
         return 0
     titles = ("fault", "target", "planned", "what happens", "evidence")
     _print(titles, [(k.name, k.target, "planned" if k.planned else "", k.summary, k.evidence) for k in kinds])
@@ -48,11 +64,19 @@ def properties(as_json: bool, config: Path | None = None) -> int:
     known = [*(property_of(one) for one in own), *CATALOG.values(), *ETCD.values()]
     if as_json:
         rows = [
-            {"id": p.id, "name": p.name, "claim": p.claim, "source": p.source, "guarantee": p.guarantee.value, "liveness": p.liveness}
+            {
+                "id": p.id,
+                "name": p.name,
+                "claim": p.claim,
+                "source": p.source,
+                "guarantee": p.guarantee.value,
+                "liveness": p.liveness,
+            }
             for p in known
         ]
         rows += [
-            {"id": r.id, "name": r.name, "claim": r.claim, "source": r.source, "guarantee": "always", "liveness": False} for r in RULES
+            {"id": r.id, "name": r.name, "claim": r.claim, "source": r.source, "guarantee": "always", "liveness": False}
+            for r in RULES
         ]
         click.echo(json.dumps(rows, indent=2))
         return 0

@@ -80,19 +80,30 @@ def _today(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Agai
 
 
 def _judged(outcome: Outcome, accepts: Sequence[Accept] = ()) -> Again:
-    found = sorted(remarked(outcome.violations, outcome.scenario.steps), key=lambda pair: (pair[1].severity.rank, pair[1].t))
+    found = sorted(
+        remarked(outcome.violations, outcome.scenario.steps), key=lambda pair: (pair[1].severity.rank, pair[1].t)
+    )
     accepted = [(prop, one) for prop, one in found if accepted_by(accepts, prop.id, one)]
     return Again(outcome.run, [one for one in found if one not in accepted], accepted, outcome.steps, outcome.virtual_s)
 
 
-def replay(file: Path, as_json: bool, save: Path | None, paths: Sequence[str] = (), options: Mapping[str, Any] = MappingProxyType({})) -> int:
+def replay(
+    file: Path,
+    as_json: bool,
+    save: Path | None,
+    paths: Sequence[str] = (),
+    options: Mapping[str, Any] = MappingProxyType({}),
+) -> int:
     """Run a scenario again, on today's files if there are ``paths``; exit 1 if it violates something of level error, 3 if that can't be told."""
     only_files(file)
     refuse(file, SCENARIO_FILE)
     if paths:
         again = _today(file, paths, options)
     elif names := given(options) if options else ():
-        raise InvalidScenario(f"{FLAGS[names[0]]} is for --with: a scenario holds its own objects and machines", hint="add --with PATH, or leave it out")
+        raise InvalidScenario(
+            f"{FLAGS[names[0]]} is for --with: a scenario holds its own objects and machines",
+            hint="add --with PATH, or leave it out",
+        )
     else:
         again = _again(file)
     if save is not None:
@@ -107,9 +118,14 @@ def replay(file: Path, as_json: bool, save: Path | None, paths: Sequence[str] = 
         code = ExitCode.VIOLATION
     if as_json:
         document = {
-            "digest": again.run.digest, "virtual_s": round(again.virtual_s, 3), "steps": again.steps,
-            "violations": [{"id": prop.id, "property": prop.name, **msgspec.to_builtins(violation)} for prop, violation in violations],
-        }  # fmt: skip
+            "digest": again.run.digest,
+            "virtual_s": round(again.virtual_s, 3),
+            "steps": again.steps,
+            "violations": [
+                {"id": prop.id, "property": prop.name, **msgspec.to_builtins(violation)}
+                for prop, violation in violations
+            ],
+        }
         sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
         return int(code)
     about = violations[0][1].object if violations else ""
@@ -123,7 +139,11 @@ def replay(file: Path, as_json: bool, save: Path | None, paths: Sequence[str] = 
     if not violations:
         click.echo("no violation" if not again.accepted else "no other violation")
     if idle:
-        click.echo(harmless(f"unknown: {_names(again.steps)} had no effect here, so nothing is known of it: `kchaos run` tries every target"))
+        click.echo(
+            harmless(
+                f"unknown: {_names(again.steps)} had no effect here, so nothing is known of it: `kchaos run` tries every target"
+            )
+        )
     click.echo(f"digest {again.run.digest}")
     return int(code)
 
@@ -174,7 +194,9 @@ def _story(path: Path) -> int:
         sentences = story(run)
     except (KeyError, TypeError, ValueError, AttributeError, IndexError) as error:
         raise InvalidScenario(
-            "the run's entries can't be understood", location=Location(str(path)), hint="the file was edited; run it again"
+            "the run's entries can't be understood",
+            location=Location(str(path)),
+            hint="the file was edited; run it again",
         ) from error
     for sentence in sentences:
         click.echo(harmless(sentence))

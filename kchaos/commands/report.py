@@ -33,14 +33,20 @@ def read_result(file: Path) -> Result:
         version = found.get("schema_version") if isinstance(found, dict) else None
         if version != SCHEMA_VERSION:
             raise InvalidScenario(
-                f"not a result of this version (schema_version {version})", location=where, hint="write one with kchaos run -o json"
+                f"not a result of this version (schema_version {version})",
+                location=where,
+                hint="write one with kchaos run -o json",
             )
         return msgspec.convert(found, Result)
     except (msgspec.DecodeError, msgspec.ValidationError) as error:
-        raise InvalidScenario(f"not a result: {error}", location=where, hint="write one with kchaos run -o json") from error
+        raise InvalidScenario(
+            f"not a result: {error}", location=where, hint="write one with kchaos run -o json"
+        ) from error
 
 
-def report(files: Sequence[Path], formats: str, out: Path | None, baseline: Path | None = None, before: Path | None = None) -> int:
+def report(
+    files: Sequence[Path], formats: str, out: Path | None, baseline: Path | None = None, before: Path | None = None
+) -> int:
     """Write the reports; return the exit code of a verdict that was made here, else 0."""
     wanted = parse(formats)
     results = [read_result(file) for file in files]
@@ -68,7 +74,11 @@ def report(files: Sequence[Path], formats: str, out: Path | None, baseline: Path
     except OSError as error:
         raise HarnessError(f"can't write to {folder}: {error.strerror}") from error
     if result.comparison is not None and before is not None:
-        click.echo(harmless(f"since {before}: {result.comparison.words()} ({result.comparison.verdict} then, {result.verdict} now)"))
+        click.echo(
+            harmless(
+                f"since {before}: {result.comparison.words()} ({result.comparison.verdict} then, {result.verdict} now)"
+            )
+        )
     if not judged:
         return 0
     click.echo(harmless(headline(result)))

@@ -29,7 +29,17 @@ from kchaos.engine.results.corpus import FOLDER as CORPUS
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result, with_replays
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.engine.support.output import FOLDER, UNFINISHED, Files, harmless, mute, name_of, unwritable, whole, write_all
+from kchaos.engine.support.output import (
+    FOLDER,
+    UNFINISHED,
+    Files,
+    harmless,
+    mute,
+    name_of,
+    unwritable,
+    whole,
+    write_all,
+)
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, listening
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.load import Loaded
@@ -42,9 +52,15 @@ class _Watch(Listener):
 
     def __init__(self, console: Console, quiet: bool, keep: Callable[[Known], None]) -> None:
         self._progress = Progress(
-            TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeElapsedColumn(), TextColumn("{task.fields[rate]}"),
-            console=console, transient=True, disable=quiet or not console.is_terminal,
-        )  # fmt: skip
+            TextColumn("{task.description}"),
+            BarColumn(),
+            MofNCompleteColumn(),
+            TimeElapsedColumn(),
+            TextColumn("{task.fields[rate]}"),
+            console=console,
+            transient=True,
+            disable=quiet or not console.is_terminal,
+        )
         self._task: Any = None
         self._began = time.monotonic()
         self._ran = 0
@@ -62,7 +78,9 @@ class _Watch(Listener):
             if line["status"] == "bit":
                 self._bit[line["name"]] = None
         rate = self._ran / max(1e-6, time.monotonic() - self._began)
-        self._progress.update(self._task, completed=self._ran, rate=f"{rate:.0f} examples/s, {len(self._bit)} sorts of faults bit")
+        self._progress.update(
+            self._task, completed=self._ran, rate=f"{rate:.0f} examples/s, {len(self._bit)} sorts of faults bit"
+        )
 
     def known(self, known: Known) -> None:
         heard: list[KeyboardInterrupt] = []
@@ -85,11 +103,17 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
     corpus = _corpus(options["corpus"], paths)
     kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
     question = asked._replace(
-        faults=options["faults"], budget=BudgetOption.of(options["budget"]), seed=options["seed"], fail_on=Severity(options["fail_on"]),
-        jobs=options["jobs"] or AUTO, command=_command(), corpus=kept, triggers=options["sweep"] == "triggers",
+        faults=options["faults"],
+        budget=BudgetOption.of(options["budget"]),
+        seed=options["seed"],
+        fail_on=Severity(options["fail_on"]),
+        jobs=options["jobs"] or AUTO,
+        command=_command(),
+        corpus=kept,
+        triggers=options["sweep"] == "triggers",
         shard=Shard.parse(options["shard"]),
         baseline=(str(options["baseline"]), read_result(options["baseline"])) if options["baseline"] else None,
-    )  # fmt: skip
+    )
     _fit_sweep(options)
     if options["sweep"] in ("writes", "stale"):
         from kchaos.commands.write_sweep import writes
@@ -165,8 +189,11 @@ def _forewarn(folder: Path, errors: Console) -> bool:
     if why := unwritable(folder):
         errors.print(
             f"warning: can't write to {harmless(folder)}: {why}; reports and replays will go to a temporary folder",
-            style="yellow", markup=False, highlight=False, soft_wrap=True,
-        )  # fmt: skip
+            style="yellow",
+            markup=False,
+            highlight=False,
+            soft_wrap=True,
+        )
     return not why
 
 
@@ -219,16 +246,26 @@ def _say_next(result: Result, folder: Path, can_fix: bool) -> None:
         lines = how_to_apply(result.change, folder)
     else:
         loud = can_fix and any(one.fails(Severity.WARNING) for one in result.findings)
-        lines = [f"What to change? This tries small edits, and shows the smallest that mends it: {result.command} --fix"] if loud else []
+        lines = (
+            [f"What to change? This tries small edits, and shows the smallest that mends it: {result.command} --fix"]
+            if loud
+            else []
+        )
     for line in lines:
         click.echo(harmless(line))
 
 
 def _fit_sweep(options: dict[str, Any]) -> None:
     """Refuse what a sweep would not heed: those over writes know no findings, and events are known only when all operations have run."""
-    refused = {"writes": ("baseline", "shard", "fix"), "stale": ("baseline", "shard", "fix"), "triggers": ("shard", "fix")}
+    refused = {
+        "writes": ("baseline", "shard", "fix"),
+        "stale": ("baseline", "shard", "fix"),
+        "triggers": ("shard", "fix"),
+    }
     if options["fix"] and options["shard"] is not None:
-        raise InvalidScenario("--fix is not for --shard: no part knows what the others find", hint="run it without --shard")
+        raise InvalidScenario(
+            "--fix is not for --shard: no part knows what the others find", hint="run it without --shard"
+        )
     for name in refused.get(options["sweep"], ()):
         if options[name] not in (None, False):
             raise InvalidScenario(f"--{name} is not for --sweep {options['sweep']}", hint="leave out one of the two")
@@ -243,7 +280,12 @@ def _report(name: str, result: Result, path: Path) -> None:
 
 
 def _write(
-    scenarios: Mapping[str, Scenario], replays: Mapping[str, Replay], result: Result, formats: tuple[str, ...], out: Path, unfinished: bool = False
+    scenarios: Mapping[str, Scenario],
+    replays: Mapping[str, Replay],
+    result: Result,
+    formats: tuple[str, ...],
+    out: Path,
+    unfinished: bool = False,
 ) -> tuple[Result, Path | None, list[str]]:
     """Write reports, scenarios and replays; return the result with their paths in it, the folder, and what went wrong.
 
@@ -254,7 +296,9 @@ def _write(
     def files_at(folder: Path) -> Files:
         nonlocal placed
         placed = with_replays(result, folder)
-        files: dict[str, Callable[[Path], object]] = {FORMATS[one].file: partial(_report, one, placed) for one in formats}
+        files: dict[str, Callable[[Path], object]] = {
+            FORMATS[one].file: partial(_report, one, placed) for one in formats
+        }
         if unfinished:
             files[UNFINISHED] = partial(_report, "json", placed)
         for name, scenario in scenarios.items():

@@ -46,7 +46,13 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
     violation = wanted.best(again.violations)
     assert violation is not None, "the shrinker returned what does not fail"
     click.echo(harmless(f"\n{violation.severity.value} {wanted.id} {violation.object}: {violation.summary}"))
-    early = " (interrupted: the smallest so far)" if found.stopped is not None else "" if found.finished else " (--tries ended the search)"
+    early = (
+        " (interrupted: the smallest so far)"
+        if found.stopped is not None
+        else ""
+        if found.finished
+        else " (--tries ended the search)"
+    )
     click.echo(harmless(f"{_sizes(scenario, found.scenario)} in {found.tried} tries{early}"))
     click.echo(harmless(f"the same again: {replay_command(str(where))}"))
     if found.stopped is not None:

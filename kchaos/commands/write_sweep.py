@@ -62,24 +62,37 @@ def writes(sort: str, question: Question, as_json: bool, quiet: bool) -> int:
     bad = any(row["findings"] for row in rows)
     idle = [f"{row['operation']} of {row['target']}" for row in rows if not row["cases"]]
     short = cut or not rows or bool(idle) or any(row["came_about"] < row["cases"] for row in rows)
-    verdict, code = ("fail", ExitCode.VIOLATION) if bad else ("unknown", ExitCode.UNKNOWN) if short else ("pass", ExitCode.PASS)
+    verdict, code = (
+        ("fail", ExitCode.VIOLATION) if bad else ("unknown", ExitCode.UNKNOWN) if short else ("pass", ExitCode.PASS)
+    )
     total = {key: sum(row[key] for row in rows) for key in ("writes", "cases", "came_about", "equal")}
     if as_json:
         document = {
-            "schema_version": 1, "sweep": sort, "verdict": verdict, "seed": question.seed, **total, "operations": rows, "complete": not cut,
-        }  # fmt: skip
+            "schema_version": 1,
+            "sweep": sort,
+            "verdict": verdict,
+            "seed": question.seed,
+            **total,
+            "operations": rows,
+            "complete": not cut,
+        }
         sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
         return int(code)
     click.echo(
         f"{verdict.upper()}: {SORTS[sort].title} each of {total['writes']} writes of {len(rows)} operations: {total['came_about']} of "
-        f"{total['cases']} came about, {total['equal']} ended as the undisturbed run did" + (" (cut short by the budget)" if cut else "")
+        f"{total['cases']} came about, {total['equal']} ended as the undisturbed run did"
+        + (" (cut short by the budget)" if cut else "")
     )
     if names == []:
         click.echo("no operation is chosen: name some, such as --faults rollout,drain")
     elif not rows:
         click.echo("no workload here can be rolled, scaled down or drained")
     for name in idle if not cut else ():
-        click.echo(visible(f"{name} brings about no write, so nothing is known: name operations, such as --faults rollout,drain"))
+        click.echo(
+            visible(
+                f"{name} brings about no write, so nothing is known: name operations, such as --faults rollout,drain"
+            )
+        )
     if not quiet:
         for row in rows:
             _show(row, SORTS[sort].noun)
@@ -106,17 +119,23 @@ def _row(do: str, target: str, found: list[CaseResult]) -> dict[str, Any]:
         "equal": sum(one.same for one in found),
         "findings": [
             {
-                "case": one.case.words, "steps": msgspec.to_builtins(one.case.steps), "other_end": list(one.differences),
-                "destroyed": list(one.destroyed), "violations": list(one.violations),
+                "case": one.case.words,
+                "steps": msgspec.to_builtins(one.case.steps),
+                "other_end": list(one.differences),
+                "destroyed": list(one.destroyed),
+                "violations": list(one.violations),
             }
-            for one in found if one.wrong
+            for one in found
+            if one.wrong
         ],
-    }  # fmt: skip
+    }
 
 
 def _show(row: dict[str, Any], noun: str) -> None:
     click.echo(
-        visible(f"  {row['operation']} of {row['target']}: {row['came_about']}/{row['cases']} {noun}, {row['equal']} equal end states")
+        visible(
+            f"  {row['operation']} of {row['target']}: {row['came_about']}/{row['cases']} {noun}, {row['equal']} equal end states"
+        )
     )
     for one in row["findings"][:SHOWN]:
         said = [f"another end: {', '.join(one['other_end'][:SHOWN])}"] if one["other_end"] else []

@@ -174,7 +174,13 @@ def assemble(question: Question, loaded: Loaded, context: Loaded, listener: List
     beside = [*machines.objects, *made, *(one.obj for one in context.manifests)]
     names = {one.id for one in loaded.manifests}
     declared = merged(question.settings.declared(), question.properties)
-    inputs = inputs_of(objects, [one for one in beside if object_id(one) not in names], question.settings, question.kubernetes, declared)
+    inputs = inputs_of(
+        objects,
+        [one for one in beside if object_id(one) not in names],
+        question.settings,
+        question.kubernetes,
+        declared,
+    )
     topology: dict[str, Any] = msgspec.to_builtins(machines.topology)
     system = build(topology, inputs)
     listener.loaded(loaded, machines)
@@ -212,15 +218,29 @@ def _tried(question: Question, listener: Listener) -> tuple[Prepared, Found, Var
         return Found(done, remarks(question, prepared, done), told_again(replayed, gone, done.examples), began)
 
     done = campaign(
-        system, booted, plan, seed=question.seed, budget=budget, jobs=question.jobs, progress=listener.ran, corpus=corpus, space=drawn,
-        shard=question.shard, keep=lambda done: listener.known(_known(question, variants, *_judged(question, prepared, found(done)))),
-    )  # fmt: skip
+        system,
+        booted,
+        plan,
+        seed=question.seed,
+        budget=budget,
+        jobs=question.jobs,
+        progress=listener.ran,
+        corpus=corpus,
+        space=drawn,
+        shard=question.shard,
+        keep=lambda done: listener.known(_known(question, variants, *_judged(question, prepared, found(done)))),
+    )
     return prepared, found(done), variants
 
 
 def _of_baseline(question: Question) -> list[Kept]:
     """Return what the baseline's findings took several steps for: the same of them are seldom tried twice, and what is gone may be mended."""
-    if question.baseline is None or question.only_corpus or not question.shard.whole or question.seed != question.baseline[1].seed:
+    if (
+        question.baseline is None
+        or question.only_corpus
+        or not question.shard.whole
+        or question.seed != question.baseline[1].seed
+    ):
         return []
     chosen = choose(question.faults, catalog()) if question.faults is not None else None
     return of_result(*question.baseline, chosen, [one.fingerprint for one in question.corpus])
@@ -229,7 +249,11 @@ def _of_baseline(question: Question) -> list[Kept]:
 def remarks(question: Question, prepared: Prepared, done: Done) -> list[Note]:
     """Return what is said of the input: by the loader, and by checks that know what ran."""
     loaded, context, _, system, booted = prepared
-    notes = [*loaded.notes, *context.notes, *checks(loaded, booted, [one.obj for one in context.manifests], question.settings.webhooks)]
+    notes = [
+        *loaded.notes,
+        *context.notes,
+        *checks(loaded, booted, [one.obj for one in context.manifests], question.settings.webhooks),
+    ]
     notes += ended(loaded, booted, met(done.examples))
     notes += idle(loaded, booted)
     notes += unfit_answers(question.settings, [*loaded.manifests, *context.manifests])
@@ -269,13 +293,18 @@ def _triggers(question: Question, system: System, booted: Boot) -> Sweep:
         for step in sweep(system, booted, names).singles
         if step.args["target"].startswith("StatefulSet/")
     ]
-    drains = [step for (step,) in sweep(system, booted, ["drain"]).level1[1:3]] if any(step.do == "drain" for step in steps) else []
+    drains = (
+        [step for (step,) in sweep(system, booted, ["drain"]).level1[1:3]]
+        if any(step.do == "drain" for step in steps)
+        else []
+    )
     two = [(drains[0], msgspec.structs.replace(drains[1], when=At(1.0)))] if len(drains) == 2 else []  # people do that
     return Sweep(
-        ((), *((step,) for step in steps), *two), (), triggers=True, at_events=None if chosen is None or (mine and not faults) else faults
+        ((), *((step,) for step in steps), *two),
+        (),
+        triggers=True,
+        at_events=None if chosen is None or (mine and not faults) else faults,
     )
-
-
 
 
 class NothingToRun(InvalidScenario):
@@ -284,7 +313,10 @@ class NothingToRun(InvalidScenario):
     def __init__(self, notes: Sequence[Note], names: Sequence[str]) -> None:
         self.notes = tuple(notes)
         where = names[0] if len(names) == 1 else f"{len(names)} files"
-        super().__init__(f"nothing to run: no Kubernetes object in {where}", hint="give YAML or JSON manifests, a chart or a kustomization")
+        super().__init__(
+            f"nothing to run: no Kubernetes object in {where}",
+            hint="give YAML or JSON manifests, a chart or a kustomization",
+        )
 
 
 def _conclude(question: Question, prepared: Prepared, found: Found, variants: Variants, listener: Listener) -> Answer:
@@ -303,13 +335,23 @@ def _conclude(question: Question, prepared: Prepared, found: Found, variants: Va
         rates = prepared.system.settings.get("rates", {})
         result = msgspec.structs.replace(result, timelines=timelines(told.findings, told.replays, rates))
         if stopped is None:
-            result = msgspec.structs.replace(result, flips=_flips(question, variants, shown, told, found, Verdict(result.verdict)))
+            result = msgspec.structs.replace(
+                result, flips=_flips(question, variants, shown, told, found, Verdict(result.verdict))
+            )
     except KeyboardInterrupt as stop:
         stopped = stop
     if stopped is not None:
         result = msgspec.structs.replace(result, examples=msgspec.structs.replace(result.examples, interrupted=True))
     result = _held_against(question, result)
-    return Answer(result, told.replays, told.corpus, prepared, done, done.terminated or isinstance(stopped, Terminated), told.scenarios)
+    return Answer(
+        result,
+        told.replays,
+        told.corpus,
+        prepared,
+        done,
+        done.terminated or isinstance(stopped, Terminated),
+        told.scenarios,
+    )
 
 
 def _judged(question: Question, prepared: Prepared, found: Found) -> tuple[list[Shown], Result]:
@@ -319,23 +361,45 @@ def _judged(question: Question, prepared: Prepared, found: Found) -> tuple[list[
     manifests = {one.id: one for one in loaded.manifests}
     accepts = question.settings.accept
     earlier = {one.fingerprint for one in question.baseline[1].findings} if question.baseline is not None else ()
-    shown = order(first_causes([*of_examples(done, manifests, accepts, system.properties), *of_notes(notes, accepts)]), earlier)
+    shown = order(
+        first_causes([*of_examples(done, manifests, accepts, system.properties), *of_notes(notes, accepts)]), earlier
+    )
     findings = tuple(one.finding for one in shown)
     unknown, reasons = _doubts(question, loaded, booted, done, notes, findings)
     if undecided := undecided_in(findings):
         unknown, reasons = True, [*reasons, *undecided]
     verdict = judge(findings, question.fail_on, unknown or not done.complete)
     return shown, Result(
-        verdict=verdict.value, exit_code=int(verdict.exit_code), reasons=tuple(dict.fromkeys(reasons)), fail_on=question.fail_on.value,
-        shard="" if question.shard.whole else str(question.shard), seed=question.seed, digest=done.digest(),
-        kubernetes=question.kubernetes, topology=machines.words, examples=counts(done),
-        objects=len(loaded.manifests) + len(loaded.custom), workloads=workloads(booted, done, manifests), findings=findings,
-        faults=faults(done), notes=tuple(NoteResult(rule=n.rule, level=n.level, file=n.file, line=n.line, message=n.message, hint=n.hint) for n in notes),
-        not_modelled=tuple(not_modelled(loaded, question.settings.webhooks)), assumptions=assumptions(system, booted, question.settings),
-        command=question.command, again=question.again, inputs=_inputs(question), coverage=coverage(done, question.shard), corpus=found.corpus,
-        matrix=matrix(done.examples, {kind.name: kind.klass for kind in catalog()}, [*system.properties, *CATALOG.values()]),
+        verdict=verdict.value,
+        exit_code=int(verdict.exit_code),
+        reasons=tuple(dict.fromkeys(reasons)),
+        fail_on=question.fail_on.value,
+        shard="" if question.shard.whole else str(question.shard),
+        seed=question.seed,
+        digest=done.digest(),
+        kubernetes=question.kubernetes,
+        topology=machines.words,
+        examples=counts(done),
+        objects=len(loaded.manifests) + len(loaded.custom),
+        workloads=workloads(booted, done, manifests),
+        findings=findings,
+        faults=faults(done),
+        notes=tuple(
+            NoteResult(rule=n.rule, level=n.level, file=n.file, line=n.line, message=n.message, hint=n.hint)
+            for n in notes
+        ),
+        not_modelled=tuple(not_modelled(loaded, question.settings.webhooks)),
+        assumptions=assumptions(system, booted, question.settings),
+        command=question.command,
+        again=question.again,
+        inputs=_inputs(question),
+        coverage=coverage(done, question.shard),
+        corpus=found.corpus,
+        matrix=matrix(
+            done.examples, {kind.name: kind.klass for kind in catalog()}, [*system.properties, *CATALOG.values()]
+        ),
         properties=own_properties(system.properties, done.examples),
-    )  # fmt: skip
+    )
 
 
 def _held_against(question: Question, result: Result) -> Result:
@@ -347,14 +411,18 @@ def _known(question: Question, variants: Variants, shown: Sequence[Shown], resul
     told = [(finding, example) for finding, example in shown if example is not None][:STORIES]
     scenarios = {name_of(finding): named(variants.whole(example.case), finding) for finding, example in told}
     findings = tuple(
-        msgspec.structs.replace(one, replay=f"{name_of(one)}{SUFFIX}") if name_of(one) in scenarios else one for one in result.findings
+        msgspec.structs.replace(one, replay=f"{name_of(one)}{SUFFIX}") if name_of(one) in scenarios else one
+        for one in result.findings
     )
     return Known(_held_against(question, msgspec.structs.replace(result, findings=findings)), scenarios)
 
 
 def _scenarios(told: Told) -> dict[str, dict[str, Any]]:
     """Return what showed each finding, without the input that the result's files have."""
-    found = {print_: msgspec.structs.replace(one.scenario, topology={}, inputs={}, name="") for print_, one in told.replays.items()}
+    found = {
+        print_: msgspec.structs.replace(one.scenario, topology={}, inputs={}, name="")
+        for print_, one in told.replays.items()
+    }
     return {
         print_: {"masters": told.replays[print_].scenario.topology.get("masters", 1), **msgspec.to_builtins(one)}
         for print_, one in found.items()
@@ -389,26 +457,39 @@ def _told(question: Question, variants: Variants, shown: Sequence[Shown], found:
     tries = TRIES if budget.examples is None else int(budget.examples * SHRINKING)
     until = found.began + budget.seconds * (1 + SHRINKING) if budget.seconds is not None else None
     return tell(
-        variants, shown, fail_on=question.fail_on, known=[one.fingerprint for one in question.corpus], tries=tries,
-        interrupted=interrupted, until=lambda: until is not None and time.monotonic() >= until, smaller=question.smaller,
-    )  # fmt: skip
+        variants,
+        shown,
+        fail_on=question.fail_on,
+        known=[one.fingerprint for one in question.corpus],
+        tries=tries,
+        interrupted=interrupted,
+        until=lambda: until is not None and time.monotonic() >= until,
+        smaller=question.smaller,
+    )
 
 
-def _flips(question: Question, variants: Variants, shown: Sequence[Shown], told: Told, found: Found, verdict: Verdict) -> Flips:
+def _flips(
+    question: Question, variants: Variants, shown: Sequence[Shown], told: Told, found: Found, verdict: Verdict
+) -> Flips:
     """Change assumptions, one at a time; it may take a tenth of the budget on top of it, after what shrinking may take."""
     budget, done = question.budget, found.done
     if done.interrupted:
         return Flips()
     until = found.began + budget.seconds * (1 + SHRINKING + SHARE) if budget.seconds is not None else None
     return flips(
-        deciding(shown, told, variants, done.examples, question.fail_on), verdict=verdict.value, fail_on=question.fail_on,
-        accepts=question.settings.accept, tries=tries_of(len(done.examples), budget.examples),
+        deciding(shown, told, variants, done.examples, question.fail_on),
+        verdict=verdict.value,
+        fail_on=question.fail_on,
+        accepts=question.settings.accept,
+        tries=tries_of(len(done.examples), budget.examples),
         until=lambda: until is not None and time.monotonic() >= until,
-    )  # fmt: skip
+    )
 
 
 def _inputs(question: Question) -> dict[str, str]:
     """Return the hash of each file that the answer follows from."""
     found = {text.name: hashlib.sha256(text.data).hexdigest() for text in (*question.texts, *question.context)}
     settings = question.settings
-    return {**found, settings.file: settings.sha256} if isinstance(settings, SettingsFile) and settings.sha256 else found
+    return (
+        {**found, settings.file: settings.sha256} if isinstance(settings, SettingsFile) and settings.sha256 else found
+    )

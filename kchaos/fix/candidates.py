@@ -30,14 +30,22 @@ OWN = "the user's own"
 
 TABLE: tuple[Row, ...] = (
     # a drain never ends
-    Row("KC203", r.budget_lets_one_go, K8S + "tasks/run-application/configure-pdb/#think-about-how-your-application-reacts-to-disruptions"),
+    Row(
+        "KC203",
+        r.budget_lets_one_go,
+        K8S + "tasks/run-application/configure-pdb/#think-about-how-your-application-reacts-to-disruptions",
+    ),
     Row("KC203", r.budget_and_replicas, K8S + "concepts/workloads/pods/disruptions/#pod-disruption-budgets"),
     Row("KC203", r.broken_pods_may_go, K8S + "tasks/run-application/configure-pdb/#unhealthy-pod-eviction-policy"),
     # nobody answers, or fewer than a quorum
     Row("KC202", r.rollout_keeps_pods, K8S + "concepts/workloads/controllers/deployment/#rolling-update-deployment"),
     Row("KC202", r.readiness, K8S + "concepts/configuration/liveness-readiness-startup-probes/"),
     Row("KC202", r.startup, K8S + "concepts/configuration/liveness-readiness-startup-probes/#startup-probe"),
-    Row("KC202", r.apart_not_together, K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity"),
+    Row(
+        "KC202",
+        r.apart_not_together,
+        K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity",
+    ),
     Row("KC202", r.not_pinned, K8S + "concepts/scheduling-eviction/assign-pod-node/#nodename"),
     Row("KC202", r.spread, K8S + "concepts/scheduling-eviction/topology-spread-constraints/"),
     Row("KC202", r.more_replicas, K8S + "concepts/workloads/pods/disruptions/#dealing-with-disruptions"),
@@ -45,7 +53,11 @@ TABLE: tuple[Row, ...] = (
     Row("KC202", r.shared_volume, K8S + "concepts/storage/persistent-volumes/#access-modes"),
     Row("KC201", r.shared_volume, K8S + "concepts/storage/persistent-volumes/#access-modes"),
     # a pod finds no node
-    Row("KC201", r.apart_if_possible, K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity"),
+    Row(
+        "KC201",
+        r.apart_if_possible,
+        K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity",
+    ),
     Row("KC201", r.spread_if_possible, K8S + "concepts/scheduling-eviction/topology-spread-constraints/"),
     # requests are lost when people do what they mean to do
     Row("KC205", r.rollout_keeps_pods, K8S + "concepts/workloads/controllers/deployment/#rolling-update-deployment"),
@@ -56,7 +68,11 @@ TABLE: tuple[Row, ...] = (
     Row("KC204", r.room_in_quota, K8S + "concepts/policy/resource-quotas/"),
     Row("KC204", r.one_goes_first, K8S + "concepts/workloads/controllers/deployment/#rolling-update-deployment"),
     Row("KC204", r.recreate, K8S + "concepts/workloads/controllers/deployment/#recreate-deployment"),
-    Row("KC204", r.apart_if_possible, K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity"),
+    Row(
+        "KC204",
+        r.apart_if_possible,
+        K8S + "concepts/scheduling-eviction/assign-pod-node/#inter-pod-affinity-and-anti-affinity",
+    ),
     Row("KC204", r.spread_if_possible, K8S + "concepts/scheduling-eviction/topology-spread-constraints/"),
     # a database loses its data with its pod
     Row("KC213", kept_on_a_volume, K8S + "concepts/storage/persistent-volumes/"),
@@ -80,7 +96,9 @@ def options(weakness: Weakness, scene: Scene) -> list[Option]:
     for row in TABLE:
         if row.rule != rule:
             continue
-        for subject in scene.subjects(weakness):  # where several stand behind one Service, all of them are changed alike
+        for subject in scene.subjects(
+            weakness
+        ):  # where several stand behind one Service, all of them are changed alike
             for one in row.make(subject, weakness, scene):
                 before = found.get(one.name)
                 found[one.name] = one if before is None else one._replace(edits=(*before.edits, *one.edits))

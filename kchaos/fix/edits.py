@@ -97,7 +97,11 @@ def _change(tree: Any, path: FieldPath, edit: Edit) -> Any:
     if isinstance(head, int):
         if not isinstance(tree, list) or head >= len(tree):
             raise EditRefused(f"there is no item {head} in the list")
-        return [_change(one, rest, edit) if i == head else one for i, one in enumerate(tree)] if rest else _item(tree, head, edit)
+        return (
+            [_change(one, rest, edit) if i == head else one for i, one in enumerate(tree)]
+            if rest
+            else _item(tree, head, edit)
+        )
     if tree is None:
         tree = {}
     if not isinstance(tree, dict):

@@ -63,7 +63,9 @@ class Draft(NamedTuple):
     namespace: str = "default"
 
     @classmethod
-    def of(cls, manifests: Sequence[Manifest], texts: Sequence[Text], rendered: Collection[str], namespace: str = "default") -> Draft:
+    def of(
+        cls, manifests: Sequence[Manifest], texts: Sequence[Text], rendered: Collection[str], namespace: str = "default"
+    ) -> Draft:
         """Return the draft of what was loaded; texts that are ``rendered`` from something else are never written."""
         found: dict[str, str] = {}
         closed: list[str] = []
@@ -75,7 +77,9 @@ class Draft(NamedTuple):
             else:
                 found[text.name] = decoded
         held = {name: _readable(text) for name, text in found.items()}
-        marks = {name: {one.node.start_mark.index: place for place, one in enumerate(some)} for name, some in held.items()}
+        marks = {
+            name: {one.node.start_mark.index: place for place, one in enumerate(some)} for name, some in held.items()
+        }
         ordinals: dict[str, int] = {}
         for one in manifests:
             place = marks.get(one.file, {}).get(one.node.start_mark.index)
@@ -94,7 +98,10 @@ class Draft(NamedTuple):
 
     def written(self, texts: Sequence[Text]) -> list[Text]:
         """Return the texts of a question as they are with the edits."""
-        return [text._replace(data=encoded(self.texts[text.name], text.data)) if text.name in self.texts else text for text in texts]
+        return [
+            text._replace(data=encoded(self.texts[text.name], text.data)) if text.name in self.texts else text
+            for text in texts
+        ]
 
     def _with(self, edit: Edit) -> Draft:
         manifest = self.objects.get(edit.object)
@@ -143,11 +150,15 @@ def _cut(file: str, text: str, place: int, edit: Edit) -> str:
     except EditRefused:
         same = False
     if not same:
-        raise EditRefused(f"{file} can't be edited there: an anchor, a merge key or its layout would change more than is meant")
+        raise EditRefused(
+            f"{file} can't be edited there: an anchor, a merge key or its layout would change more than is meant"
+        )
     return after
 
 
-def _copies(declared: Mapping[str, tuple[str, int]], held: Mapping[str, Sequence[_Root]]) -> dict[str, tuple[tuple[str, int], ...]]:
+def _copies(
+    declared: Mapping[str, tuple[str, int]], held: Mapping[str, Sequence[_Root]]
+) -> dict[str, tuple[tuple[str, int], ...]]:
     """Return where objects are declared with the same words once more."""
     places: dict[str, list[tuple[str, int]]] = {}
     for name, some in held.items():

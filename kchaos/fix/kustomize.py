@@ -41,7 +41,13 @@ def _between(old: Any, new: Any, struct: str) -> Obj:
         kind = field.type.lstrip("*") if field is not None else ""
         if isinstance(before, dict) and isinstance(value, dict):
             out[key] = _between(before, value, kind.removesuffix("{}") if kind.endswith("{}") else "")
-        elif isinstance(before, list) and isinstance(value, list) and field is not None and field.merge_key and "merge" in field.strategy:
+        elif (
+            isinstance(before, list)
+            and isinstance(value, list)
+            and field is not None
+            and field.merge_key
+            and "merge" in field.strategy
+        ):
             out[key] = _items(before, value, field.merge_key, kind[2:].lstrip("*").removesuffix("{}"))
         else:
             out[key] = value
@@ -68,7 +74,9 @@ def refuse_unpatchable(before: Draft, after: Draft) -> None:
             strategic_patch(before.objects[ident].obj, after.objects[ident].obj)
 
 
-def kustomization(before: Draft, after: Draft, edits: Sequence[Edit], base: str, says: Sequence[str] = ()) -> dict[str, str]:
+def kustomization(
+    before: Draft, after: Draft, edits: Sequence[Edit], base: str, says: Sequence[str] = ()
+) -> dict[str, str]:
     """Return the files of a kustomization over ``base`` with some edits of rendered objects; ``says``: how to use it."""
     files: dict[str, str] = {}
     added = [name for name in after.objects if name not in before.objects]
@@ -96,7 +104,11 @@ def _names(manifest: Manifest) -> Obj:
 
 def _file(obj: Obj) -> str:
     space = obj["metadata"].get("namespace")
-    words = "-".join(str(part) for part in (obj["kind"].lower(), space if space != "default" else None, obj["metadata"]["name"]) if part)
+    words = "-".join(
+        str(part)
+        for part in (obj["kind"].lower(), space if space != "default" else None, obj["metadata"]["name"])
+        if part
+    )
     return re.sub(r"[^a-z0-9.-]+", "-", words.lower()) + ".yaml"
 
 

@@ -26,7 +26,9 @@ from kchaos.scenario import At, Step
 AFTER_S = 240.0
 """An operator has seen what is wrong and acts so long after the fault; a bad template is undone after two minutes."""
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
-LOST = faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE) & {kind.name for kind in catalog() if kind.target == "node"}
+LOST = faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE) & {
+    kind.name for kind in catalog() if kind.target == "node"
+}
 
 
 class Remedy(NamedTuple):
@@ -62,7 +64,9 @@ def _broken_pods(weakness: Weakness, case: Case, run: Run) -> Iterator[Remedy]:
         view.apply(entry)
     space = weakness.object.split("/")[1]
     mine = [
-        key for key, pod in sorted(view.table("pods").items()) if not ready(pod) and not terminating(pod) and _owner(pod) == weakness.object
+        key
+        for key, pod in sorted(view.table("pods").items())
+        if not ready(pod) and not terminating(pod) and _owner(pod) == weakness.object
     ]
     names = [key.partition("/")[2] for key in mine]
     if names:
@@ -74,7 +78,11 @@ def _broken_pods(weakness: Weakness, case: Case, run: Run) -> Iterator[Remedy]:
 
 
 TABLE: tuple[tuple[str, Make, str], ...] = (
-    ("KC202", _node_is_gone, "https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown"),
+    (
+        "KC202",
+        _node_is_gone,
+        "https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown",
+    ),
     ("KC204", _broken_pods, "https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/#forced-rollback"),
 )
 """Rule, remedy, source."""
@@ -103,20 +111,32 @@ def commands(lab: Lab, attempt: Attempt) -> Iterator[CommandResult]:
                     break
 
 
-def _tried(lab: Lab, variants: Variants, attempt: Attempt, weakness: Weakness, case: Case, make: Make) -> CommandResult | None:
+def _tried(
+    lab: Lab, variants: Variants, attempt: Attempt, weakness: Weakness, case: Case, make: Make
+) -> CommandResult | None:
     before = _run(lab, variants, case)
     for remedy in make(weakness, case, before.run):
         scenario = msgspec.structs.replace(case.scenario, steps=(*case.scenario.steps, *remedy.steps))
         after = _run(lab, variants, case._replace(scenario=scenario))
         wanted = attempt.prepared.booted.ready_before.get(weakness.object, 0)
         serves = serves_again_s(after.run, weakness.object, wanted, AFTER_S)
-        still = any(prop.id == weakness.rule and (one.root or one.object) == weakness.root for prop, one in after.violations)
+        still = any(
+            prop.id == weakness.rule and (one.root or one.object) == weakness.root for prop, one in after.violations
+        )
         alone = serves_again_s(before.run, weakness.object, wanted, AFTER_S)
-        if serves is not None and alone is None and (not still or weakness.rule == "KC202"):  # an outage that ends is still one
+        if (
+            serves is not None and alone is None and (not still or weakness.rule == "KC202")
+        ):  # an outage that ends is still one
             return CommandResult(
-                finding=weakness.fingerprint, rule=weakness.rule, object=weakness.object, fault=call_of(case.scenario.steps[0]),
-                commands=remedy.commands, after_s=AFTER_S, serves_s=round(serves, 1), says=remedy.says,
-            )  # fmt: skip
+                finding=weakness.fingerprint,
+                rule=weakness.rule,
+                object=weakness.object,
+                fault=call_of(case.scenario.steps[0]),
+                commands=remedy.commands,
+                after_s=AFTER_S,
+                serves_s=round(serves, 1),
+                says=remedy.says,
+            )
     return None
 
 

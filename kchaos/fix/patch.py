@@ -20,14 +20,22 @@ def unified(before: bytes, after: bytes, name: str) -> bytes:
     label = name.encode("utf-8", "surrogateescape")
     tail = b"\t" if b" " in label else b""  # GNU patch and git end a name with spaces at a tab
     rows = difflib.diff_bytes(
-        difflib.unified_diff, _rows(before), _rows(after), b"a/" + label + tail, b"b/" + label + tail, n=CONTEXT, lineterm=b"\n"
+        difflib.unified_diff,
+        _rows(before),
+        _rows(after),
+        b"a/" + label + tail,
+        b"b/" + label + tail,
+        n=CONTEXT,
+        lineterm=b"\n",
     )
     return b"".join(row if row.endswith(b"\n") else row + b"\n" + MISSING_END + b"\n" for row in rows)
 
 
 def _rows(data: bytes) -> list[bytes]:
     """Return lines with their ends; only a line feed ends one, as git sees it."""
-    return [row + b"\n" for row in data.split(b"\n")[:-1]] + ([data.rpartition(b"\n")[2]] if data and not data.endswith(b"\n") else [])
+    return [row + b"\n" for row in data.split(b"\n")[:-1]] + (
+        [data.rpartition(b"\n")[2]] if data and not data.endswith(b"\n") else []
+    )
 
 
 def changed_lines(diff: bytes) -> int:

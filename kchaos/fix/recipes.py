@@ -9,7 +9,17 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kchaos.fix.edits import Edit, Op, at
-from kchaos.fix.weakness import WORKLOADS, Option, Scene, Weakness, containers, handler_of, labels_of, own_selector, pod_path
+from kchaos.fix.weakness import (
+    WORKLOADS,
+    Option,
+    Scene,
+    Weakness,
+    containers,
+    handler_of,
+    labels_of,
+    own_selector,
+    pod_path,
+)
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.selectors import compile_selector
@@ -77,7 +87,9 @@ def broken_pods_may_go(subject: str, weakness: Weakness, scene: Scene) -> Iterat
     """Let pods that are not ready be evicted whatever the budget says."""
     for ident, budget in scene.budgets(subject):
         if get(budget, "spec", "unhealthyPodEvictionPolicy") != "AlwaysAllow":
-            yield Option("the budget lets broken pods go", (_set(ident, ("spec", "unhealthyPodEvictionPolicy"), "AlwaysAllow"),))
+            yield Option(
+                "the budget lets broken pods go", (_set(ident, ("spec", "unhealthyPodEvictionPolicy"), "AlwaysAllow"),)
+            )
 
 
 def budget_keeps_others(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
@@ -131,11 +143,17 @@ def rollout_keeps_pods(subject: str, weakness: Weakness, scene: Scene) -> Iterat
     if obj["kind"] == "DaemonSet":
         value = get(obj, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable", default=1)
         if value != 1:
-            yield Option("one pod at a time", (_set(subject, ("spec", "updateStrategy", "rollingUpdate", "maxUnavailable"), 1),))
+            yield Option(
+                "one pod at a time", (_set(subject, ("spec", "updateStrategy", "rollingUpdate", "maxUnavailable"), 1),)
+            )
     if obj["kind"] != "Deployment" or scene.claim(subject):
         return
     if get(obj, *STRATEGY, "type") == "Recreate":
-        yield Option("a rolling update", (_set(subject, (*STRATEGY, "type"), "RollingUpdate"),), "that two versions never run at once")
+        yield Option(
+            "a rolling update",
+            (_set(subject, (*STRATEGY, "type"), "RollingUpdate"),),
+            "that two versions never run at once",
+        )
         return
     value, surge = get(obj, *ROLLING, "maxUnavailable", default="25%"), get(obj, *ROLLING, "maxSurge", default="25%")
     if scaled(value, _replicas(subject, scene), False) > 0:
@@ -148,7 +166,11 @@ def rollout_keeps_pods(subject: str, weakness: Weakness, scene: Scene) -> Iterat
 def one_goes_first(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Let a rollout take one pod before it makes a new one, where there is no room for both."""
     obj = scene.obj(subject)
-    if obj is not None and obj["kind"] == "Deployment" and get(obj, *STRATEGY, "type", default="RollingUpdate") == "RollingUpdate":
+    if (
+        obj is not None
+        and obj["kind"] == "Deployment"
+        and get(obj, *STRATEGY, "type", default="RollingUpdate") == "RollingUpdate"
+    ):
         edits = (_set(subject, (*ROLLING, "maxUnavailable"), 1), _set(subject, (*ROLLING, "maxSurge"), 0))
         yield Option("a rollout takes one pod first", edits, "one pod less while a rollout runs")
 
@@ -156,9 +178,16 @@ def one_goes_first(subject: str, weakness: Weakness, scene: Scene) -> Iterator[O
 def recreate(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Let a rollout end the old pod first, where both want a volume that only one can have."""
     obj = scene.obj(subject)
-    if obj is None or obj["kind"] != "Deployment" or not scene.claim(subject) or get(obj, *STRATEGY, "type") == "Recreate":
+    if (
+        obj is None
+        or obj["kind"] != "Deployment"
+        or not scene.claim(subject)
+        or get(obj, *STRATEGY, "type") == "Recreate"
+    ):
         return
-    without = (Edit(Op.REMOVE, subject, ROLLING),) if get(obj, *ROLLING) is not None and get(obj, *STRATEGY, "type") else ()
+    without = (
+        (Edit(Op.REMOVE, subject, ROLLING),) if get(obj, *ROLLING) is not None and get(obj, *STRATEGY, "type") else ()
+    )
     if get(obj, *STRATEGY) is not None and get(obj, *STRATEGY, "type") is None:
         yield Option("the old pod goes first", (_set(subject, STRATEGY, {"type": "Recreate"}),))
     else:
@@ -213,7 +242,9 @@ def not_pinned(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Optio
         return
     base = pod_path(obj)
     if get(obj, *base, "nodeName"):
-        yield Option("any node may take it", (Edit(Op.REMOVE, subject, (*base, "nodeName")),), "the node that it is pinned to")
+        yield Option(
+            "any node may take it", (Edit(Op.REMOVE, subject, (*base, "nodeName")),), "the node that it is pinned to"
+        )
     pins = get(obj, *base, "nodeSelector", default={})
     if HOSTNAME in pins:
         path = (*base, "nodeSelector") if len(pins) == 1 else (*base, "nodeSelector", HOSTNAME)
@@ -232,7 +263,9 @@ def spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     ):
         return
     for key, words in (
-        ((ZONE, "zones"), (HOSTNAME, "nodes")) if "zone-power-loss" in weakness.faults else ((HOSTNAME, "nodes"), (ZONE, "zones"))
+        ((ZONE, "zones"), (HOSTNAME, "nodes"))
+        if "zone-power-loss" in weakness.faults
+        else ((HOSTNAME, "nodes"), (ZONE, "zones"))
     ):
         if not _together(obj, key) and (edit := _spread(subject, obj, key)):
             yield Option(f"pods spread over {words}", (edit,), "", ZONE_LABELS if key == ZONE else "")
@@ -240,7 +273,9 @@ def spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
 
 def _together(obj: Obj, key: str) -> bool:
     """Tell whether pods must stand together in one ``key``, so that they can't be spread over several."""
-    return any(_own(obj, term) and term.get("topologyKey") in (key, HOSTNAME) for term in _affinity(obj, "podAffinity")[1])
+    return any(
+        _own(obj, term) and term.get("topologyKey") in (key, HOSTNAME) for term in _affinity(obj, "podAffinity")[1]
+    )
 
 
 def _spread(subject: str, obj: Obj, key: str) -> Edit | None:
@@ -250,7 +285,12 @@ def _spread(subject: str, obj: Obj, key: str) -> Edit | None:
             if one.get("whenUnsatisfiable") == "ScheduleAnyway":
                 return _set(subject, (*path, index, "whenUnsatisfiable"), "DoNotSchedule")
             return _set(subject, (*path, index, "maxSkew"), 1) if one.get("maxSkew", 1) > 1 else None
-    constraint = {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": own_selector(obj)}
+    constraint = {
+        "maxSkew": 1,
+        "topologyKey": key,
+        "whenUnsatisfiable": "DoNotSchedule",
+        "labelSelector": own_selector(obj),
+    }
     return Edit(Op.APPEND, subject, path, constraint)
 
 
@@ -286,31 +326,49 @@ def spread_if_possible(subject: str, weakness: Weakness, scene: Scene) -> Iterat
 def _database(subject: str, scene: Scene) -> bool:
     """Tell whether a second pod of a workload would be a second database, with other data."""
     obj, space = scene.obj(subject), subject.split("/")[1]
-    configs = {ident.split("/")[2]: one.get("data") or {} for ident, one in scene.of_kind("ConfigMap") if ident.split("/")[1] == space}
+    configs = {
+        ident.split("/")[2]: one.get("data") or {}
+        for ident, one in scene.of_kind("ConfigMap")
+        if ident.split("/")[1] == space
+    }
     return obj is not None and any(one.single for one in stores(obj, configs))
 
 
 def more_replicas(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Run a second pod, where that is a second pod of the same thing."""
     obj = scene.obj(subject)
-    if obj is None or obj["kind"] not in ("Deployment", "ReplicaSet", "ReplicationController") or _replicas(subject, scene) != 1:
+    if (
+        obj is None
+        or obj["kind"] not in ("Deployment", "ReplicaSet", "ReplicationController")
+        or _replicas(subject, scene) != 1
+    ):
         return
     if weakness.root == TOO_EARLY or _database(subject, scene) or scene.claim(subject) or scene.node_data(subject):
         return
     if not (edits := _with_replicas(subject, 2, scene)):
         return
     asked = any(subject in behind for behind in scene.backing.values())
-    needs = "" if asked else f"that two of {subject.rpartition('/')[2]} may work side by side: no Service sends them requests"
+    needs = (
+        ""
+        if asked
+        else f"that two of {subject.rpartition('/')[2]} may work side by side: no Service sends them requests"
+    )
     yield Option("two replicas", edits, "", needs)
     for key, words in ((HOSTNAME, "nodes"), (ZONE, "zones")):
         if edit := _spread(subject, obj, key):
-            yield Option(f"two replicas spread over {words}", (*edits, edit), "", _all(needs, ZONE_LABELS if key == ZONE else ""))
+            yield Option(
+                f"two replicas spread over {words}", (*edits, edit), "", _all(needs, ZONE_LABELS if key == ZONE else "")
+            )
 
 
 def replicas_to_spare(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Run one or two pods more than there are, where there are several already and they keep no data of their own."""
     obj = scene.obj(subject)
-    if obj is None or obj["kind"] not in ("Deployment", "ReplicaSet", "ReplicationController") or (now := _replicas(subject, scene)) < 2:
+    if (
+        obj is None
+        or obj["kind"] not in ("Deployment", "ReplicaSet", "ReplicationController")
+        or (now := _replicas(subject, scene)) < 2
+    ):
         return
     if _database(subject, scene) or scene.claim(subject) or scene.node_data(subject):
         return
@@ -331,10 +389,15 @@ def shared_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Op
         edits.append(Edit(Op.REMOVE, subject, STRATEGY))
         gives_up = "that one pod at a time writes"
     yield Option("pods that share the volume", tuple(edits), gives_up, NEEDS_SHARED)
-    for key, words in ((ZONE, "zones"), (HOSTNAME, "nodes")):  # claims that are bound late bring pods that come together to one node
+    for key, words in (
+        (ZONE, "zones"),
+        (HOSTNAME, "nodes"),
+    ):  # claims that are bound late bring pods that come together to one node
         if edit := _spread(subject, obj, key):
             labels = ZONE_LABELS if key == ZONE else ""
-            yield Option(f"pods that share the volume, spread over {words}", (*edits, edit), gives_up, _all(NEEDS_SHARED, labels))
+            yield Option(
+                f"pods that share the volume, spread over {words}", (*edits, edit), gives_up, _all(NEEDS_SHARED, labels)
+            )
 
 
 # -- probes and hooks ----------------------------------------------------------------------------------------------------
@@ -343,7 +406,9 @@ def shared_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Op
 def readiness(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Ask containers whether they answer before they are sent requests: as their other probes do, else by connecting."""
     obj = scene.obj(subject)
-    if obj is None or (weakness.rule == "KC202" and weakness.root != TOO_EARLY and not set(weakness.faults) & faults_with(Trait.ROLLS)):
+    if obj is None or (
+        weakness.rule == "KC202" and weakness.root != TOO_EARLY and not set(weakness.faults) & faults_with(Trait.ROLLS)
+    ):
         return  # nothing new comes up too early
     edits = _readiness(subject, obj)
     if edits:
@@ -383,7 +448,11 @@ def _sleep(seconds: int, kubernetes: str) -> Obj:
 
 
 def _hook_needs(edits: Sequence[Edit]) -> str:
-    return A_SLEEP if any(isinstance(edit.value, dict) and "exec" in edit.value for edit in edits if edit.path[-1] == "preStop") else ""
+    return (
+        A_SLEEP
+        if any(isinstance(edit.value, dict) and "exec" in edit.value for edit in edits if edit.path[-1] == "preStop")
+        else ""
+    )
 
 
 def _leaving(subject: str, weakness: Weakness, scene: Scene) -> Iterator[tuple[str, list[Edit]]]:

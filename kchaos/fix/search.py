@@ -178,7 +178,11 @@ class Search:
         """Choose the picks that helped: their weakness is gone, and nothing is worse than what it was."""
         shown = {one.key for one in seen}
         for pick in picks:
-            worse = [one for one in seen if one.severity.rank < pick.weakness.severity.rank and _about(one, pick, scene) and self._new(one)]
+            worse = [
+                one
+                for one in seen
+                if one.severity.rank < pick.weakness.severity.rank and _about(one, pick, scene) and self._new(one)
+            ]
             if pick.weakness.key in shown or worse:
                 self._fail(pick)
             else:
@@ -209,7 +213,9 @@ class Search:
                 continue  # other edits stand on these
             needed = [edit for edit in group if any(name in missed for name in self._about(edit))]
             kept = [edit for edit in kept if edit not in group or edit in needed]
-            alone += needed if len(needed) > 1 else []  # one may be missed only because another is away: a webhook stops its own pods
+            alone += (
+                needed if len(needed) > 1 else []
+            )  # one may be missed only because another is away: a webhook stops its own pods
         if len(kept) < len(edits):
             attempt = self._level1(self._base.draft.with_edits(kept))
             if _harm(attempt) <= _harm(self._best):
@@ -217,7 +223,9 @@ class Search:
 
     def _about(self, edit: Edit) -> list[str]:
         """Return what an edit is for."""
-        return [name for pick in self._best_picks if edit in pick.option.edits for name in (*pick.subjects, edit.object)]
+        return [
+            name for pick in self._best_picks if edit in pick.option.edits for name in (*pick.subjects, edit.object)
+        ]
 
     def _apart(self, edits: Sequence[Edit]) -> list[Edit]:
         """Return edits of which each is for something else: they can be left out at once, and told apart."""
@@ -273,7 +281,11 @@ def settled(edits: Sequence[Edit], before: Draft) -> list[Edit]:
     """Return edits without those that a later one takes back, and without that one where the user's files had nothing there."""
     out: list[Edit] = []
     for edit in edits:
-        back = [one for one in out if one.object == edit.object and one.path[: len(edit.path)] == edit.path] if edit.op is Op.REMOVE else []
+        back = (
+            [one for one in out if one.object == edit.object and one.path[: len(edit.path)] == edit.path]
+            if edit.op is Op.REMOVE
+            else []
+        )
         if back and at(before.objects[edit.object].obj, edit.path) is None:
             out = [one for one in out if one not in back]
         else:
@@ -311,7 +323,7 @@ def _refusals(prepared: Prepared, base: Prepared, picks: Sequence[Pick]) -> list
     before = [object_id(one.obj) for one in base.booted.refused]
     now = [name for one in prepared.booted.refused if (name := object_id(one.obj)) not in before]
     return [
-        pick for pick in picks if any(edit.object in now or (edit.op is Op.ADD and object_id(edit.value) in now) for edit in pick.option.edits)
+        pick
+        for pick in picks
+        if any(edit.object in now or (edit.op is Op.ADD and object_id(edit.value) in now) for edit in pick.option.edits)
     ]
-
-

@@ -46,7 +46,9 @@ class Places(NamedTuple):
     says: Sequence[str] = ()
 
 
-def suggest(question: Question, answer: Answer, places: Places, tick: Callable[[int], None] = lambda count: None) -> ChangeResult:
+def suggest(
+    question: Question, answer: Answer, places: Places, tick: Callable[[int], None] = lambda count: None
+) -> ChangeResult:
     """Search what to change. ``tick`` is told how many examples ran."""
     budget = question.budget
     meter = Meter(budget.examples, min(SECONDS, budget.seconds if budget.seconds is not None else math.inf), tick)
@@ -71,7 +73,9 @@ def suggest(question: Question, answer: Answer, places: Places, tick: Callable[[
         result = msgspec.structs.replace(result, doubts=tuple(answer.result.reasons))
     if found.best is not base:
         result = msgspec.structs.replace(result, **_changed(question, base, found, places))
-    return msgspec.structs.replace(result, commands=tuple(operated), stopped=stopped, terminated=terminated, examples=meter.examples)
+    return msgspec.structs.replace(
+        result, commands=tuple(operated), stopped=stopped, terminated=terminated, examples=meter.examples
+    )
 
 
 def _left(base: Attempt, found: Outcome, lab: Lab, question: Question) -> ChangeResult:
@@ -79,22 +83,37 @@ def _left(base: Attempt, found: Outcome, lab: Lab, question: Question) -> Change
     best = found.best
     advice = {one.fingerprint: one.advice for one in best.findings}
     words = [
-        f"{one.rule} {one.object}: {one.summary}{_why_no_more(one, best.draft) or _by_hand(advice.get(one.fingerprint, ''))}" for one in best.weak
+        f"{one.rule} {one.object}: {one.summary}{_why_no_more(one, best.draft) or _by_hand(advice.get(one.fingerprint, ''))}"
+        for one in best.weak
     ]
-    words += [f"{one.id} {one.object}: {one.summary}{_by_hand(one.advice)}" for one in best.findings if not one.examples]
+    words += [
+        f"{one.id} {one.object}: {one.summary}{_by_hand(one.advice)}" for one in best.findings if not one.examples
+    ]
     more = [f"and {len(words) - LEFT} more"] if len(words) > LEFT else []
     still = {one.fingerprint for one in best.findings}
     mended = tuple(one.fingerprint for one in base.findings if one.fingerprint not in still)
     return ChangeResult(
-        passes=not best.fails(question.fail_on), before=base.score, after=best.score, mended=mended, left=(*words[:LEFT], *more),
-        mends=_gone(base, best), brings=_gone(best, base),
-        tried=found.tried, refused=found.refused,
-    )  # fmt: skip
+        passes=not best.fails(question.fail_on),
+        before=base.score,
+        after=best.score,
+        mended=mended,
+        left=(*words[:LEFT], *more),
+        mends=_gone(base, best),
+        brings=_gone(best, base),
+        tried=found.tried,
+        refused=found.refused,
+    )
 
 
 def _gone(before: Attempt, after: Attempt) -> tuple[str, ...]:
     """Return the rules that one attempt breaks and the other does not, each with its object."""
-    there, left = ([*((one.rule, one.object) for one in some.weak), *((one.id, one.object) for one in some.findings if not one.examples)] for some in (before, after))
+    there, left = (
+        [
+            *((one.rule, one.object) for one in some.weak),
+            *((one.id, one.object) for one in some.findings if not one.examples),
+        ]
+        for some in (before, after)
+    )
     return tuple(f"{rule} of {name}" for rule, name in dict.fromkeys(there) if (rule, name) not in left)
 
 
@@ -128,16 +147,23 @@ def _changed(question: Question, base: Attempt, found: Outcome, places: Places) 
     rendered = [edit for edit in draft.edits if draft.objects[edit.object].file not in draft.texts]
     options = [pick.option for pick in found.picks if any(edit in draft.edits for edit in pick.option.edits)]
     level1 = best.done.examples
-    clean = [one for one in level1 if not any(violation.severity is not Severity.INFO for _, violation in one.violations)]
+    clean = [
+        one for one in level1 if not any(violation.severity is not Severity.INFO for _, violation in one.violations)
+    ]
     return {
-        "edits": tuple(told(base.draft, draft)), "diff": diff.decode("utf-8", "replace"), "root": places.root, "lines": changed_lines(diff),
+        "edits": tuple(told(base.draft, draft)),
+        "diff": diff.decode("utf-8", "replace"),
+        "root": places.root,
+        "lines": changed_lines(diff),
         "pods": _pods(best.prepared) - _pods(base.prepared),
         "patches": kustomization(base.draft, draft, rendered, places.base, places.says) if rendered else {},
         "nodes": len(best.prepared.machines.topology.nodes) - len(base.prepared.machines.topology.nodes),
         "needs": tuple(dict.fromkeys(one.needs for one in options if one.needs)),
-        "gives_up": tuple(dict.fromkeys(one.gives_up for one in options if one.gives_up and not _takes_back(one, base.draft))),
+        "gives_up": tuple(
+            dict.fromkeys(one.gives_up for one in options if one.gives_up and not _takes_back(one, base.draft))
+        ),
         "level1": (len(clean), len(best.done.examples)),
-    }  # fmt: skip
+    }
 
 
 def told(before: Draft, after: Draft) -> Iterator[str]:
@@ -164,7 +190,10 @@ def _check(question: Question, before: Draft, after: Draft) -> None:
     """See that the edited texts hold the objects that were simulated. Raises HarnessError."""
     if after.edits and before.texts:
         customs = question.settings.custom_resources
-        found = {one.id: one.obj for one in load(after.written(question.texts), question.namespace, question.kubernetes, customs).manifests}
+        found = {
+            one.id: one.obj
+            for one in load(after.written(question.texts), question.namespace, question.kubernetes, customs).manifests
+        }
         wanted = {ident: one.obj for ident, one in after.objects.items() if one.file in after.texts}
         if any(found.get(ident) != obj for ident, obj in wanted.items()):
             raise HarnessError("the edited files do not hold the objects that were simulated")

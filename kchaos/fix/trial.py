@@ -34,9 +34,12 @@ class Meter:
     """Counts examples, and stops the search when there were ``examples`` of them or after ``seconds``."""
 
     def __init__(
-        self, examples: int | None, seconds: float, tick: Callable[[int], None] = lambda count: None,
+        self,
+        examples: int | None,
+        seconds: float,
+        tick: Callable[[int], None] = lambda count: None,
         clock: Callable[[], float] = time.monotonic,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self.examples = 0
         self._tick = tick
         self._most = examples
@@ -83,12 +86,18 @@ class Lab:
         self.question = question
         self.meter = meter
         self._prepared = prepared
-        self._known = {one.fingerprint for one in question.baseline[1].findings} if question.baseline is not None else set()
+        self._known = (
+            {one.fingerprint for one in question.baseline[1].findings} if question.baseline is not None else set()
+        )
 
     def scene(self, draft: Draft, booted: Boot) -> Scene:
         """Return a draft as candidates look at it, with the autoscalers that KEDA makes of other objects."""
         running = booted.image.store.tables.get("horizontalpodautoscalers", {})
-        scalers = {name: Manifest(one, "", 0, None) for key, one in running.items() if (name := f"HorizontalPodAutoscaler/{key}") not in draft.objects}
+        scalers = {
+            name: Manifest(one, "", 0, None)
+            for key, one in running.items()
+            if (name := f"HorizontalPodAutoscaler/{key}") not in draft.objects
+        }
         return Scene({**draft.objects, **scalers}, booted.backing, self.question.kubernetes)
 
     def boot(self, draft: Draft) -> Prepared:
@@ -120,7 +129,12 @@ class Lab:
                 self.meter.check()
 
         done = campaign(
-            prepared.system, prepared.booted, Sweep(plan.level1, ()), seed=self.question.seed, jobs=self.question.jobs, progress=ran
+            prepared.system,
+            prepared.booted,
+            Sweep(plan.level1, ()),
+            seed=self.question.seed,
+            jobs=self.question.jobs,
+            progress=ran,
         )
         if done.interrupted:
             raise Terminated if done.terminated else KeyboardInterrupt
@@ -129,13 +143,18 @@ class Lab:
     def _read_again(self, draft: Draft) -> tuple[Note, ...]:
         """Return what the loader says of the edited texts: a fix must not bring new warnings."""
         customs = self.question.settings.custom_resources
-        return load(draft.written(self.question.texts), self.question.namespace, self.question.kubernetes, customs).notes
+        return load(
+            draft.written(self.question.texts), self.question.namespace, self.question.kubernetes, customs
+        ).notes
 
     def attempt(self, draft: Draft, prepared: Prepared, done: Done) -> Attempt:
         """Judge what ran."""
         accepts = self.question.settings.accept
         shown = order(
-            [*of_examples(done, draft.objects, accepts, prepared.system.properties), *of_notes(self._notes(prepared, done), accepts)]
+            [
+                *of_examples(done, draft.objects, accepts, prepared.system.properties),
+                *of_notes(self._notes(prepared, done), accepts),
+            ]
         )
         found = [one.finding for one in shown if self._counts(one.finding)]
         return Attempt(draft, prepared, done, tuple(found), tuple(self.weaknesses(done.examples)))
@@ -157,7 +176,9 @@ class Lab:
                     continue
                 if accepted(self.question.settings.accept, rule, known_as, (violation.object,)):
                     continue
-                groups.setdefault((rule, root, violation.object), []).append((one, violation.severity, violation.summary))
+                groups.setdefault((rule, root, violation.object), []).append(
+                    (one, violation.severity, violation.summary)
+                )
         return sorted((_weakness(key, members) for key, members in groups.items()), key=lambda one: one.severity.rank)
 
 

@@ -37,7 +37,11 @@ def kept_on_a_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator
 
 def _configs(subject: str, scene: Scene) -> dict[str, dict[str, str]]:
     space = subject.split("/")[1]
-    return {ident.rpartition("/")[2]: one.get("data") or {} for ident, one in scene.of_kind("ConfigMap") if ident.split("/")[1] == space}
+    return {
+        ident.rpartition("/")[2]: one.get("data") or {}
+        for ident, one in scene.of_kind("ConfigMap")
+        if ident.split("/")[1] == space
+    }
 
 
 def _container(obj: Obj, found: Store) -> tuple[FieldPath, Obj]:
@@ -60,7 +64,11 @@ def _moved(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[Edit]
 def _mounted(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[Edit]:
     """Yield the mount, unless it is there for the volume that does not last, and who may write."""
     if not wanted.instead:
-        mount = {"name": wanted.volume, "mountPath": wanted.mount, **({"subPath": wanted.beneath} if wanted.beneath else {})}
+        mount = {
+            "name": wanted.volume,
+            "mountPath": wanted.mount,
+            **({"subPath": wanted.beneath} if wanted.beneath else {}),
+        }
         path, container = _container(obj, found)
         there = [one["mountPath"].rstrip("/") for one in container.get("volumeMounts") or ()]
         if wanted.mount in there:
@@ -77,14 +85,24 @@ def _templates(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[E
         rest = [one for one in get(obj, *volumes, default=()) if one["name"] != wanted.volume]
         yield Edit(Op.SET, subject, volumes, rest) if rest else Edit(Op.REMOVE, subject, volumes)
     yield from _mounted(subject, obj, found, wanted)
-    yield Edit(Op.APPEND, subject, ("spec", "volumeClaimTemplates"), {"metadata": {"name": wanted.volume}, "spec": CLAIM})
+    yield Edit(
+        Op.APPEND, subject, ("spec", "volumeClaimTemplates"), {"metadata": {"name": wanted.volume}, "spec": CLAIM}
+    )
 
 
 def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: Scene) -> Iterator[Edit]:
     space = {"namespace": subject.split("/")[1]} if scene.spells_namespace(subject) else {}
-    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": wanted.claim, **space}, "spec": CLAIM}
+    claim = {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": wanted.claim, **space},
+        "spec": CLAIM,
+    }
     yield Edit(Op.ADD, subject, (), claim)
-    volumes, volume = (*pod_path(obj), "volumes"), {"name": wanted.volume, "persistentVolumeClaim": {"claimName": wanted.claim}}
+    volumes, volume = (
+        (*pod_path(obj), "volumes"),
+        {"name": wanted.volume, "persistentVolumeClaim": {"claimName": wanted.claim}},
+    )
     if wanted.instead:
         index = next(i for i, one in enumerate(get(obj, *volumes, default=())) if one["name"] == wanted.volume)
         yield Edit(Op.SET, subject, (*volumes, index), volume)

@@ -75,9 +75,12 @@ class Scene(NamedTuple):
         labels, space = labels_of(obj) if obj is not None else {}, workload.split("/")[1]
         found = self.of_kind("PodDisruptionBudget")
         return [
-            (ident, one) for ident, one in found
-            if ident.split("/")[1] == space and labels and compile_selector(get(one, "spec", "selector", default={}))(labels)
-        ]  # fmt: skip
+            (ident, one)
+            for ident, one in found
+            if ident.split("/")[1] == space
+            and labels
+            and compile_selector(get(one, "spec", "selector", default={}))(labels)
+        ]
 
     def claim(self, workload: str) -> tuple[str, Obj] | None:
         """Return the claim of the files that all pods of a workload share and that one node only can use."""
@@ -85,7 +88,9 @@ class Scene(NamedTuple):
         for volume in get(obj or {}, *pod_path(obj), "volumes", default=()) if obj is not None else ():
             name = get(volume, "persistentVolumeClaim", "claimName")
             found = self.obj(f"PersistentVolumeClaim/{space}/{name}") if name else None
-            if found is not None and not any(mode.endswith("Many") for mode in get(found, "spec", "accessModes", default=())):
+            if found is not None and not any(
+                mode.endswith("Many") for mode in get(found, "spec", "accessModes", default=())
+            ):
                 return f"PersistentVolumeClaim/{space}/{name}", found
         return None
 
@@ -104,7 +109,10 @@ class Scene(NamedTuple):
     def _on_a_node(self, space: str, claim: str) -> bool:
         """Tell whether a claim is bound, or can be, to a volume of the files that is a folder of one node."""
         found = self.obj(f"PersistentVolumeClaim/{space}/{claim}")
-        wanted, class_ = get(found or {}, "spec", "volumeName"), get(found or {}, "spec", "storageClassName", default="")
+        wanted, class_ = (
+            get(found or {}, "spec", "volumeName"),
+            get(found or {}, "spec", "storageClassName", default=""),
+        )
         for ident, volume in self.of_kind("PersistentVolume"):
             spec, owner = volume["spec"], get(volume, "spec", "claimRef", default={})
             if "local" not in spec and "hostPath" not in spec:
@@ -180,9 +188,15 @@ def containers(obj: Obj) -> list[tuple[FieldPath, Obj]]:
 def handler_of(container: Obj, port: Any = None) -> Obj | None:
     """Return how to ask a container whether it answers: as its other probes do, else by connecting to its port; None if nothing says how."""
     for probe in ("livenessProbe", "startupProbe"):
-        found = {key: value for key, value in (container.get(probe) or {}).items() if key in ("httpGet", "tcpSocket", "grpc", "exec")}
+        found = {
+            key: value
+            for key, value in (container.get(probe) or {}).items()
+            if key in ("httpGet", "tcpSocket", "grpc", "exec")
+        }
         if found:
             return found
-    ports = [one for one in container.get("ports") or () if one.get("protocol", "TCP") == "TCP" and one.get("containerPort")]
+    ports = [
+        one for one in container.get("ports") or () if one.get("protocol", "TCP") == "TCP" and one.get("containerPort")
+    ]
     found_port = port if port is not None else (ports[0]["containerPort"] if ports else None)
     return {"tcpSocket": {"port": found_port}} if found_port is not None else None

@@ -95,7 +95,9 @@ class Surgeon:
         last = found.node.value[-1]
         if found.node.flow_style:
             at = self._end(last, None)
-            return Splice(at, at, self._gap(found.node, last.start_mark.index) + flow_text(value, self._as_json(found.node)))
+            return Splice(
+                at, at, self._gap(found.node, last.start_mark.index) + flow_text(value, self._as_json(found.node))
+            )
         lines = item_lines(value, self._style, isinstance(last, yaml.MappingNode) and not last.flow_style)
         return self._below(self._end(last, None), found.node.start_mark.column, lines)
 
@@ -140,7 +142,11 @@ class Surgeon:
                     raise EditRefused(f"there is no {_words(path[: depth + 1])}")
                 found = _Found(node.value[part], None, node, ())
                 continue
-            pair = next((one for one in reversed(node.value) if one[0].value == part), None) if isinstance(node, yaml.MappingNode) else None
+            pair = (
+                next((one for one in reversed(node.value) if one[0].value == part), None)
+                if isinstance(node, yaml.MappingNode)
+                else None
+            )
             if pair is None:
                 return found._replace(rest=tuple(path[depth:]))
             found = _Found(pair[1], pair[0], node, ())
@@ -166,7 +172,11 @@ class Surgeon:
             lead = " " if begin == end else ""  # nothing stood behind the colon
             if isinstance(value, dict | list) and value and not (found.parent is not None and found.parent.flow_style):
                 return self._rewritten(found, value)
-            return Splice(begin, end, lead + (flow_text(value, as_json) if isinstance(value, dict | list) else scalar_text(value, quote)))
+            return Splice(
+                begin,
+                end,
+                lead + (flow_text(value, as_json) if isinstance(value, dict | list) else scalar_text(value, quote)),
+            )
         if getattr(node, "flow_style", False):  # block scalars have none
             return Splice(begin, end, flow_text(value, as_json))
         return self._rewritten(found, value)
@@ -176,7 +186,11 @@ class Surgeon:
         if found.key is None:
             raise EditRefused("an item of a list can't be written anew")
         lines = entry_lines(found.key.value, value, self._style)
-        return Splice(found.key.start_mark.index, self._end(found.node, found.key), self._joined(lines, found.key.start_mark.column))
+        return Splice(
+            found.key.start_mark.index,
+            self._end(found.node, found.key),
+            self._joined(lines, found.key.start_mark.column),
+        )
 
     def _renamed(self, found: _Found, name: str, value: Any) -> Splice:
         if found.key is None:
@@ -272,7 +286,9 @@ class Surgeon:
         header = _open_block(self._text) if at == len(self._text) else None
         if header is None:
             return Splice(at, at, text)
-        return Splice(header.start(), at, header[1] + header[2] + header[4] + "-" + self._text[header.end() : at] + text)
+        return Splice(
+            header.start(), at, header[1] + header[2] + header[4] + "-" + self._text[header.end() : at] + text
+        )
 
     def _joined(self, lines: Sequence[str], column: int) -> str:
         return (self._style.newline + " " * column).join(lines)

@@ -122,8 +122,13 @@ def encode_entries(header: Header, entries: Iterable[Entry]) -> Iterator[bytes]:
             yield encode({"t": round(entry.t, 6), "e": entry.what, **entry.data})
             continue
         line: dict[str, Any] = {
-            "t": round(entry.t, 6), "e": entry.type, "r": entry.resource, "k": entry.key, "rv": entry.rv, "by": entry.actor,
-        }  # fmt: skip
+            "t": round(entry.t, 6),
+            "e": entry.type,
+            "r": entry.resource,
+            "k": entry.key,
+            "rv": entry.rv,
+            "by": entry.actor,
+        }
         if entry.type == "MODIFIED" and entry.prev is not None:
             line["d"] = patch_between(entry.prev, entry.obj)
         elif entry.type != "DELETED":
@@ -164,7 +169,9 @@ def load(path: Path) -> Run:
                 f"not JSON: {error}", location=Location(where, number), hint="the file was cut or edited; run it again"
             ) from error
         if not isinstance(line, dict):
-            raise InvalidScenario("not an entry of a run", location=Location(where, number), hint="the file was edited; run it again")
+            raise InvalidScenario(
+                "not an entry of a run", location=Location(where, number), hint="the file was edited; run it again"
+            )
         if "e" not in line and isinstance(line.get("end"), dict):
             end = line["end"]
             break
@@ -174,7 +181,9 @@ def load(path: Path) -> Run:
             hint = "the file was edited; run it again"
             raise InvalidScenario("not an entry of a run", location=Location(where, number), hint=hint) from error
     if end is None or end.get("entries") != len(entries) or not isinstance(end.get("digest"), str):
-        raise InvalidScenario("the run is incomplete: its last line is missing", location=Location(where, len(lines)), hint="run it again")
+        raise InvalidScenario(
+            "the run is incomplete: its last line is missing", location=Location(where, len(lines)), hint="run it again"
+        )
     return Run(header, entries, end["digest"])
 
 
@@ -209,7 +218,9 @@ def _entry(line: dict[str, Any], state: dict[tuple[str, str], dict[str, Any]], w
     prev = state.get(ident)
     if "d" in line:
         if prev is None:
-            raise InvalidScenario("a change of an object that does not exist", location=where, hint="the file was edited")
+            raise InvalidScenario(
+                "a change of an object that does not exist", location=where, hint="the file was edited"
+            )
         obj = apply_patch(prev, line["d"])
     elif "o" in line:
         obj = line["o"]

@@ -48,7 +48,9 @@ class Argument(msgspec.Struct, frozen=True):
         sort = "a whole number" if self.whole else "a number"
         if self.low == -math.inf:
             return sort
-        return f"{sort}, {self.low:g} or more" if self.high == math.inf else f"{sort} from {self.low:g} to {self.high:g}"
+        return (
+            f"{sort}, {self.low:g} or more" if self.high == math.inf else f"{sort} from {self.low:g} to {self.high:g}"
+        )
 
     def has(self, value: Any) -> bool:
         """Tell whether it may have a value."""
@@ -59,7 +61,12 @@ class Argument(msgspec.Struct, frozen=True):
         if self.choices:
             return any(type(value) is type(one) and value == one for one in self.choices)
         sort = int if self.whole else (int, float)
-        return isinstance(value, sort) and not isinstance(value, bool) and math.isfinite(value) and self.low <= value <= self.high
+        return (
+            isinstance(value, sort)
+            and not isinstance(value, bool)
+            and math.isfinite(value)
+            and self.low <= value <= self.high
+        )
 
 
 def complete(fault: str, arguments: Sequence[Argument], given: Mapping[str, Any]) -> dict[str, Any]:
@@ -74,7 +81,7 @@ def complete(fault: str, arguments: Sequence[Argument], given: Mapping[str, Any]
         if name not in known:
             raise InvalidScenario(f"args.{name} is not known to {fault}", hint=did_you_mean(name, ("target", *known)))
         if not known[name].has(value):
-            raise InvalidScenario(f"args.{name} must be {known[name].words}", hint=f"write for example {name}: {known[name].default}")
+            raise InvalidScenario(
+                f"args.{name} must be {known[name].words}", hint=f"write for example {name}: {known[name].default}"
+            )
     return {**{one.name: one.default for one in arguments}, **given}
-
-

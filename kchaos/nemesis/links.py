@@ -38,9 +38,16 @@ class PoorLinks:
     """
 
     def __init__(
-        self, world: World, directions: Iterable[tuple[str, str]], *, delay_s: float = 0.0, jitter_s: float = 0.0, loss: float = 0.0,
-        duplicate: float = 0.0, reorder: float = 0.0,
-    ) -> None:  # fmt: skip
+        self,
+        world: World,
+        directions: Iterable[tuple[str, str]],
+        *,
+        delay_s: float = 0.0,
+        jitter_s: float = 0.0,
+        loss: float = 0.0,
+        duplicate: float = 0.0,
+        reorder: float = 0.0,
+    ) -> None:
         self._world = world
         self._links = [world.network.link(a, b) for a, b in directions]
         self._delay = (delay_s, jitter_s)
@@ -59,7 +66,11 @@ class PoorLinks:
             link.reorder = max(0.0, link.reorder + sign * self._rates[2])
 
     def _counts(self) -> tuple[int, int, int]:
-        return sum(x.lost for x in self._links), sum(x.duplicated for x in self._links), sum(x.reordered for x in self._links)
+        return (
+            sum(x.lost for x in self._links),
+            sum(x.duplicated for x in self._links),
+            sum(x.reordered for x in self._links),
+        )
 
     def undo(self) -> None:
         """Make the links good again."""

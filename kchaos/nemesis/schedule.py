@@ -136,7 +136,9 @@ class Nemesis(Generic[C]):
         """Return a step's arguments with those that are targets resolved to names, None (and why) if one is nothing now."""
         for one in kind.arguments:
             if one.target:
-                found = self._catalog.resolve(self._cluster, kind, one.target, str(args.get(one.name, one.default)), args["target"])
+                found = self._catalog.resolve(
+                    self._cluster, kind, one.target, str(args.get(one.name, one.default)), args["target"]
+                )
                 if not found.names:
                     fired.why = found.words
                     return None
@@ -175,7 +177,13 @@ class Nemesis(Generic[C]):
         fired = {one.index: one for one in self._fired}
         for index, step in enumerate(self._steps):
             one = fired.get(index)
-            line: dict[str, Any] = {"step": index, "name": step.do, "args": step.args, "status": "disarmed", "evidence": {}}
+            line: dict[str, Any] = {
+                "step": index,
+                "name": step.do,
+                "args": step.args,
+                "status": "disarmed",
+                "evidence": {},
+            }
             if one is not None:
                 evidence = one.active.evidence()
                 line |= {"status": "bit" if bit(evidence) else "inert", "evidence": evidence}

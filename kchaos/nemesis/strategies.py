@@ -57,7 +57,12 @@ class Streamed(PrimitiveProvider):
         return self._random.randint(low, high)
 
     def draw_float(
-        self, *, min_value: float = -math.inf, max_value: float = math.inf, allow_nan: bool = True, smallest_nonzero_magnitude: float
+        self,
+        *,
+        min_value: float = -math.inf,
+        max_value: float = math.inf,
+        allow_nan: bool = True,
+        smallest_nonzero_magnitude: float,
     ) -> float:
         """Return a float between the bounds (infinite ones count as 1e9); never NaN."""
         return self._random.uniform(max(min_value, -1e9), min(max_value, 1e9))
@@ -65,7 +70,11 @@ class Streamed(PrimitiveProvider):
     def draw_string(self, intervals: IntervalSet, *, min_size: int = 0, max_size: int = 2**16) -> str:
         """Return text of the allowed characters, at most 16 longer than it must be."""
         size = self._random.randint(min_size, min(max_size, min_size + 16))
-        return "".join(chr(intervals[self._random.randrange(len(intervals))]) for _ in range(size)) if len(intervals) else ""
+        return (
+            "".join(chr(intervals[self._random.randrange(len(intervals))]) for _ in range(size))
+            if len(intervals)
+            else ""
+        )
 
     def draw_bytes(self, min_size: int = 0, max_size: int = 2**16) -> bytes:
         """Return bytes, at most 16 more than there must be."""
@@ -78,9 +87,14 @@ def draw(strategy: SearchStrategy[T], count: int, seed: str) -> Sequence[T]:
     AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{Streamed.__name__}"
 
     @settings(
-        max_examples=count, phases=(Phase.generate,), database=None, deadline=None, derandomize=False, backend=BACKEND,
+        max_examples=count,
+        phases=(Phase.generate,),
+        database=None,
+        deadline=None,
+        derandomize=False,
+        backend=BACKEND,
         suppress_health_check=list(HealthCheck),
-    )  # fmt: skip
+    )
     @given(strategy)
     def keep(value: T) -> None:
         if len(found) < count:

@@ -16,13 +16,17 @@ def cluster_of(backend: str, size: int, *, binary: str | None = None, image: str
     """
     if backend == "process":
         if image is not None:
-            raise InvalidScenario("--image is for containers", hint="add --backend containers, or name an etcd by --binary PATH")
+            raise InvalidScenario(
+                "--image is for containers", hint="add --backend containers, or name an etcd by --binary PATH"
+            )
         from kchaos.real.processes import ProcessCluster
 
         return ProcessCluster(size, binary or "etcd", hook=_remove_labelled)
     if backend == "containers":
         if binary is not None:
-            raise InvalidScenario("--binary is for processes", hint="name an image by --image NAME, or leave out --backend containers")
+            raise InvalidScenario(
+                "--binary is for processes", hint="name an image by --image NAME, or leave out --backend containers"
+            )
         from kchaos.real import images
         from kchaos.real.containers import ContainerCluster
 

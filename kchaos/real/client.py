@@ -77,7 +77,9 @@ class Client:
 
     def _unary(self, method: str, request: Any, response: Any) -> Any:
         path = f"/etcdserverpb.{method}"
-        return self._channel.unary_unary(path, request_serializer=request.SerializeToString, response_deserializer=response.FromString)
+        return self._channel.unary_unary(
+            path, request_serializer=request.SerializeToString, response_deserializer=response.FromString
+        )
 
     async def _call(self, method: Any, request: Any, timeout_s: float | None) -> Any:
         try:
@@ -89,7 +91,9 @@ class Client:
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         await self.close()
 
     async def close(self) -> None:
@@ -112,7 +116,12 @@ class Client:
         return Answer(done.header.revision, done.header.raft_term, (pairs(done.prev_kvs),), done.deleted)
 
     async def txn(
-        self, compares: Sequence[Compare], then: Sequence[Request], otherwise: Sequence[Request] = (), *, timeout_s: float | None = None
+        self,
+        compares: Sequence[Compare],
+        then: Sequence[Request],
+        otherwise: Sequence[Request] = (),
+        *,
+        timeout_s: float | None = None,
     ) -> Answer:
         """Do ``then`` if all compares hold, else ``otherwise``, as one change."""
         request = pb.TxnRequest(
@@ -134,10 +143,16 @@ class Client:
                 deleted += part.response_delete_range.deleted
         return Answer(done.header.revision, done.header.raft_term, tuple(found), deleted, done.succeeded)
 
-    def watch(self, key: str, end: str = "", *, from_revision: int = 0, progress_notify: bool = True, previous: bool = False) -> Watch:
+    def watch(
+        self, key: str, end: str = "", *, from_revision: int = 0, progress_notify: bool = True, previous: bool = False
+    ) -> Watch:
         """Watch a key or range from a revision on (0: from now on); use it with ``async with``."""
         create = pb.WatchCreateRequest(
-            key=key.encode(), range_end=end.encode(), start_revision=from_revision, progress_notify=progress_notify, prev_kv=previous
+            key=key.encode(),
+            range_end=end.encode(),
+            start_revision=from_revision,
+            progress_notify=progress_notify,
+            prev_kv=previous,
         )
         return Watch(self._watch, create, self.timeout_s)
 
@@ -145,9 +160,16 @@ class Client:
         """Ask the member for its own state; it answers without a quorum."""
         got = await self._call(self._status, pb.StatusRequest(), timeout_s)
         return Status(
-            got.header.member_id, got.version, got.header.revision, got.raftTerm, got.raftIndex, got.raftAppliedIndex, got.leader,
-            got.dbSize, tuple(got.errors),
-        )  # fmt: skip
+            got.header.member_id,
+            got.version,
+            got.header.revision,
+            got.raftTerm,
+            got.raftIndex,
+            got.raftAppliedIndex,
+            got.leader,
+            got.dbSize,
+            tuple(got.errors),
+        )
 
     async def hash_kv(self, revision: int = 0, *, timeout_s: float | None = None) -> Hash:
         """Hash the member's own store as of a revision (0: the newest)."""
@@ -175,7 +197,9 @@ class Watch:
         self._call = self._method()
         return self
 
-    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
         self._call.cancel()
 
     def __aiter__(self) -> Self:
@@ -200,7 +224,9 @@ class Watch:
         if got.created:
             self._id = got.watch_id
         events = tuple(map(event_of, got.events))
-        return WatchAnswer(got.header.revision, got.created, got.canceled, got.compact_revision, got.cancel_reason, events)
+        return WatchAnswer(
+            got.header.revision, got.created, got.canceled, got.compact_revision, got.cancel_reason, events
+        )
 
     async def ask_progress(self) -> None:
         """Ask for a progress notification now."""

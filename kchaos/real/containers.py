@@ -52,7 +52,9 @@ _TAKEN = "taken by another program"
 class ContainerCluster(Base):
     """Implements :class:`kchaos.real.cluster.Cluster` on containers; ``image`` (of etcd) and ``toxiproxy`` are names of images."""
 
-    def __init__(self, size: int = 3, image: str | None = None, *, toxiproxy: str = images.TOXIPROXY, flags: Sequence[str] = ()) -> None:
+    def __init__(
+        self, size: int = 3, image: str | None = None, *, toxiproxy: str = images.TOXIPROXY, flags: Sequence[str] = ()
+    ) -> None:
         super().__init__(size, flags)
         self._image = image or images.ETCD
         self._toxiproxy = toxiproxy
@@ -101,7 +103,9 @@ class ContainerCluster(Base):
         self._apis = {member: self._ports.take() for member in self.members if many}
         network = daemon.network(f"kchaos-{lease.id}")
         with ryuk(daemon):
-            self._proxies = dict(zip(self._apis, daemon.start_all(self._proxy(member, network) for member in self._apis), strict=True))
+            self._proxies = dict(
+                zip(self._apis, daemon.start_all(self._proxy(member, network) for member in self._apis), strict=True)
+            )
             given = [self._given(member, network) for member in self.members]
             self._etcds = dict(zip(self.members, daemon.start_all(given), strict=True))
         # only now are there proxies: until then a peer's address refuses, as that of a process that does not listen (see STARTED)
@@ -113,7 +117,12 @@ class ContainerCluster(Base):
             self._paused.__contains__,
         )
         self._wait_for_members(lambda member: reads(HOST, self._clients[member], ASK_S))
-        self._versions = {"etcd": self._version(), "backend": "containers", "image": self._image, "docker": daemon.version()}
+        self._versions = {
+            "etcd": self._version(),
+            "backend": "containers",
+            "image": self._image,
+            "docker": daemon.version(),
+        }
         if many:
             self._versions["toxiproxy"] = servers["m1"].version()
 
@@ -188,7 +197,9 @@ class ContainerCluster(Base):
             waiting = [member for member, yes in zip(waiting, are, strict=True) if not yes]
             for member in waiting:
                 if self.state(member) == "exited":
-                    etcd_version(self._asked().words(self._image, "etcd", "--version"), self._image)  # an old one does not know our flags
+                    etcd_version(
+                        self._asked().words(self._image, "etcd", "--version"), self._image
+                    )  # an old one does not know our flags
                     raise HarnessError(f"etcd {member} has ended: {reason(self.log(member))}")
             if not waiting:
                 return
@@ -286,7 +297,9 @@ class ContainerCluster(Base):
             proxy = self._proxies[one].get_wrapped_container()
             if states.get(proxy.name) != "running":
                 told = (
-                    "was removed" if proxy.name not in states else f"has ended by itself: {reason(self._read(f'toxiproxy-{one}', proxy))}"
+                    "was removed"
+                    if proxy.name not in states
+                    else f"has ended by itself: {reason(self._read(f'toxiproxy-{one}', proxy))}"
                 )
                 raise HarnessError(f"Toxiproxy of {one} {told}")
         if container.name not in states:

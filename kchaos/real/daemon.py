@@ -115,7 +115,9 @@ class Daemon:
                 _pull(image)
             except APIError as error:
                 if "invalid reference format" in str(error):
-                    raise InvalidScenario(f"{image!r} is no name of an image", hint="write repository:tag, in small letters") from error
+                    raise InvalidScenario(
+                        f"{image!r} is no name of an image", hint="write repository:tag, in small letters"
+                    ) from error
                 raise
 
         self.each("look for an image", have, names)
@@ -133,7 +135,11 @@ class Daemon:
         container = DockerContainer(given.image, docker_client_kw={"timeout": TIMEOUT_S})
         self._containers.append(container)
         endpoint = self.client.api.create_endpoint_config(aliases=list(given.aliases))
-        own = {"network": given.network, "networking_config": {given.network: endpoint}, "extra_hosts": dict(given.hosts)}
+        own = {
+            "network": given.network,
+            "networking_config": {given.network: endpoint},
+            "extra_hosts": dict(given.hosts),
+        }
         shared = {"network_mode": f"container:{given.beside}"}
         container.with_name(given.name).with_command(list(given.command)).with_kwargs(
             **(shared if given.beside else own),
@@ -142,8 +148,12 @@ class Daemon:
             log_config=LogConfig(type="json-file"),  # the daemon's own choice may be one whose logs can't be read
             use_config_proxy=False,  # a proxy of the user's is not for the members' connections to each other
         )
-        ports: dict[str, Any] = container.ports  # testcontainers says None or a number; it hands on what docker-py takes, an address too
-        ports.update({} if given.beside else {f"{inner}/tcp": ("127.0.0.1", outer) for inner, outer in given.ports.items()})
+        ports: dict[str, Any] = (
+            container.ports
+        )  # testcontainers says None or a number; it hands on what docker-py takes, an address too
+        ports.update(
+            {} if given.beside else {f"{inner}/tcp": ("127.0.0.1", outer) for inner, outer in given.ports.items()}
+        )
         return container.start()
 
     def remove(self, label: str) -> None:
@@ -152,7 +162,9 @@ class Daemon:
         One after another: while two containers leave one network, Docker before 20.10.27 may lock up for good (moby issue 46661).
         """
         filters = {"label": label}
-        for container in self._do("list containers", lambda: self.client.containers.list(all=True, filters=filters, ignore_removed=True)):
+        for container in self._do(
+            "list containers", lambda: self.client.containers.list(all=True, filters=filters, ignore_removed=True)
+        ):
             self._do("remove a container", partial(_gone, partial(container.remove, force=True, v=True)))
         for network in self._do("list networks", lambda: self.client.networks.list(filters=filters)):
             self._do("remove a network", partial(_gone, network.remove))
@@ -180,7 +192,13 @@ class Daemon:
 
         def run() -> str:
             written = self.client.containers.run(
-                image, [argument], entrypoint=[program], remove=True, stderr=True, network_disabled=True, labels=self.labels
+                image,
+                [argument],
+                entrypoint=[program],
+                remove=True,
+                stderr=True,
+                network_disabled=True,
+                labels=self.labels,
             )
             return bytes(written).decode(errors="replace")
 
@@ -282,7 +300,9 @@ def _connect(timeout_s: float) -> DockerClient:
     host = client.host()
     if host not in _HERE:
         client.client.close()
-        raise HarnessError(f"the Docker daemon is on another host, {host}: not supported, ports are published on 127.0.0.1 ({OTHERWISE})")
+        raise HarnessError(
+            f"the Docker daemon is on another host, {host}: not supported, ports are published on 127.0.0.1 ({OTHERWISE})"
+        )
     return client
 
 
@@ -293,7 +313,9 @@ def unavailable(words: str, installed: bool, host: str) -> str:
     """
     where = f" at DOCKER_HOST={host}" if host else ""
     if "Permission denied" in words or "PermissionError" in words:
-        return f"the Docker daemon{where} may not be used by this user: run as root, or join the group docker; {OTHERWISE}"
+        return (
+            f"the Docker daemon{where} may not be used by this user: run as root, or join the group docker; {OTHERWISE}"
+        )
     if not installed and not host:
         return (
             "Docker is not installed: install Docker Engine (on Debian as root `apt-get install docker.io`, "
@@ -333,7 +355,9 @@ def _start_ryuk(daemon: Daemon) -> Callable[[], bool]:
             return False
         try:
             Reaper.get_instance()
-        except Exception:  # whatever keeps it from coming up (docker, sockets, its own time-outs): the run does without it
+        except (
+            Exception
+        ):  # whatever keeps it from coming up (docker, sockets, its own time-outs): the run does without it
             Reaper.delete_instance()
             with contextlib.suppress(NotFound):
                 daemon.client.containers.get(f"testcontainers-ryuk-{SESSION_ID}").remove(force=True, v=True)

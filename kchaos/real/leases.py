@@ -59,7 +59,9 @@ def home() -> Path:
             continue
         if os.access(folder, os.W_OK | os.X_OK) and folder.stat().st_uid == os.getuid():
             return folder
-    raise HarnessError(f"kchaos can't keep a list of what it starts: neither {choices[0]} nor {choices[1]} can be written (set XDG_STATE_HOME)")
+    raise HarnessError(
+        f"kchaos can't keep a list of what it starts: neither {choices[0]} nor {choices[1]} can be written (set XDG_STATE_HOME)"
+    )
 
 
 class Lease:
@@ -70,7 +72,9 @@ class Lease:
         for _ in range(TRIES):
             if self._begun(folder):
                 return
-        raise HarnessError(f"no lease in {folder} can be locked: is it on a file system that knows flock? (set XDG_STATE_HOME to another folder)")
+        raise HarnessError(
+            f"no lease in {folder} can be locked: is it on a file system that knows flock? (set XDG_STATE_HOME to another folder)"
+        )
 
     def _begun(self, folder: Path) -> bool:
         """Make the file; False if a sweep has taken it for a dead run's in the moment between its making and its lock."""
@@ -96,7 +100,9 @@ class Lease:
 
     def _write(self, line: Mapping[str, Any]) -> None:
         try:
-            self._file.write(json.dumps(line).encode() + b"\n")  # one call, unbuffered: a line is there, or cut off and then ignored
+            self._file.write(
+                json.dumps(line).encode() + b"\n"
+            )  # one call, unbuffered: a line is there, or cut off and then ignored
         except OSError as error:
             raise HarnessError(f"the lease {self.path} can't be written: {error.strerror}") from error
 
@@ -176,7 +182,10 @@ def sweep(folder: Path | None = None, hook: Hook | None = None) -> list[str]:
         except FileNotFoundError:  # its owner, or another sweep, was quicker
             continue
         except PermissionError:
-            _LOG.warning("warning: the lease %s of an earlier run is another user's; remove it, and what it lists, as that user", path)
+            _LOG.warning(
+                "warning: the lease %s of an earlier run is another user's; remove it, and what it lists, as that user",
+                path,
+            )
             continue
         with file:
             if not _lock(file) or not _same(file, path):
@@ -261,7 +270,9 @@ def _end(lease: str, listed: Mapping[int, float]) -> None:
     until = time.monotonic() + GONE_WITHIN_S
     while left := [one for one in ends if not _ended(one)]:
         if time.monotonic() > until:
-            raise HarnessError(f"process {left[0].pid} of an earlier run does not end {GONE_WITHIN_S:.0f} s after SIGKILL; end it by hand")
+            raise HarnessError(
+                f"process {left[0].pid} of an earlier run does not end {GONE_WITHIN_S:.0f} s after SIGKILL; end it by hand"
+            )
         time.sleep(0.005)
     if foreign:
         raise Foreign(f"process {foreign[0].pid} of an earlier run is another user's; end it as that user")
@@ -293,7 +304,9 @@ def remove(folder: Path) -> None:
             if not folder.exists():
                 return
         except PermissionError as error:
-            raise Foreign(f"the folder {folder} of a run can't be removed: {error.strerror}; remove it by hand") from error
+            raise Foreign(
+                f"the folder {folder} of a run can't be removed: {error.strerror}; remove it by hand"
+            ) from error
         except OSError as error:
             if time.monotonic() > until:
                 raise HarnessError(f"the folder {folder} of a run can't be removed: {error.strerror}") from error

@@ -30,8 +30,12 @@ if TYPE_CHECKING:
 Pair = tuple[str, str]
 CUT = "timeout"
 ATTRIBUTES = {
-    CUT: ("timeout",), "latency": ("latency", "jitter"), "bandwidth": ("rate",), "reset_peer": ("timeout",), "slow_close": ("delay",),
-}  # fmt: skip
+    CUT: ("timeout",),
+    "latency": ("latency", "jitter"),
+    "bandwidth": ("rate",),
+    "reset_peer": ("timeout",),
+    "slow_close": ("delay",),
+}
 """What each toxic takes (https://github.com/Shopify/toxiproxy#toxics): ms, but for rate in KB/s."""
 
 
@@ -101,7 +105,11 @@ HOLD = ("latency", "bandwidth", "slow_close")
 
 def to_renew(now: Wanted, then: Wanted) -> tuple[Pair, ...]:
     """Return the proxies that lose a toxic which holds data back: they are made anew, so that none is taken off an open connection."""
-    lost = (spot for spot, toxic in now.items() if toxic.kind in HOLD and (spot not in then or then[spot].kind != toxic.kind))
+    lost = (
+        spot
+        for spot, toxic in now.items()
+        if toxic.kind in HOLD and (spot not in then or then[spot].kind != toxic.kind)
+    )
     return tuple(dict.fromkeys(spot.proxy for spot in lost))
 
 
@@ -113,7 +121,10 @@ def to_close(changes: Iterable[Change], then: Wanted, silent: Callable[[str], bo
 
     def closes(change: Change) -> bool:
         pair = change.spot.proxy
-        whole = all((found := then.get(Spot(pair, stream))) is not None and found.kind == CUT for stream in ("upstream", "downstream"))
+        whole = all(
+            (found := then.get(Spot(pair, stream))) is not None and found.kind == CUT
+            for stream in ("upstream", "downstream")
+        )
         return whole or any(silent(member) for member in pair)
 
     return tuple(dict.fromkeys(change.spot.proxy for change in changes if closes(change)))
@@ -156,7 +167,9 @@ class ToxicLinks:
             raise InvalidScenario(f"there is no toxic {kind}", hint="latency, bandwidth, reset_peer, slow_close")
         if strange := [name for name in attributes if name not in takes]:
             raise InvalidScenario(f"the toxic {kind} takes no {strange[0]}", hint=", ".join(takes))
-        full = tuple((name, attributes.get(name, 0)) for name in takes)  # all, so that a change leaves nothing of what was before
+        full = tuple(
+            (name, attributes.get(name, 0)) for name in takes
+        )  # all, so that a change leaves nothing of what was before
         return self._lay(Layer(self._known(pairs), kind, full))
 
     def heal(self) -> None:
@@ -174,7 +187,9 @@ class ToxicLinks:
 
         A connection whose end slow close holds back has been received and is not sent yet.
         """
-        pages = {id(server): server.passed() for server, _ in {id(one[0]): one for one in self._proxies.values()}.values()}
+        pages = {
+            id(server): server.passed() for server, _ in {id(one[0]): one for one in self._proxies.values()}.values()
+        }
         found: dict[Pair, LinkBytes] = {}
         for a, b in self._proxies:
             received = sent = 0
@@ -198,7 +213,9 @@ class ToxicLinks:
             self._layers[number] = layer
             try:
                 self._apply()
-            except BaseException:  # whoever laid it gets no undo: what is there of it is taken back with the next change at the latest
+            except (
+                BaseException
+            ):  # whoever laid it gets no undo: what is there of it is taken back with the next change at the latest
                 del self._layers[number]
                 raise
 

@@ -14,13 +14,17 @@ from typing import Any
 from kchaos.errors import HarnessError
 from kchaos.real.cluster import Cluster, MemberExited
 
-_RAW = re.compile(r"^(panic: |fatal error: |unexpected fault address|SIG[A-Z]+: |runtime: (out of memory|goroutine stack exceeds))")
+_RAW = re.compile(
+    r"^(panic: |fatal error: |unexpected fault address|SIG[A-Z]+: |runtime: (out of memory|goroutine stack exceeds))"
+)
 _CORRUPT = re.compile(
     r".*(data corruption|corrupt alarm|found data inconsistency|found hash mismatch|checkInitialHashKV failed"
     r"|initial corruption check.*mismatch|corrupt check failed|tocommit\(\d+\) is out of range|file corrupted|crc mismatch)",
     re.IGNORECASE,
 )
-_BENIGN = re.compile(r"not fatal|repaired|starting initial corruption check|initial corruption checking passed", re.IGNORECASE)
+_BENIGN = re.compile(
+    r"not fatal|repaired|starting initial corruption check|initial corruption checking passed", re.IGNORECASE
+)
 _LEADER = re.compile(r"^\S+ became leader at term (\d+)")
 _FULL = "no space left on device"
 TAKEN = "address already in use"
@@ -46,7 +50,9 @@ def alarms(log: str) -> Iterator[str]:
     A disk that is full is no fault of etcd: it ends so by design, and :func:`reason` says it.
     """
     for line, told in _alarms(log.splitlines()):
-        yield (line if told is None else json.dumps({name: value for name, value in told.items() if name != "stacktrace"}))[:LONGEST]
+        yield (
+            line if told is None else json.dumps({name: value for name, value in told.items() if name != "stacktrace"})
+        )[:LONGEST]
 
 
 def _alarms(lines: Iterable[str]) -> Iterator[tuple[str, dict[str, Any] | None]]:

@@ -182,13 +182,18 @@ def event_of(event: pb.Event) -> Event:
     kv = event.kv
     gone = event.type == pb.Event.DELETE
     previous = pair(event.prev_kv) if event.HasField("prev_kv") else None
-    return Event(text_of(kv.key), None if gone else text_of(kv.value), kv.mod_revision, kv.create_revision, kv.version, previous)
+    return Event(
+        text_of(kv.key), None if gone else text_of(kv.value), kv.mod_revision, kv.create_revision, kv.version, previous
+    )
 
 
 def range_request(request: Get) -> pb.RangeRequest:
     """Return a read as a message."""
     return pb.RangeRequest(
-        key=request.key.encode(), range_end=request.end.encode(), revision=request.revision, serializable=request.serializable
+        key=request.key.encode(),
+        range_end=request.end.encode(),
+        revision=request.revision,
+        serializable=request.serializable,
     )
 
 

@@ -46,7 +46,13 @@ def candidates(labels: Iterable[Mapping[str, str]], run: str, owner: str, here: 
         pid = one.get(owner, "").rpartition(":")[2]
         lease = Path(one.get(LEASE, ""))
         # a path that is not this run's own file is nobody's
-        if here and one.get(PLACE) == here and pid.isdecimal() and lease.is_absolute() and lease.name == f"{one.get(run)}.lease":
+        if (
+            here
+            and one.get(PLACE) == here
+            and pid.isdecimal()
+            and lease.is_absolute()
+            and lease.name == f"{one.get(run)}.lease"
+        ):
             found[one[run]] = Orphan(one[run], lease, int(pid))
     return list(found.values())
 

@@ -32,14 +32,18 @@ class Ports:
             try:
                 holder.bind((HOST, port))
                 with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
-                    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # a port whose last connections fade away is free
+                    probe.setsockopt(
+                        socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
+                    )  # a port whose last connections fade away is free
                     probe.bind((HOST, port))
             except OSError:
                 holder.close()
                 continue
             self._held.append(holder)
             return port
-        raise HarnessError(f"no free port was found on {HOST} between {FIRST} and {LAST}: too many programs listen there")
+        raise HarnessError(
+            f"no free port was found on {HOST} between {FIRST} and {LAST}: too many programs listen there"
+        )
 
     def close(self) -> None:
         """Let go of all; may be called twice."""

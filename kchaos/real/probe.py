@@ -13,10 +13,16 @@ from collections.abc import Mapping
 from http.client import HTTPException
 
 TIMEOUT_S = 2.0
-PEER_TROUBLE = ("etcd_network_disconnected_peers_total", "etcd_network_peer_sent_failures_total", "etcd_network_peer_received_failures_total")
+PEER_TROUBLE = (
+    "etcd_network_disconnected_peers_total",
+    "etcd_network_peer_sent_failures_total",
+    "etcd_network_peer_received_failures_total",
+)
 """Counters that rise when a connection to a peer breaks, or a message to it can't be sent."""
 _SAMPLE = re.compile(r"^(\w+)(?:\{[^}]*\})? (\S+)$", re.MULTILINE)
-_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # a proxy of the environment is not for a local member
+_OPENER = urllib.request.build_opener(
+    urllib.request.ProxyHandler({})
+)  # a proxy of the environment is not for a local member
 
 
 def serves(endpoint: str, timeout_s: float = TIMEOUT_S) -> bool:

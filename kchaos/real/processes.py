@@ -42,10 +42,19 @@ TRIES = 3
 """Starts with new ports, if another program was quicker to take one."""
 FLAGS = (
     # etcd's own defaults, written out since elections and the settling time of a run depend on them
-    "--heartbeat-interval", "100", "--election-timeout", "1000", "--initial-election-tick-advance=true",
+    "--heartbeat-interval",
+    "100",
+    "--election-timeout",
+    "1000",
+    "--initial-election-tick-advance=true",
     # one JSON object a line on stderr, elections among them (3.4's default is another format)
-    "--logger", "zap", "--log-outputs", "stderr", "--log-level", "info",
-)  # fmt: skip
+    "--logger",
+    "zap",
+    "--log-outputs",
+    "stderr",
+    "--log-level",
+    "info",
+)
 
 
 def address(index: int) -> str:
@@ -78,7 +87,13 @@ class ProcessCluster(Base):
     """
 
     def __init__(
-        self, size: int = 3, binary: str = "etcd", *, toxiproxy: str = "toxiproxy-server", flags: Sequence[str] = (), hook: Hook | None = None
+        self,
+        size: int = 3,
+        binary: str = "etcd",
+        *,
+        toxiproxy: str = "toxiproxy-server",
+        flags: Sequence[str] = (),
+        hook: Hook | None = None,
     ) -> None:
         super().__init__(size, flags)
         self._binary = binary
@@ -111,12 +126,16 @@ class ProcessCluster(Base):
                 return
             except HarnessError as error:
                 self._clean()
-                taken = isinstance(error, _Taken) or TAKEN in str(error)  # the second in Toxiproxy's words, of one of its proxies
+                taken = isinstance(error, _Taken) or TAKEN in str(
+                    error
+                )  # the second in Toxiproxy's words, of one of its proxies
                 if not taken or attempt == TRIES - 1:
                     raise
             except OSError as error:
                 self._clean()
-                raise HarnessError(f"the cluster can't be started: {error.strerror or error} ({error.filename or 'no file'})") from error
+                raise HarnessError(
+                    f"the cluster can't be started: {error.strerror or error} ({error.filename or 'no file'})"
+                ) from error
             except BaseException:  # Ctrl-C included, at any moment
                 self._clean()
                 raise
@@ -166,13 +185,17 @@ class ProcessCluster(Base):
         lease.own_folder(folder)
         front = self._run("front", [sys.executable, "-m", "kchaos.real.socks"], subprocess.PIPE, subprocess.PIPE)
         api = self._ports.take()
-        self._run("toxiproxy", [server, "-host", HOST, "-port", str(api), "-proxy-metrics"], extra={"LOG_LEVEL": "warn"})
+        self._run(
+            "toxiproxy", [server, "-host", HOST, "-port", str(api), "-proxy-metrics"], extra={"LOG_LEVEL": "warn"}
+        )
         peers = {name: self._ports.take() for name in self.members}
         clients = {name: self._ports.take() for name in self.members}
         toxiproxy = Toxiproxy(HOST, api)
         self._versions["toxiproxy"] = self._wait_for_toxiproxy(toxiproxy)
         pairs = [(a, b) for a in self.members for b in self.members if a != b]
-        proxies = {(a, b): toxiproxy.create(f"{a}-{b}", f"{HOST}:{self._ports.take()}", f"{HOST}:{peers[b]}") for a, b in pairs}
+        proxies = {
+            (a, b): toxiproxy.create(f"{a}-{b}", f"{HOST}:{self._ports.take()}", f"{HOST}:{peers[b]}") for a, b in pairs
+        }
         self._links = ToxicLinks(
             {pair: (toxiproxy, proxy.name) for pair, proxy in proxies.items()},
             Traffic({name: f"{HOST}:{port}" for name, port in clients.items()}),
@@ -189,12 +212,28 @@ class ProcessCluster(Base):
         everyone = ",".join(f"{name}=http://{address(index)}:{PEER_PORT}" for index, name in enumerate(self.members, 1))
         for index, name in enumerate(self.members, 1):
             command = [
-                etcd, "--name", name, "--data-dir", str(folder / name),
-                "--listen-peer-urls", f"http://{HOST}:{peers[name]}", "--initial-advertise-peer-urls", f"http://{address(index)}:{PEER_PORT}",
-                "--listen-client-urls", f"http://{HOST}:{clients[name]}", "--advertise-client-urls", f"http://{HOST}:{clients[name]}",
-                "--initial-cluster", everyone, "--initial-cluster-token", lease.id, "--initial-cluster-state", "new",
-                *FLAGS, *self._flags,
-            ]  # fmt: skip
+                etcd,
+                "--name",
+                name,
+                "--data-dir",
+                str(folder / name),
+                "--listen-peer-urls",
+                f"http://{HOST}:{peers[name]}",
+                "--initial-advertise-peer-urls",
+                f"http://{address(index)}:{PEER_PORT}",
+                "--listen-client-urls",
+                f"http://{HOST}:{clients[name]}",
+                "--advertise-client-urls",
+                f"http://{HOST}:{clients[name]}",
+                "--initial-cluster",
+                everyone,
+                "--initial-cluster-token",
+                lease.id,
+                "--initial-cluster-state",
+                "new",
+                *FLAGS,
+                *self._flags,
+            ]
             # http only: etcd's own client connections, and gRPC, look at HTTPS_PROXY
             environ = {**binaries.environment(), **lease.environment(), "HTTP_PROXY": f"socks5://{HOST}:{fronts[name]}"}
             self._running[name] = Member(name, command, environ, folder / f"{name}.log", clients[name])
@@ -205,14 +244,24 @@ class ProcessCluster(Base):
         self._wait_for_members(lambda member: reads(HOST, member.client))
 
     def _run(
-        self, name: str, command: Sequence[str], stdin: int = subprocess.DEVNULL, stdout: int | None = None, extra: Mapping[str, str] | None = None
+        self,
+        name: str,
+        command: Sequence[str],
+        stdin: int = subprocess.DEVNULL,
+        stdout: int | None = None,
+        extra: Mapping[str, str] | None = None,
     ) -> subprocess.Popen[bytes]:
         """Start one of the helpers; its log is ``name.log``."""
         assert self._lease is not None and self._folder is not None
         with (self._folder / f"{name}.log").open("ab") as log:
             environ = {**binaries.environment(), **self._lease.environment(), **(extra or {})}
             process = subprocess.Popen(
-                command, stdin=stdin, stdout=log if stdout is None else stdout, stderr=log, env=environ, start_new_session=True
+                command,
+                stdin=stdin,
+                stdout=log if stdout is None else stdout,
+                stderr=log,
+                env=environ,
+                start_new_session=True,
             )
         self._parts[name] = process
         self._lease.own_process(process.pid)
@@ -223,7 +272,13 @@ class ProcessCluster(Base):
         with member.log.open("ab") as log:
             # a session of its own: Ctrl-C in a terminal is for kchaos, which then ends its members
             member.process = subprocess.Popen(
-                member.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=member.environ, cwd=self._folder, start_new_session=True
+                member.command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=member.environ,
+                cwd=self._folder,
+                start_new_session=True,
             )
         member.paused = member.killed = False
         self._lease.own_process(member.process.pid)
@@ -250,7 +305,9 @@ class ProcessCluster(Base):
         except BrokenPipeError:
             self._ended("the SOCKS front", "front")
 
-    def _wait_for_front(self, front: subprocess.Popen[bytes], routes: Mapping[str, Mapping[str, int]]) -> Mapping[str, int]:
+    def _wait_for_front(
+        self, front: subprocess.Popen[bytes], routes: Mapping[str, Mapping[str, int]]
+    ) -> Mapping[str, int]:
         assert front.stdout is not None
         self._tell_front(front, json.dumps(routes))
         line = front.stdout.readline()
@@ -279,7 +336,9 @@ class ProcessCluster(Base):
         except TimeoutError:
             names = ", ".join(waiting)
             told = reason(self._text(next(iter(waiting))))
-            raise HarnessError(f"etcd {names} serves nobody {READY_WITHIN_S:g} s after its start; the last it said: {told}") from None
+            raise HarnessError(
+                f"etcd {names} serves nobody {READY_WITHIN_S:g} s after its start; the last it said: {told}"
+            ) from None
 
     # members
 

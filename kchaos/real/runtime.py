@@ -130,7 +130,9 @@ class RealRuntime:
         except Exception as error:  # kept, and raised when the world closes
             self._world.failed(error)
 
-    def call_later(self, delay_s: float, callback: Callable[..., None], *args: Any, background: bool = False) -> RealTimer:
+    def call_later(
+        self, delay_s: float, callback: Callable[..., None], *args: Any, background: bool = False
+    ) -> RealTimer:
         """Call back after ``delay_s``; nothing here ends a run early, so ``background`` changes nothing."""
         timer: RealTimer
 

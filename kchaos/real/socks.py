@@ -92,9 +92,15 @@ class _Client(_Side):
             self._greeted, self._head = True, head[2 + head[1] :]
             self.transport.write(b"\x05\x00")
             head = self._head
-        if len(head) < 10:  # version, CONNECT, reserved, IPv4 (Go sends an address that is a literal as one), address, port
+        if (
+            len(head) < 10
+        ):  # version, CONNECT, reserved, IPv4 (Go sends an address that is a literal as one), address, port
             return
-        wish = f"{socket.inet_ntoa(head[4:8])}:{int.from_bytes(head[8:10], 'big')}" if head[1] == 1 and head[3] == 1 else ""
+        wish = (
+            f"{socket.inet_ntoa(head[4:8])}:{int.from_bytes(head[8:10], 'big')}"
+            if head[1] == 1 and head[3] == 1
+            else ""
+        )
         port = self._routes.get(wish)
         self._head = b""
         if port is None:

@@ -51,9 +51,13 @@ class ToxiproxyServer:
             port = self._ports.take()
             with (folder / "toxiproxy.log").open("ab") as log:
                 self._process = subprocess.Popen(
-                    [path, "-host", HOST, "-port", str(port), "-proxy-metrics"], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                    env={**binaries.environment(), **lease.environment(), "LOG_LEVEL": "warn"}, start_new_session=True,
-                )  # fmt: skip
+                    [path, "-host", HOST, "-port", str(port), "-proxy-metrics"],
+                    stdin=subprocess.DEVNULL,
+                    stdout=log,
+                    stderr=log,
+                    env={**binaries.environment(), **lease.environment(), "LOG_LEVEL": "warn"},
+                    start_new_session=True,
+                )
             lease.own_process(self._process.pid)
             self._api = self._ready(Toxiproxy(HOST, port), folder / "toxiproxy.log")
         except BaseException:  # Ctrl-C included

@@ -25,7 +25,7 @@ TIMEOUT_S = 20.0
 OLDEST = (2, 6)
 """The first version that takes PATCH."""
 _DIRECT = {"no_proxy": "*"}  # a proxy of the user's environment is not for a server of ours
-_SAMPLE = re.compile(r'^toxiproxy_proxy_(received|sent)_bytes_total\{([^}]*)\} (\S+)$', re.MULTILINE)
+_SAMPLE = re.compile(r"^toxiproxy_proxy_(received|sent)_bytes_total\{([^}]*)\} (\S+)$", re.MULTILINE)
 _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 
 
@@ -67,11 +67,17 @@ class Toxiproxy:
         except (InvalidToxic, NotFound, ProxyExists) as error:
             raise HarnessError(f"Toxiproxy at {self.address} refused {verb} {path}: {_words(error.args[0])}") from error
         except requests.Timeout as error:
-            raise HarnessError(f"Toxiproxy at {self.address} did not answer {verb} {path} within {self._timeout_s:g} s") from error
+            raise HarnessError(
+                f"Toxiproxy at {self.address} did not answer {verb} {path} within {self._timeout_s:g} s"
+            ) from error
         except requests.RequestException as error:
-            raise HarnessError(f"Toxiproxy at {self.address} can't be reached: it has ended, or its port is another program's") from error
+            raise HarnessError(
+                f"Toxiproxy at {self.address} can't be reached: it has ended, or its port is another program's"
+            ) from error
         if not answer.ok:
-            raise HarnessError(f"Toxiproxy at {self.address} failed {verb} {path}: {_words(answer.content)} (HTTP {answer.status_code})")
+            raise HarnessError(
+                f"Toxiproxy at {self.address} failed {verb} {path}: {_words(answer.content)} (HTTP {answer.status_code})"
+            )
         return answer  # type: ignore[no-any-return]  # the library brings no types
 
     def version(self) -> str:
@@ -86,7 +92,9 @@ class Toxiproxy:
         if named is None and numbers is None:
             raise HarnessError(f"what listens at {self.address} is no Toxiproxy: it calls its version {text[:60]!r}")
         if numbers is not None and (int(numbers[1]), int(numbers[2])) < OLDEST:
-            raise HarnessError(f"Toxiproxy {told} at {self.address} is too old: kchaos needs 2.6 or newer (`make tools` brings 2.12)")
+            raise HarnessError(
+                f"Toxiproxy {told} at {self.address} is too old: kchaos needs 2.6 or newer (`make tools` brings 2.12)"
+            )
         return told
 
     def proxies(self) -> Mapping[str, Proxy]:
@@ -95,7 +103,11 @@ class Toxiproxy:
 
     def create(self, name: str, listen: str, upstream: str, enabled: bool = True) -> Proxy:
         """Make a proxy that listens at once, or when it is enabled; port 0 in ``listen`` stands for any free port, the answer says which."""
-        return _proxy(self._ask("POST", "/proxies", {"name": name, "listen": listen, "upstream": upstream, "enabled": enabled}).json())
+        return _proxy(
+            self._ask(
+                "POST", "/proxies", {"name": name, "listen": listen, "upstream": upstream, "enabled": enabled}
+            ).json()
+        )
 
     def enable(self, name: str, enabled: bool = True) -> None:
         """Let a proxy listen, or not: disabled, its connections are closed and new ones are refused."""
@@ -135,7 +147,11 @@ def parse_metrics(text: str) -> Mapping[tuple[str, str], Passed]:
         key = named["proxy"], named["direction"]
         before = found.get(key, Passed(0, 0))
         count = int(float(value))
-        found[key] = before._replace(received=before.received + count) if which == "received" else before._replace(sent=before.sent + count)
+        found[key] = (
+            before._replace(received=before.received + count)
+            if which == "received"
+            else before._replace(sent=before.sent + count)
+        )
     return found
 
 

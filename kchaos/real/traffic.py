@@ -17,8 +17,12 @@ from http.client import HTTPException
 from kchaos.real.cluster import LinkBytes
 
 TIMEOUT_S = 1.0
-_SAMPLE = re.compile(r'^etcd_network_peer_(sent|received)_bytes_total\{(?:To|From)="([0-9a-f]+)"\} (\S+)$', re.MULTILINE)
-_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # a proxy of the environment is not for a local member
+_SAMPLE = re.compile(
+    r'^etcd_network_peer_(sent|received)_bytes_total\{(?:To|From)="([0-9a-f]+)"\} (\S+)$', re.MULTILINE
+)
+_OPENER = urllib.request.build_opener(
+    urllib.request.ProxyHandler({})
+)  # a proxy of the environment is not for a local member
 Counts = Mapping[tuple[str, str], int]
 
 
@@ -38,10 +42,17 @@ class Traffic:
 
     def __call__(self) -> Mapping[tuple[str, str], LinkBytes]:
         """Ask all members; pairs of members that never answered have no bytes."""
-        with ThreadPoolExecutor(len(self._endpoints), "traffic") as pool:  # at once: the figures of two members are compared
+        with ThreadPoolExecutor(
+            len(self._endpoints), "traffic"
+        ) as pool:  # at once: the figures of two members are compared
             list(pool.map(self._ask, self._endpoints))
         names = list(self._endpoints)
-        return {(a, b): LinkBytes(self._sum(a, "sent", b), self._sum(b, "received", a)) for a in names for b in names if a != b}
+        return {
+            (a, b): LinkBytes(self._sum(a, "sent", b), self._sum(b, "received", a))
+            for a in names
+            for b in names
+            if a != b
+        }
 
     def _sum(self, name: str, which: str, peer: str) -> int:
         key = which, self._ids.get(peer, "")

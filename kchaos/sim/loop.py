@@ -275,7 +275,9 @@ class SimLoop(asyncio.AbstractEventLoop):
 
 def _fence(name: str) -> Callable[..., NoReturn]:
     def refuse(self: SimLoop, *args: Any, **kwargs: Any) -> NoReturn:
-        raise HarnessError(f"asyncio's loop.{name}() does not exist in simulated time; use kchaos.runtime.Runtime instead")
+        raise HarnessError(
+            f"asyncio's loop.{name}() does not exist in simulated time; use kchaos.runtime.Runtime instead"
+        )
 
     return refuse
 

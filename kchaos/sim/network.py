@@ -28,9 +28,21 @@ class Link:
     """The state of one direction between two hosts; all counters are evidence that a fault bit."""
 
     __slots__ = (
-        "cuts", "delay_s", "dropped", "duplicate", "duplicated", "held", "held_total", "jitter_s", "last_at", "loss",
-        "lost", "reorder", "reordered", "since",
-    )  # fmt: skip
+        "cuts",
+        "delay_s",
+        "dropped",
+        "duplicate",
+        "duplicated",
+        "held",
+        "held_total",
+        "jitter_s",
+        "last_at",
+        "loss",
+        "lost",
+        "reorder",
+        "reordered",
+        "since",
+    )
 
     def __init__(self) -> None:
         self.cuts = 0
@@ -122,7 +134,9 @@ class SimNetwork:
             if host is not None and host.up and not isinstance(payload, Refused):
                 back = self._world.processes.get(sender)
                 if back is not None:
-                    self._loop.schedule(self._loop._now + LATENCY_S, self._deliver, (address, sender, Refused(payload)), None)
+                    self._loop.schedule(
+                        self._loop._now + LATENCY_S, self._deliver, (address, sender, Refused(payload)), None
+                    )
             elif host is not None:
                 self.link(sender.partition("/")[0], host.name).dropped += 1
             return
@@ -148,7 +162,9 @@ class SimNetwork:
         link.cuts += 1
         if link.cuts == 1:
             link.since = self._loop._now
-            self._loop.schedule(self._loop._now + GIVE_UP_S, self._give_up, (source, target, link.since), None, None, True)
+            self._loop.schedule(
+                self._loop._now + GIVE_UP_S, self._give_up, (source, target, link.since), None, None, True
+            )
 
     def is_cut(self, source: str, target: str) -> bool:
         """Tell whether a round trip between two hosts fails: either direction is cut."""

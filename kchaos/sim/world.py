@@ -95,7 +95,9 @@ class SimRuntime:
     def call_later(self, delay_s: float, callback: Callable[..., None], *args: Any, background: bool = False) -> Handle:
         """Call back after ``delay_s`` of this host's clock."""
         loop = self._loop
-        return loop.schedule(loop._now + delay_s / self._machine.rate, callback, args, self._process.owner, None, background)
+        return loop.schedule(
+            loop._now + delay_s / self._machine.rate, callback, args, self._process.owner, None, background
+        )
 
     def call_soon(self, callback: Callable[..., None], *args: Any) -> None:
         """Call back before any timer."""
@@ -199,7 +201,9 @@ class World:
             if not old.owner.crashed:
                 raise HarnessError(f"process {address} is still running")
             self._graveyard.append(old)
-        process = self.processes[address] = Process(self, self.hosts[host], name, old.incarnation + 1 if old is not None else 0)
+        process = self.processes[address] = Process(
+            self, self.hosts[host], name, old.incarnation + 1 if old is not None else 0
+        )
         process.owner.paused = self.hosts[host].paused
         return SimRuntime(process, self)
 

@@ -25,7 +25,9 @@ def json_tree(what: str, value: object) -> Any:
 def check_name(what: str, name: object) -> None:
     """Refuse what is no text where something is named."""
     if not isinstance(name, str):
-        raise InvalidScenario(f"{name!r} can't be {what}", hint="write a text, such as Deployment/default/web or node-power-loss")
+        raise InvalidScenario(
+            f"{name!r} can't be {what}", hint="write a text, such as Deployment/default/web or node-power-loss"
+        )
 
 
 def is_number(value: object) -> TypeGuard[float]:
@@ -49,5 +51,6 @@ def check_claim(method: str, claim: object) -> None:
     """Refuse what can't be asked again: a value in the place of a function."""
     if not callable(claim):
         raise InvalidScenario(
-            f"cluster.{method}() asks a claim again and again, and {claim!r} is no function", hint="write lambda: before what shall hold"
+            f"cluster.{method}() asks a claim again and again, and {claim!r} is no function",
+            hint="write lambda: before what shall hold",
         )

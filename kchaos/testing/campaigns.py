@@ -69,7 +69,9 @@ def ask(asked: Asked, options: Options, place: Place) -> ChaosRun:
         result = msgspec.structs.replace(answer.result, duration_s=round(time.monotonic() - began, 3))
         for file, why in result.corpus.get("why", {}).items():
             if options.replay is not None:
-                raise InvalidScenario(f"{file} makes no sense here: {why}", hint="its steps name what the manifests do not have any more")
+                raise InvalidScenario(
+                    f"{file} makes no sense here: {why}", hint="its steps name what the manifests do not have any more"
+                )
             problems.append(f"not tried again: {file}: {why}")
         manifests = () if asked.values or asked.sets else _paths(files, asked)
         claims = {one.id: one.claim for one in CATALOG.values()} | {one.id: one.claim for one in result.properties}
@@ -90,26 +92,42 @@ def _kept(folder: Path, options: Options) -> tuple[list[Kept], list[str]]:
     return [Kept(shown(options.replay), named[1] if named else "", load_scenario(options.replay))], []
 
 
-def _question(asked: Asked, options: Options, place: Place, files: Files, kept: list[Kept]) -> tuple[Question, Path | None]:
+def _question(
+    asked: Asked, options: Options, place: Place, files: Files, kept: list[Kept]
+) -> tuple[Question, Path | None]:
     check_namespace(asked.namespace)
     for_charts = [name for name in ("values", "sets") if getattr(asked, name)]
     check_chart_options(for_charts, (files.find(one) for one in (*asked.manifests, *asked.context) if "\n" not in one))
     settings, config = files.settings(asked.config, asked.manifests)
     version = settings.kubernetes or DEFAULT
     helm = HelmOptions(
-        values=tuple(str(files.find(one)) for one in asked.values), sets=asked.sets, namespace=asked.namespace, kubernetes=version
+        values=tuple(str(files.find(one)) for one in asked.values),
+        sets=asked.sets,
+        namespace=asked.namespace,
+        kubernetes=version,
     )
     if asked.fail_on not in list(Severity):
         raise InvalidScenario(f"fail_on is {asked.fail_on!r}", hint=f"write {', '.join(Severity)}")
     given = of_file(files.find(asked.topology)) if asked.topology else None
     budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(asked.examples)
     question = Question(
-        texts=files.texts(asked.manifests, helm), context=files.texts(asked.context, helm, "context"), settings=settings, faults=asked.faults,
+        texts=files.texts(asked.manifests, helm),
+        context=files.texts(asked.context, helm, "context"),
+        settings=settings,
+        faults=asked.faults,
         machines=partial(_machines, asked, given),
-        budget=budget._replace(level1=True), seed=asked.seed if options.seed is None else options.seed, fail_on=Severity(asked.fail_on),
-        kubernetes=version, namespace=asked.namespace, command=f"python -m pytest '{place.name}'", corpus=kept,
-        properties=asked.properties, only_corpus=options.replay is not None, smaller=False, again=_again(asked, files, config),
-    )  # fmt: skip
+        budget=budget._replace(level1=True),
+        seed=asked.seed if options.seed is None else options.seed,
+        fail_on=Severity(asked.fail_on),
+        kubernetes=version,
+        namespace=asked.namespace,
+        command=f"python -m pytest '{place.name}'",
+        corpus=kept,
+        properties=asked.properties,
+        only_corpus=options.replay is not None,
+        smaller=False,
+        again=_again(asked, files, config),
+    )
     return question, config
 
 
@@ -127,11 +145,19 @@ def _again(asked: Asked, files: Files, config: Path | None) -> str:
     def found(names: Sequence[str]) -> tuple[str, ...]:
         return tuple(one if "\n" in one else shown(files.find(one)) for one in names)
 
-    return again(found(asked.manifests), {
-        "nodes": asked.nodes, "zones": asked.zones, "topology": "".join(found([asked.topology] if asked.topology else [])),
-        "beside": found(asked.context), "config": shown(config) if config is not None else None, "namespace": asked.namespace,
-        "values": found(asked.values), "sets": asked.sets,
-    })  # fmt: skip
+    return again(
+        found(asked.manifests),
+        {
+            "nodes": asked.nodes,
+            "zones": asked.zones,
+            "topology": "".join(found([asked.topology] if asked.topology else [])),
+            "beside": found(asked.context),
+            "config": shown(config) if config is not None else None,
+            "namespace": asked.namespace,
+            "values": found(asked.values),
+            "sets": asked.sets,
+        },
+    )
 
 
 def _paths(files: Files, asked: Asked) -> tuple[str, ...]:
@@ -154,11 +180,18 @@ def _case(
     title = f"{place.name}: {finding.id} {finding.property}: {finding.summary}"
     problem = name_of(finding)
     return Saved(
-        who=place.name, scenario=msgspec.structs.replace(scenario, name=title[:300]), prop=f"{finding.id} {finding.property}",
-        claim=claims[finding.id], summary=finding.summary, scenario_file=f"{problem}.scenario.json",
-        test_file=test_name_of(stem_of(place.name), problem), manifests=manifests, config=config, fail_on=Severity(asked.fail_on),
+        who=place.name,
+        scenario=msgspec.structs.replace(scenario, name=title[:300]),
+        prop=f"{finding.id} {finding.property}",
+        claim=claims[finding.id],
+        summary=finding.summary,
+        scenario_file=f"{problem}.scenario.json",
+        test_file=test_name_of(stem_of(place.name), problem),
+        manifests=manifests,
+        config=config,
+        fail_on=Severity(asked.fail_on),
         namespace=asked.namespace,
-    )  # fmt: skip
+    )
 
 
 def _save(answer: Answer, result: Result, folder: Path, case: partial[Saved]) -> tuple[list[Shown], list[str]]:

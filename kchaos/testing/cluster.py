@@ -125,7 +125,13 @@ class SimulatedCluster:
     """A cluster under virtual time: three nodes in three zones, unless :meth:`configure` says otherwise before it is used."""
 
     def __init__(
-        self, files: Files, images: Images, *, seed: int | None = None, name: str = "cluster", out: Path = Path(".kchaos")
+        self,
+        files: Files,
+        images: Images,
+        *,
+        seed: int | None = None,
+        name: str = "cluster",
+        out: Path = Path(".kchaos"),
     ) -> None:
         self._files = files
         self._images = images
@@ -138,15 +144,24 @@ class SimulatedCluster:
 
     @_plain
     def configure(
-        self, *, nodes: int | None = None, zones: int | None = None, masters: int = 1, topology: str | PathLike[str] = "",
-        config: str | PathLike[str] = "", seed: int = 0,
-    ) -> None:  # fmt: skip
+        self,
+        *,
+        nodes: int | None = None,
+        zones: int | None = None,
+        masters: int = 1,
+        topology: str | PathLike[str] = "",
+        config: str | PathLike[str] = "",
+        seed: int = 0,
+    ) -> None:
         """Say which machines there are, under which assumptions (a kchaos.yaml). Only before the cluster is used, or after :meth:`reset`."""
         if self._now is not None:
-            raise InvalidScenario("cluster.configure() comes too late: the cluster runs", hint="call it first, or after cluster.reset()")
+            raise InvalidScenario(
+                "cluster.configure() comes too late: the cluster runs", hint="call it first, or after cluster.reset()"
+            )
         if self._deployed:
             raise InvalidScenario(
-                "cluster.configure() comes too late: objects are deployed", hint="call it before cluster.deploy(), or after cluster.reset()"
+                "cluster.configure() comes too late: objects are deployed",
+                hint="call it before cluster.deploy(), or after cluster.reset()",
             )
         if isinstance(masters, bool) or masters not in (1, 3):
             raise InvalidScenario(f"masters is {masters!r}", hint="write 1 or 3")
@@ -154,7 +169,9 @@ class SimulatedCluster:
         if wrong := wrong_types(paths=paths) or wrong_numbers(nodes=nodes, zones=zones, seed=seed, topology=topology):
             raise InvalidScenario(f"cluster.configure(): {wrong}")
         seed = seed if self._seed is None else self._seed
-        self._asked = _Asked(nodes or (None if topology else NODES), zones, fspath(topology), fspath(config), masters, seed)
+        self._asked = _Asked(
+            nodes or (None if topology else NODES), zones, fspath(topology), fspath(config), masters, seed
+        )
 
     def reset(self) -> None:
         """Begin anew with an empty cluster, as configured."""
@@ -177,7 +194,9 @@ class SimulatedCluster:
         cluster is used, or after :meth:`reset`. ``what`` as for :meth:`apply`. Raises Refused with the API server's message.
         """
         if self._now is not None:
-            raise InvalidScenario("cluster.deploy() comes too late: the cluster runs", hint="call it first, or use cluster.apply()")
+            raise InvalidScenario(
+                "cluster.deploy() comes too late: the cluster runs", hint="call it first, or use cluster.apply()"
+            )
         if self._deployed:
             raise InvalidScenario(
                 "cluster.deploy() comes a second time: the history has begun",
@@ -200,7 +219,11 @@ class SimulatedCluster:
         for obj in self._objects(what, namespace):
             space = obj["metadata"].get("namespace")
             if space and self.get(f"Namespace/{space}") is None:
-                self._user("apply", f"Namespace/{space}", object={"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": space}})
+                self._user(
+                    "apply",
+                    f"Namespace/{space}",
+                    object={"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": space}},
+                )
             out.append(as_target(obj))
             self._user("apply", out[-1], object=obj)
         return out
@@ -209,7 +232,9 @@ class SimulatedCluster:
     def patch(self, target: str, body: Mapping[str, Any]) -> None:
         """Change an object by a merge patch. Raises Refused."""
         if not isinstance(body, Mapping):
-            raise InvalidScenario(f"a merge patch is a dict, not {body!r}", hint='write such as {"metadata": {"labels": {"tier": "web"}}}')
+            raise InvalidScenario(
+                f"a merge patch is a dict, not {body!r}", hint='write such as {"metadata": {"labels": {"tier": "web"}}}'
+            )
         self._user("patch", target, patch=json_tree("a merge patch", body))
 
     @_plain
@@ -231,7 +256,9 @@ class SimulatedCluster:
         if not target:
             places = list(scope_of(running.system).get(kind.target, ()))
             if len(places) != 1:
-                raise InvalidScenario(f"{fault} needs a target", hint=f'write cluster.inject("{fault}", "the name of a {kind.target}")')
+                raise InvalidScenario(
+                    f"{fault} needs a target", hint=f'write cluster.inject("{fault}", "the name of a {kind.target}")'
+                )
             target = places[0]
         return Fault(self, self._do(Step(do=kind.name, args={"target": target, **args})), f"{kind.name} of {target}")
 
@@ -326,9 +353,15 @@ class SimulatedCluster:
         if fail_on not in list(Severity):
             raise InvalidScenario(f"fail_on is {fail_on!r}", hint=f"write {', '.join(Severity)}")
         outcome = self._running.session.finish()
-        bad = [(prop, found) for prop, found in outcome.violations if found.severity.rank <= Severity(fail_on).rank or undecided(found)]
+        bad = [
+            (prop, found)
+            for prop, found in outcome.violations
+            if found.severity.rank <= Severity(fail_on).rank or undecided(found)
+        ]
         if bad:
-            raise AssertionError("\n".join(f"{prop.id} {prop.name}: {found.object}: {found.summary}" for prop, found in bad))
+            raise AssertionError(
+                "\n".join(f"{prop.id} {prop.name}: {found.object}: {found.summary}" for prop, found in bad)
+            )
 
     @property
     def history(self) -> Run:
@@ -363,7 +396,9 @@ class SimulatedCluster:
     def _running(self) -> _Running:
         if self._now is None:
             system, booted = self._image()
-            scenario = Scenario(seed=self._asked.seed, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs))
+            scenario = Scenario(
+                seed=self._asked.seed, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
+            )
             self._now = _Running(system, Session(system, booted, scenario))
         return self._now
 
@@ -380,8 +415,16 @@ class SimulatedCluster:
         )
         if key not in self._images:
             settings = self._settings()
-            machines: Machines = of_file(self._files.find(asked.topology)) if asked.topology else of_numbers(asked.nodes, asked.zones, [])
-            topology = msgspec.structs.replace(machines.topology, masters=asked.masters) if asked.masters > 1 else machines.topology
+            machines: Machines = (
+                of_file(self._files.find(asked.topology))
+                if asked.topology
+                else of_numbers(asked.nodes, asked.zones, [])
+            )
+            topology = (
+                msgspec.structs.replace(machines.topology, masters=asked.masters)
+                if asked.masters > 1
+                else machines.topology
+            )
             inputs = inputs_of(self._deployed, list(machines.objects), settings, settings.kubernetes or DEFAULT)
             system = build(msgspec.to_builtins(topology), inputs)
             booted = boot(system, asked.seed)
@@ -402,7 +445,9 @@ class SimulatedCluster:
                 texts += self._files.texts([fspath(one)], name=f"cluster.apply()[{index}]")
             else:
                 if not isinstance(one, Mapping | list | tuple):
-                    raise InvalidScenario(f"{one!r} is no Kubernetes object", hint="give a path, YAML text, a dict, or a list of dicts")
+                    raise InvalidScenario(
+                        f"{one!r} is no Kubernetes object", hint="give a path, YAML text, a dict, or a list of dicts"
+                    )
                 objects = [one] if isinstance(one, Mapping) else one
                 trees = [json_tree("a Kubernetes object", obj) for obj in objects]
                 texts += [Text(f"cluster.apply()[{index}]", json.dumps(tree).encode("utf-8")) for tree in trees]
@@ -411,7 +456,10 @@ class SimulatedCluster:
             if note.level == "error":
                 raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
         if loaded.custom:
-            raise InvalidScenario(f"a kind that the simulated API server does not know: {loaded.custom[0]}", hint="apply the other objects")
+            raise InvalidScenario(
+                f"a kind that the simulated API server does not know: {loaded.custom[0]}",
+                hint="apply the other objects",
+            )
         if not loaded.manifests:
             raise InvalidScenario("no Kubernetes object to apply", hint="give a path, YAML text, or a dict")
         return [one.obj for one in loaded.manifests]

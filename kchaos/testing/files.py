@@ -35,14 +35,20 @@ class Files:
                 return place
         what = "no file matches" if any(char in name for char in "*?[") else "no such file or folder:"
         where = " nor in ".join(shown(base) for base in self._bases)
-        near = next((hint for place in places if (hint := _near(place))), "paths begin at the test's own file, or at rootdir")
+        near = next(
+            (hint for place in places if (hint := _near(place))), "paths begin at the test's own file, or at rootdir"
+        )
         raise InvalidScenario(f"{what} {name} in {where}", hint=near)
 
     def texts(self, manifests: Iterable[str], helm: HelmOptions | None = None, name: str = "manifests") -> list[Text]:
         """Return the texts behind paths, globs, folders and charts, and YAML texts themselves, which have more than one line."""
         out: dict[str, Text] = {}
         for index, one in enumerate(manifests):
-            found = [Text(f"{name}[{index}]", one.encode("utf-8"))] if "\n" in one else read_paths([shown(self.find(one))], helm)
+            found = (
+                [Text(f"{name}[{index}]", one.encode("utf-8"))]
+                if "\n" in one
+                else read_paths([shown(self.find(one))], helm)
+            )
             out |= {text.name: text for text in found}
         return list(out.values())
 

@@ -67,19 +67,37 @@ def chaos(
     if any(callable(one) for one in manifests):
         raise TypeError('@chaos needs manifests: write @chaos("deploy/*.yaml")')
     wrong = wrong_types(
-        texts={"fail_on": fail_on, "namespace": namespace}, paths={"topology": topology, "config": config},
-        lists={"manifests": manifests, "context": context, "values": values, "sets": sets, "faults": () if faults is None else faults},
-    )  # fmt: skip
+        texts={"fail_on": fail_on, "namespace": namespace},
+        paths={"topology": topology, "config": config},
+        lists={
+            "manifests": manifests,
+            "context": context,
+            "values": values,
+            "sets": sets,
+            "faults": () if faults is None else faults,
+        },
+    )
     if not wrong and not _is_list(properties):
         wrong = f"properties is {properties!r}: write a list of functions under @always, @never or @eventually"
     mark: pytest.MarkDecorator = getattr(pytest.mark, MARK)
     if wrong:  # what was written may not even be comparable: nothing of it is kept
         return mark(Asked((), wrong=wrong))
     asked = Asked(
-        manifests=_words(manifests), context=_words(context), faults=None if faults is None else ",".join(_words(faults)),
-        examples=examples, seed=seed, nodes=nodes, zones=zones, topology=fspath(topology), config=fspath(config), fail_on=fail_on,
-        namespace=namespace, values=_words(values), sets=_words(sets), properties=tuple(getattr(one, "declared", None) for one in properties),
-    )  # fmt: skip
+        manifests=_words(manifests),
+        context=_words(context),
+        faults=None if faults is None else ",".join(_words(faults)),
+        examples=examples,
+        seed=seed,
+        nodes=nodes,
+        zones=zones,
+        topology=fspath(topology),
+        config=fspath(config),
+        fail_on=fail_on,
+        namespace=namespace,
+        values=_words(values),
+        sets=_words(sets),
+        properties=tuple(getattr(one, "declared", None) for one in properties),
+    )
     if wrong := _wrong(asked):
         return mark(Asked((), wrong=wrong))
     return mark(asked)
@@ -94,7 +112,10 @@ def _is_list(value: object) -> bool:
 
 
 def wrong_types(
-    *, paths: Mapping[str, object], texts: Mapping[str, object] = MappingProxyType({}), lists: Mapping[str, object] = MappingProxyType({})
+    *,
+    paths: Mapping[str, object],
+    texts: Mapping[str, object] = MappingProxyType({}),
+    lists: Mapping[str, object] = MappingProxyType({}),
 ) -> str:
     """Return in words which argument is of another type than can be asked; empty if none is. A mark is made at import: nothing is raised."""
     for name, value in texts.items():
@@ -115,7 +136,9 @@ def _wrong(asked: Asked) -> str:
         return 'no manifests: write @chaos("deploy/*.yaml"), or YAML text'
     if None in asked.properties:
         return 'one of properties is none: write @always(id="SHOP-1") above its function'
-    return wrong_numbers(examples=asked.examples, nodes=asked.nodes, zones=asked.zones, seed=asked.seed, topology=asked.topology)
+    return wrong_numbers(
+        examples=asked.examples, nodes=asked.nodes, zones=asked.zones, seed=asked.seed, topology=asked.topology
+    )
 
 
 def wrong_numbers(*, nodes: object, zones: object, seed: object, topology: object, examples: object = None) -> str:

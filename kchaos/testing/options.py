@@ -43,24 +43,54 @@ class Options(NamedTuple):
 def add_options(parser: pytest.Parser) -> None:
     """Declare the options."""
     group = parser.getgroup("kchaos", "chaos and property tests of Kubernetes manifests (kchaos)")
-    group.addoption("--kchaos-seed", metavar="N", help="seed of all @chaos tests, clusters and state machines, instead of their own")
     group.addoption(
-        "--kchaos-budget", metavar="N|30s|2m",
+        "--kchaos-seed", metavar="N", help="seed of all @chaos tests, clusters and state machines, instead of their own"
+    )
+    group.addoption(
+        "--kchaos-budget",
+        metavar="N|30s|2m",
         help="examples of each @chaos test, instead of its own (level 1 runs whole), or for how long it may search",
-    )  # fmt: skip
+    )
     group.addoption("--kchaos-replay", metavar="FILE", help="run only this scenario, in the test that found it")
-    group.addoption("--kchaos-backend", metavar="NAME", default="simulated", help="what tests run on: simulated (the only one so far)")
-    group.addoption("--kchaos-corpus", metavar="DIR", help=f"where failures are kept, to be tried first next time (default: {CORPUS})")
     group.addoption(
-        "--kchaos-report", metavar="FILE", action="append", default=[],
+        "--kchaos-backend",
+        metavar="NAME",
+        default="simulated",
+        help="what tests run on: simulated (the only one so far)",
+    )
+    group.addoption(
+        "--kchaos-corpus",
+        metavar="DIR",
+        help=f"where failures are kept, to be tried first next time (default: {CORPUS})",
+    )
+    group.addoption(
+        "--kchaos-report",
+        metavar="FILE",
+        action="append",
+        default=[],
         help=f"report of the session, .html or .json, may be repeated; none: no report (default: {REPORT})",
-    )  # fmt: skip
-    group.addoption("--kchaos-etcd-backend", metavar="NAME", default="process", help="what `etcd_cluster` runs on: process (default) or containers")
-    group.addoption("--kchaos-etcd-members", metavar="N", default="3", help="members of `etcd_cluster`: 1, 3 (default) or 5")
-    group.addoption("--kchaos-etcd-binary", metavar="PATH", help="the etcd of `etcd_cluster` as processes (default: etcd on PATH)")
-    group.addoption("--kchaos-etcd-image", metavar="NAME", help="the image of `etcd_cluster` in containers (default: the official one)")
+    )
+    group.addoption(
+        "--kchaos-etcd-backend",
+        metavar="NAME",
+        default="process",
+        help="what `etcd_cluster` runs on: process (default) or containers",
+    )
+    group.addoption(
+        "--kchaos-etcd-members", metavar="N", default="3", help="members of `etcd_cluster`: 1, 3 (default) or 5"
+    )
+    group.addoption(
+        "--kchaos-etcd-binary", metavar="PATH", help="the etcd of `etcd_cluster` as processes (default: etcd on PATH)"
+    )
+    group.addoption(
+        "--kchaos-etcd-image",
+        metavar="NAME",
+        help="the image of `etcd_cluster` in containers (default: the official one)",
+    )
     parser.addini("kchaos_corpus", "where failures of @chaos tests are kept, from rootdir on", default=CORPUS)
-    parser.addini("kchaos_report", "report of the session, .html or .json, from rootdir on; none: no report", default=REPORT)
+    parser.addini(
+        "kchaos_report", "report of the session, .html or .json, from rootdir on; none: no report", default=REPORT
+    )
 
 
 def read_options(config: pytest.Config) -> Options:
@@ -83,10 +113,14 @@ def read_options(config: pytest.Config) -> Options:
     reports = config.getoption("--kchaos-report")
     return Options(
         corpus=here / asked if asked else root / ini,
-        reports=_reports("--kchaos-report", reports, here) if reports else _reports("kchaos_report", [config.getini("kchaos_report")], root),
-        seed=int(seed) if seed is not None else None, budget=budget, replay=here / replay if replay is not None else None,
+        reports=_reports("--kchaos-report", reports, here)
+        if reports
+        else _reports("kchaos_report", [config.getini("kchaos_report")], root),
+        seed=int(seed) if seed is not None else None,
+        budget=budget,
+        replay=here / replay if replay is not None else None,
         etcd=etcd,
-    )  # fmt: skip
+    )
 
 
 def _etcd(config: pytest.Config) -> EtcdOptions:
@@ -116,7 +150,8 @@ def _reports(option: str, given: list[str], base: Path) -> tuple[Path, ...]:
             continue
         if Path(one).suffix not in REPORTS:
             raise _refused(
-                f"{option}: {one!r} is no report that can be written", f"write a file that ends in {' or '.join(REPORTS)}, or none"
+                f"{option}: {one!r} is no report that can be written",
+                f"write a file that ends in {' or '.join(REPORTS)}, or none",
             )
         if (base / one).is_dir():
             raise _refused(f"{option}: {one!r} is a folder", f"write a file in it, such as {one}/report.html")
@@ -142,5 +177,6 @@ def _check_scenario(path: Path) -> None:
         load(path)
     except InvalidScenario as error:
         raise _refused(
-            f"--kchaos-replay: {error.location}: {error.message}", error.hint or "give a .scenario.json of kchaos-corpus"
+            f"--kchaos-replay: {error.location}: {error.message}",
+            error.hint or "give a .scenario.json of kchaos-corpus",
         ) from None

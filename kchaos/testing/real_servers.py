@@ -25,7 +25,9 @@ def refused(fixture: str) -> Iterator[None]:
         raise pytest.fail.Exception(f"{fixture}: {error}", pytrace=False) from None
     except ModuleNotFoundError as error:
         command = f"{sys.executable} -m pip install 'kchaos[etcd]'"
-        raise pytest.fail.Exception(f"{fixture} needs Python packages that are not installed ({error.name}): {command}", pytrace=False) from None
+        raise pytest.fail.Exception(
+            f"{fixture} needs Python packages that are not installed ({error.name}): {command}", pytrace=False
+        ) from None
 
 
 def look_back(cluster: Cluster, out: Path, *, failed: bool) -> None:

@@ -32,9 +32,14 @@ class ChaosRun:
     """The answer of a campaign. A test that does not look at what it came to (verdict, findings, result) passes only if the verdict is pass."""
 
     def __init__(
-        self, result: Result, replays: dict[str, Replay], healthy: Callable[[], Run], shown: tuple[Shown, ...], problems: tuple[str, ...],
+        self,
+        result: Result,
+        replays: dict[str, Replay],
+        healthy: Callable[[], Run],
+        shown: tuple[Shown, ...],
+        problems: tuple[str, ...],
         stopped: bool = False,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._result = result
         self.problems = problems
         """What went wrong beside it, in words: files that could not be read or written."""
@@ -88,7 +93,9 @@ class ChaosRun:
     @cached_property
     def history(self) -> Run:
         """Return what happened in the run that shows the worst finding, or in one without faults if there is none."""
-        worst = next((self._replays[one.fingerprint] for one in self._result.findings if one.fingerprint in self._replays), None)
+        worst = next(
+            (self._replays[one.fingerprint] for one in self._result.findings if one.fingerprint in self._replays), None
+        )
         return worst.run if worst is not None else self._healthy()
 
     @property
@@ -140,7 +147,11 @@ class ChaosRun:
         shown = self._shown.get(worst.fingerprint)
         if shown is None:
             return [f"kchaos explain {worst.id}"]
-        return ["the same again:", f"  {replay_command(shown.scenario, self._result.again)}", *([f"  python -m pytest {shown.test}"] if shown.test else [])]
+        return [
+            "the same again:",
+            f"  {replay_command(shown.scenario, self._result.again)}",
+            *([f"  python -m pytest {shown.test}"] if shown.test else []),
+        ]
 
 
 def _title(one: Finding) -> list[str]:

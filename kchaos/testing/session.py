@@ -133,18 +133,26 @@ class Session:
                 terminalreporter.write_line(f"kchaos: {no_owner(self._options.replay)}")
             return
         results = [entry["result"] for entry in self._entries.values() if entry["result"]]
-        counts = {word: sum(entry.get("verdict") == word for entry in self._entries.values()) for word in ("fail", "unknown", "pass")}
+        counts = {
+            word: sum(entry.get("verdict") == word for entry in self._entries.values())
+            for word in ("fail", "unknown", "pass")
+        }
         counts["lost with a worker"] = len(self._lost)
         total = len(self._entries) + len(self._lost)
         terminalreporter.write_line(
-            f"kchaos: {total} campaign{'s' if total != 1 else ''}: " + ", ".join(f"{n} {word}" for word, n in counts.items() if n)
+            f"kchaos: {total} campaign{'s' if total != 1 else ''}: "
+            + ", ".join(f"{n} {word}" for word, n in counts.items() if n)
         )
         for nodeid in self._lost:
-            terminalreporter.write_line(f"kchaos: a worker died during the campaign of {nodeid}: what it would have found is not known")
+            terminalreporter.write_line(
+                f"kchaos: a worker died during the campaign of {nodeid}: what it would have found is not known"
+            )
         for one in results:
             for file in one["corpus"].get("mended", ()):
                 terminalreporter.write_line(f"kchaos: mended: {file} does not fail any more")
         for problem in self._problems:
             terminalreporter.write_line(f"kchaos: warning: {problem}")
         for path in self._written:
-            terminalreporter.write_line(f"kchaos: report: {os.path.relpath(path) if path.is_relative_to(Path.cwd()) else path}")
+            terminalreporter.write_line(
+                f"kchaos: report: {os.path.relpath(path) if path.is_relative_to(Path.cwd()) else path}"
+            )

@@ -29,4 +29,9 @@ def plain(nodeid: str, error: BaseException | None, idle: str = "") -> dict[str,
         return {"name": nodeid, "verdict": "pass", "words": "state machine: nothing was found", "text": ""}
     words = str(error).strip().partition("\n")[0]
     verdict = "fail" if isinstance(error, Failed | Stopped) else "unknown"
-    return {"name": nodeid, "verdict": verdict, "words": f"state machine: {words or type(error).__name__}", "text": str(error)}
+    return {
+        "name": nodeid,
+        "verdict": verdict,
+        "words": f"state machine: {words or type(error).__name__}",
+        "text": str(error),
+    }

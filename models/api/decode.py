@@ -15,7 +15,12 @@ from kchaos.models.api.schema import misfits, shape_of
 from kchaos.models.api.tree import Obj
 
 _QUANTITY = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
-_OWN = {"util/intstr.IntOrString": "int32", "meta/v1.Time": "string", "meta/v1.MicroTime": "string", "meta/v1.Duration": "string"}
+_OWN = {
+    "util/intstr.IntOrString": "int32",
+    "meta/v1.Time": "string",
+    "meta/v1.MicroTime": "string",
+    "meta/v1.Duration": "string",
+}
 """Types with a decoder of their own, and what that reads a value into."""
 _NUMBERS = ("int", "int32", "int64", "uint8")
 
@@ -40,7 +45,9 @@ def _filled(value: Any, type_: str) -> Any:
     shape, arg = shape_of(type_)
     if shape == "struct":
         known = members(arg)
-        return {key: one if one is None or key not in known else _filled(one, known[key].type) for key, one in value.items()}
+        return {
+            key: one if one is None or key not in known else _filled(one, known[key].type) for key, one in value.items()
+        }
     if shape == "list":
         return [_zero(arg) if one is None else _filled(one, arg) for one in value]
     if shape == "map":
@@ -64,7 +71,12 @@ def _said(obj: Obj, path: str, struct: str) -> str:
         if shape == "struct":
             name = re.match(r"[^.\[]+", path)
             assert name is not None
-            holder, type_, value, path = arg, members(arg)[name[0]].type, value[name[0]], path[name.end() :].removeprefix(".")
+            holder, type_, value, path = (
+                arg,
+                members(arg)[name[0]].type,
+                value[name[0]],
+                path[name.end() :].removeprefix("."),
+            )
             trail.append(name[0])
         elif shape == "list":
             index = re.match(r"\[(\d+)\]\.?", path)

@@ -125,7 +125,9 @@ def _failure_rule(rule: Obj) -> Obj:
 
 
 def _failure_policy(spec: Obj) -> Obj:
-    return within(spec, "podFailurePolicy", lambda policy: within(policy, "rules", lambda rules: each(rules, _failure_rule)))
+    return within(
+        spec, "podFailurePolicy", lambda policy: within(policy, "rules", lambda rules: each(rules, _failure_rule))
+    )
 
 
 def _job_spec(spec: Obj) -> Obj:
@@ -135,10 +137,13 @@ def _job_spec(spec: Obj) -> Obj:
     limit = _INT32_MAX if "backoffLimitPerIndex" in spec else 6
     replacement = "Failed" if "podFailurePolicy" in spec else "TerminatingOrFailed"
     defaults: Obj = {
-        "parallelism": 1, "backoffLimit": limit, "completionMode": "NonIndexed", "suspend": False,
+        "parallelism": 1,
+        "backoffLimit": limit,
+        "completionMode": "NonIndexed",
+        "suspend": False,
         "manualSelector": False,
         "podReplacementPolicy": replacement,
-    }  # fmt: skip
+    }
     return fill(spec, defaults)
 
 
@@ -162,10 +167,12 @@ def job_selector(job: Obj) -> Obj:
     pods_meta = pods.get("metadata") or {}
     name = meta.get("name", "")
     labels = {
-        **(pods_meta.get("labels") or {}), "batch.kubernetes.io/controller-uid": uid,
+        **(pods_meta.get("labels") or {}),
+        "batch.kubernetes.io/controller-uid": uid,
         "batch.kubernetes.io/job-name": name,
-        "controller-uid": uid, "job-name": name,
-    }  # fmt: skip
+        "controller-uid": uid,
+        "job-name": name,
+    }
     made = {
         **spec,
         "selector": {
@@ -192,14 +199,18 @@ def _cronjob(spec: Obj) -> Obj:
 
 
 _UP: Obj = {
-    "stabilizationWindowSeconds": 0, "selectPolicy": "Max",
-    "policies": [{"type": "Pods", "value": 4, "periodSeconds": 15}, {"type": "Percent", "value": 100,
-    "periodSeconds": 15}],
-}  # fmt: skip
+    "stabilizationWindowSeconds": 0,
+    "selectPolicy": "Max",
+    "policies": [
+        {"type": "Pods", "value": 4, "periodSeconds": 15},
+        {"type": "Percent", "value": 100, "periodSeconds": 15},
+    ],
+}
 _DOWN: Obj = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
 _CPU: Obj = {
-    "type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}},
-}  # fmt: skip
+    "type": "Resource",
+    "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}},
+}
 
 
 def _behavior(behavior: Obj) -> Obj:
@@ -267,7 +278,11 @@ def _rule_ports(rule: Obj) -> Obj:
 def _networkpolicy(spec: Obj) -> Obj:
     for key in ("ingress", "egress"):
         spec = within(spec, key, lambda rules: each(rules, _rule_ports))
-    return spec if spec.get("policyTypes") else {**spec, "policyTypes": ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]}
+    return (
+        spec
+        if spec.get("policyTypes")
+        else {**spec, "policyTypes": ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]}
+    )
 
 
 def _ingressclass(spec: Obj) -> Obj:
@@ -320,10 +335,14 @@ def _volume(spec: Obj) -> Obj:
 
 
 _CSI_DRIVER: Obj = {
-    "attachRequired": True, "podInfoOnMount": False, "storageCapacity": False,
+    "attachRequired": True,
+    "podInfoOnMount": False,
+    "storageCapacity": False,
     "fsGroupPolicy": "ReadWriteOnceWithFSType",
-    "volumeLifecycleModes": ["Persistent"], "requiresRepublish": False, "seLinuxMount": False,
-}  # fmt: skip
+    "volumeLifecycleModes": ["Persistent"],
+    "requiresRepublish": False,
+    "seLinuxMount": False,
+}
 
 
 def _limit(item: Obj) -> Obj:
@@ -419,7 +438,9 @@ def _crd(obj: Obj) -> Obj:
         return within(one, "webhook", lambda hook: within(hook, "clientConfig", _port_443))
 
     def change(spec: Obj) -> Obj:
-        return within(fill(within(spec, "names", names), {"conversion": {"strategy": "None"}}), "conversion", conversion)
+        return within(
+            fill(within(spec, "names", names), {"conversion": {"strategy": "None"}}), "conversion", conversion
+        )
 
     return _spec(change)(obj)
 

@@ -20,9 +20,12 @@ _MODE: Obj = {"defaultMode": 420}
 _PROBE: Obj = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
 _HTTP: Obj = {"path": "/", "scheme": "HTTP"}
 _POD_SPEC: Obj = {
-    "dnsPolicy": "ClusterFirst", "restartPolicy": "Always", "securityContext": {},
-    "terminationGracePeriodSeconds": 30, "schedulerName": "default-scheduler",
-}  # fmt: skip
+    "dnsPolicy": "ClusterFirst",
+    "restartPolicy": "Always",
+    "securityContext": {},
+    "terminationGracePeriodSeconds": 30,
+    "schedulerName": "default-scheduler",
+}
 
 
 def fill(part: Obj, defaults: Obj) -> Obj:

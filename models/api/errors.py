@@ -10,10 +10,22 @@ from typing import Any
 from kchaos.models.api.tree import Obj
 
 CODES = {
-    "BadRequest": 400, "Unauthorized": 401, "Forbidden": 403, "NotFound": 404, "MethodNotAllowed": 405, "AlreadyExists": 409,
-    "Conflict": 409, "Expired": 410, "Gone": 410, "Invalid": 422, "TooManyRequests": 429, "InternalError": 500,
-    "ServiceUnavailable": 503, "Timeout": 504, "ServerTimeout": 500,
-}  # fmt: skip
+    "BadRequest": 400,
+    "Unauthorized": 401,
+    "Forbidden": 403,
+    "NotFound": 404,
+    "MethodNotAllowed": 405,
+    "AlreadyExists": 409,
+    "Conflict": 409,
+    "Expired": 410,
+    "Gone": 410,
+    "Invalid": 422,
+    "TooManyRequests": 429,
+    "InternalError": 500,
+    "ServiceUnavailable": 503,
+    "Timeout": 504,
+    "ServerTimeout": 500,
+}
 
 
 class ApiError(Exception):
@@ -29,9 +41,13 @@ class ApiError(Exception):
     def status(self) -> Obj:
         """Return the wire form, a metav1.Status."""
         out: dict[str, Any] = {
-            "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
-            "message": self.message, "reason": self.reason,
-        }  # fmt: skip
+            "kind": "Status",
+            "apiVersion": "v1",
+            "metadata": {},
+            "status": "Failure",
+            "message": self.message,
+            "reason": self.reason,
+        }
         if self.details:
             out["details"] = self.details
         out["code"] = self.code
@@ -40,7 +56,9 @@ class ApiError(Exception):
     @classmethod
     def from_status(cls, status: Obj) -> ApiError:
         """Return the exception for a metav1.Status."""
-        return cls(status.get("reason", "Unknown"), status.get("message", ""), status.get("details"), status.get("code"))
+        return cls(
+            status.get("reason", "Unknown"), status.get("message", ""), status.get("details"), status.get("code")
+        )
 
 
 def _details(group: str, plural: str, name: str) -> Obj:

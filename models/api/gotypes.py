@@ -34,7 +34,9 @@ class Types(NamedTuple):
 def types() -> Types:
     """Return the table; read once."""
     raw = msgspec.json.decode(resources.files(__package__).joinpath("types.json").read_bytes())
-    return Types(raw["kinds"], {name: tuple(Field(*f) for f in fields or ()) for name, fields in raw["structs"].items()})
+    return Types(
+        raw["kinds"], {name: tuple(Field(*f) for f in fields or ()) for name, fields in raw["structs"].items()}
+    )
 
 
 @cache

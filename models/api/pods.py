@@ -62,9 +62,13 @@ def controller_uid(obj: Obj) -> tuple[str, ...]:
 def owner_reference(owner: Obj) -> Obj:
     """Return the controlling, blocking owner reference to ``owner``."""
     return {
-        "apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": owner["metadata"]["name"],
-        "uid": owner["metadata"]["uid"], "controller": True, "blockOwnerDeletion": True,
-    }  # fmt: skip
+        "apiVersion": owner["apiVersion"],
+        "kind": owner["kind"],
+        "name": owner["metadata"]["name"],
+        "uid": owner["metadata"]["uid"],
+        "controller": True,
+        "blockOwnerDeletion": True,
+    }
 
 
 def phase(pod: Obj) -> str:

@@ -75,10 +75,34 @@ _TABLE: tuple[tuple[str, str, str, str, bool, str, str], ...] = (
     ("scheduling.k8s.io", "v1", "PriorityClass", "priorityclasses", _C, "g", "pc"),
     ("discovery.k8s.io", "v1", "EndpointSlice", "endpointslices", _N, "g", ""),
     ("coordination.k8s.io", "v1", "Lease", "leases", _N, "", ""),
-    ("admissionregistration.k8s.io", "v1", "MutatingWebhookConfiguration", "mutatingwebhookconfigurations", _C, "g", ""),
-    ("admissionregistration.k8s.io", "v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations", _C, "g", ""),
+    (
+        "admissionregistration.k8s.io",
+        "v1",
+        "MutatingWebhookConfiguration",
+        "mutatingwebhookconfigurations",
+        _C,
+        "g",
+        "",
+    ),
+    (
+        "admissionregistration.k8s.io",
+        "v1",
+        "ValidatingWebhookConfiguration",
+        "validatingwebhookconfigurations",
+        _C,
+        "g",
+        "",
+    ),
     ("admissionregistration.k8s.io", "v1", "ValidatingAdmissionPolicy", "validatingadmissionpolicies", _C, "sg", ""),
-    ("admissionregistration.k8s.io", "v1", "ValidatingAdmissionPolicyBinding", "validatingadmissionpolicybindings", _C, "g", ""),
+    (
+        "admissionregistration.k8s.io",
+        "v1",
+        "ValidatingAdmissionPolicyBinding",
+        "validatingadmissionpolicybindings",
+        _C,
+        "g",
+        "",
+    ),
     ("node.k8s.io", "v1", "RuntimeClass", "runtimeclasses", _C, "", ""),
     ("certificates.k8s.io", "v1", "CertificateSigningRequest", "certificatesigningrequests", _C, "s", "csr"),
     ("resource.k8s.io", "v1", "ResourceClaim", "resourceclaims", _N, "s", ""),
@@ -86,7 +110,7 @@ _TABLE: tuple[tuple[str, str, str, str, bool, str, str], ...] = (
     ("resource.k8s.io", "v1", "DeviceClass", "deviceclasses", _C, "g", ""),
     ("apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", _C, "sg", "crd"),
     ("apiregistration.k8s.io", "v1", "APIService", "apiservices", _C, "s", ""),
-)  # fmt: skip
+)
 
 RESOURCES: tuple[Resource, ...] = tuple(
     Resource(group, version, kind, plural, namespaced, "s" in can, "g" in can, "c" in can, tuple(short.split()))
@@ -122,27 +146,63 @@ def _removed() -> dict[tuple[str, str], tuple[str, str, str]]:
 
     selector = "spec.selector is required there"
     gone("extensions/v1beta1", "1.16", "apps/v1", "Deployment DaemonSet ReplicaSet", selector)
-    gone("apps/v1beta1 apps/v1beta2", "1.16", "apps/v1", "Deployment StatefulSet DaemonSet ReplicaSet ControllerRevision", selector)
+    gone(
+        "apps/v1beta1 apps/v1beta2",
+        "1.16",
+        "apps/v1",
+        "Deployment StatefulSet DaemonSet ReplicaSet ControllerRevision",
+        selector,
+    )
     gone("apps/v1alpha1", "1.5", "apps/v1", "PetSet", "the kind is StatefulSet now")
     gone("extensions/v1beta1", "1.16", "networking.k8s.io/v1", "NetworkPolicy")
-    gone("extensions/v1beta1 networking.k8s.io/v1beta1", "1.22", "networking.k8s.io/v1", "Ingress IngressClass",
-         "backend is written service.name and service.port there, and pathType is required")  # fmt: skip
+    gone(
+        "extensions/v1beta1 networking.k8s.io/v1beta1",
+        "1.22",
+        "networking.k8s.io/v1",
+        "Ingress IngressClass",
+        "backend is written service.name and service.port there, and pathType is required",
+    )
     gone("extensions/v1beta1", "1.16", "", "PodSecurityPolicy", "use Pod Security Admission labels on the namespace")
-    gone("policy/v1beta1 policy/v1", "1.25", "", "PodSecurityPolicy", "use Pod Security Admission labels on the namespace")
+    gone(
+        "policy/v1beta1 policy/v1",
+        "1.25",
+        "",
+        "PodSecurityPolicy",
+        "use Pod Security Admission labels on the namespace",
+    )
     gone("policy/v1beta1", "1.25", "policy/v1", "PodDisruptionBudget")
     gone("batch/v1beta1", "1.25", "batch/v1", "CronJob")
     gone("batch/v2alpha1", "1.21", "batch/v1", "CronJob ScheduledJob")
     gone("extensions/v1beta1", "1.8", "batch/v1", "Job")
-    gone("autoscaling/v2beta1", "1.25", "autoscaling/v2", "HorizontalPodAutoscaler", "metrics are written with target: there")
+    gone(
+        "autoscaling/v2beta1",
+        "1.25",
+        "autoscaling/v2",
+        "HorizontalPodAutoscaler",
+        "metrics are written with target: there",
+    )
     gone("autoscaling/v2beta2", "1.26", "autoscaling/v2", "HorizontalPodAutoscaler")
     gone("extensions/v1beta1", "1.9", "autoscaling/v2", "HorizontalPodAutoscaler")
-    gone("rbac.authorization.k8s.io/v1beta1 rbac.authorization.k8s.io/v1alpha1", "1.22", "rbac.authorization.k8s.io/v1",
-         "Role RoleBinding ClusterRole ClusterRoleBinding")  # fmt: skip
-    gone("apiextensions.k8s.io/v1beta1", "1.22", "apiextensions.k8s.io/v1", "CustomResourceDefinition",
-         "a structural schema for each version is required there")  # fmt: skip
-    gone("admissionregistration.k8s.io/v1beta1", "1.22", "admissionregistration.k8s.io/v1",
-         "MutatingWebhookConfiguration ValidatingWebhookConfiguration",
-         "sideEffects and admissionReviewVersions are required there")  # fmt: skip
+    gone(
+        "rbac.authorization.k8s.io/v1beta1 rbac.authorization.k8s.io/v1alpha1",
+        "1.22",
+        "rbac.authorization.k8s.io/v1",
+        "Role RoleBinding ClusterRole ClusterRoleBinding",
+    )
+    gone(
+        "apiextensions.k8s.io/v1beta1",
+        "1.22",
+        "apiextensions.k8s.io/v1",
+        "CustomResourceDefinition",
+        "a structural schema for each version is required there",
+    )
+    gone(
+        "admissionregistration.k8s.io/v1beta1",
+        "1.22",
+        "admissionregistration.k8s.io/v1",
+        "MutatingWebhookConfiguration ValidatingWebhookConfiguration",
+        "sideEffects and admissionReviewVersions are required there",
+    )
     gone("apiregistration.k8s.io/v1beta1", "1.22", "apiregistration.k8s.io/v1", "APIService")
     gone("storage.k8s.io/v1beta1", "1.22", "storage.k8s.io/v1", "StorageClass CSIDriver CSINode VolumeAttachment")
     gone("storage.k8s.io/v1beta1", "1.27", "storage.k8s.io/v1", "CSIStorageCapacity")

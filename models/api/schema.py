@@ -15,12 +15,21 @@ from kchaos.models.api.gotypes import members, struct_of, types
 
 _FREE = ("apiextensions/v1.JSON", "pkg/runtime.RawExtension", "meta/v1.FieldsV1")
 _SCALARS = {
-    "string": (str,), "bool": (bool,), "float64": (int, float), "int": (int,), "int32": (int,), "int64": (int,), "uint8": (int,),
-}  # fmt: skip
+    "string": (str,),
+    "bool": (bool,),
+    "float64": (int, float),
+    "int": (int,),
+    "int32": (int,),
+    "int64": (int,),
+    "uint8": (int,),
+}
 _SPECIAL = {
-    "api/resource.Quantity": (str, int, float), "util/intstr.IntOrString": (str, int), "meta/v1.Time": (str,), "meta/v1.MicroTime": (str,),
+    "api/resource.Quantity": (str, int, float),
+    "util/intstr.IntOrString": (str, int),
+    "meta/v1.Time": (str,),
+    "meta/v1.MicroTime": (str,),
     "meta/v1.Duration": (str,),
-}  # fmt: skip
+}
 _INT32 = (-(2**31), 2**31 - 1)
 _RANGES = {"int32": _INT32, "int64": (-(2**63), 2**63 - 1), "util/intstr.IntOrString": _INT32}
 """What a whole number may be: the decoder refuses more."""
@@ -95,7 +104,12 @@ def _value(value: Any, type_: str, path: str) -> Iterator[Misfit]:
         yield from _struct(value, arg, path)
     elif shape == "list":
         if not isinstance(value, list):
-            yield Misfit(path, False, f"{path} must be a list, not {_kind_of(value)}", "write each item on a line that begins with `- `")
+            yield Misfit(
+                path,
+                False,
+                f"{path} must be a list, not {_kind_of(value)}",
+                "write each item on a line that begins with `- `",
+            )
             return
         for index, item in enumerate(value):
             if item is not None:
@@ -109,7 +123,9 @@ def _value(value: Any, type_: str, path: str) -> Iterator[Misfit]:
                 yield from _value(item, arg, f"{path}.{key}")
     elif shape in ("special", "scalar"):
         allowed = (str,) if arg == "bytes" else _SPECIAL.get(arg) or _SCALARS[arg]
-        if type(value) not in allowed and not (arg in ("int32", "int64", "int") and type(value) is float and value.is_integer()):
+        if type(value) not in allowed and not (
+            arg in ("int32", "int64", "int") and type(value) is float and value.is_integer()
+        ):
             yield _wrong(value, allowed, path)
         elif arg == "bytes" and not _is_base64(value):
             hint = "encode it (`base64 -w0`)" + ("; stringData takes plain text" if path.startswith("data.") else "")
@@ -118,7 +134,10 @@ def _value(value: Any, type_: str, path: str) -> Iterator[Misfit]:
             least, most = _RANGES[arg]
             bound = f"less than or equal to {most}" if value > most else f"greater than or equal to {least}"
             yield Misfit(
-                path, False, f"{path} must be {bound}, not {value}", "write a smaller number" if value > most else "write a larger number"
+                path,
+                False,
+                f"{path} must be {bound}, not {value}",
+                "write a smaller number" if value > most else "write a larger number",
             )
 
 

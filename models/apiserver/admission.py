@@ -35,7 +35,11 @@ def namespace_lifecycle(store: Store, request: Request, resource: Resource, obj:
         raise not_found("", "namespaces", name)
     if get(namespace, "status", "phase") == "Terminating" or namespace["metadata"].get("deletionTimestamp"):
         why = f"unable to create new content in namespace {name} because it is being terminated"
-        cause = {"reason": "NamespaceTerminating", "message": f"namespace {name} is being terminated", "field": "metadata.namespace"}
+        cause = {
+            "reason": "NamespaceTerminating",
+            "message": f"namespace {name} is being terminated",
+            "field": "metadata.namespace",
+        }
         raise forbidden(resource.group, resource.plural, obj["metadata"].get("name", ""), why, [cause])
     return obj
 
@@ -188,9 +192,15 @@ def check_delete(store: Store, request: Request, resource: Resource, old: Obj) -
 
 
 CREATE: tuple[Plugin, ...] = (
-    namespace_lifecycle, limit_defaults, service_account, node_restriction, priority, default_tolerations, default_storage_class,
+    namespace_lifecycle,
+    limit_defaults,
+    service_account,
+    node_restriction,
+    priority,
+    default_tolerations,
+    default_storage_class,
     protect_storage,
-)  # fmt: skip
+)
 VALIDATE: tuple[Plugin, ...] = (limit_bounds, pod_security)
 LAST: tuple[Plugin, ...] = (resource_quota,)
 """After the validating webhooks."""

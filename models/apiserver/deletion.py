@@ -35,7 +35,9 @@ def _pod_grace(pod: Obj, asked: int | None) -> int:
     return 1 if int(grace) < 0 else int(grace)
 
 
-def mark_deleted(resource: Resource, obj: Obj, now_s: float, policy: str | None, grace_s: int | None) -> tuple[Obj, bool]:
+def mark_deleted(
+    resource: Resource, obj: Obj, now_s: float, policy: str | None, grace_s: int | None
+) -> tuple[Obj, bool]:
     """Return ``(object after the request, whether it goes at once)``; the same object if the request changes nothing.
 
     ``now_s`` is the server's wall clock, ``policy`` Background|Foreground|Orphan or None for the kind's default.

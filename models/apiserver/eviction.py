@@ -40,7 +40,10 @@ def charge_budget(store: Store, pod: Obj, now_s: float) -> Obj | None:
         return None
     budgets = budgets_of(store, pod)
     if len(budgets) > 1:
-        raise ApiError("InternalError", "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.")
+        raise ApiError(
+            "InternalError",
+            "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
+        )
     if not budgets:
         return None
     budget = budgets[0]
@@ -56,7 +59,12 @@ def charge_budget(store: Store, pod: Obj, now_s: float) -> Obj | None:
     if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
         raise too_many_requests(
             "Cannot evict pod as it would violate the pod's disruption budget.",
-            [{"reason": "DisruptionBudget", "message": f"The disruption budget {name} is still being processed by the server."}],
+            [
+                {
+                    "reason": "DisruptionBudget",
+                    "message": f"The disruption budget {name} is still being processed by the server.",
+                }
+            ],
             10,
         )
     if status.get("disruptionsAllowed", 0) <= 0:

@@ -110,8 +110,11 @@ def matches_scopes(quota: Obj, resource: Resource, obj: Obj) -> bool:
         elif scope == "PriorityClass":
             name = pod.get("priorityClassName") or ""
             ok = {
-                "Exists": bool(name), "DoesNotExist": not name, "In": name in values, "NotIn": bool(name) and name not in values
-            }[operator]  # fmt: skip
+                "Exists": bool(name),
+                "DoesNotExist": not name,
+                "In": name in values,
+                "NotIn": bool(name) and name not in values,
+            }[operator]
         else:
             ok = False
         if not ok:

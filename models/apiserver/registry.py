@@ -106,9 +106,11 @@ class Registry:
             and (fields is None or fields(obj))
         ]
         return {
-            "kind": f"{resource.kind}List", "apiVersion": resource.api_version,
-            "metadata": {"resourceVersion": str(rv)}, "items": items,
-        }  # fmt: skip
+            "kind": f"{resource.kind}List",
+            "apiVersion": resource.api_version,
+            "metadata": {"resourceVersion": str(rv)},
+            "items": items,
+        }
 
     # -- writes ------------------------------------------------------------------------------------------------------
 
@@ -116,10 +118,17 @@ class Registry:
         body = request.body
         if not isinstance(body, dict):
             raise ApiError("BadRequest", "the request's body is not an object")
-        meta = {k: v for k, v in (body.get("metadata") or {}).items() if k not in ("uid", "resourceVersion", "deletionTimestamp")}
+        meta = {
+            k: v
+            for k, v in (body.get("metadata") or {}).items()
+            if k not in ("uid", "resourceVersion", "deletionTimestamp")
+        }
         if resource.namespaced:
             if meta.setdefault("namespace", request.namespace) != request.namespace:
-                raise ApiError("BadRequest", "the namespace of the provided object does not match the namespace sent on the request")
+                raise ApiError(
+                    "BadRequest",
+                    "the namespace of the provided object does not match the namespace sent on the request",
+                )
         else:
             meta.pop("namespace", None)
         if not meta.get("name") and meta.get("generateName"):
@@ -166,7 +175,9 @@ class Registry:
         if asked_rv and asked_rv != old["metadata"]["resourceVersion"]:
             raise conflict(resource.group, resource.plural, request.name)
         if meta.get("uid") and meta["uid"] != old["metadata"]["uid"]:
-            why = f"Precondition failed: UID in precondition: {meta['uid']}, UID in object meta: {old['metadata']['uid']}"
+            why = (
+                f"Precondition failed: UID in precondition: {meta['uid']}, UID in object meta: {old['metadata']['uid']}"
+            )
             raise conflict(resource.group, resource.plural, request.name, why)
         new = prepare_update(resource, body, old, request.subresource)
         if request.subresource == "status" and resource.plural == "jobs" and (why := job_status_error(new["status"])):
@@ -236,7 +247,9 @@ class Registry:
             raise forbidden("", "namespaces", request.name, "this namespace may not be deleted")
         admission.check_delete(self._store, request, resource, old)
         self._security.webhooks.validate(resource, request, old, "DELETE")
-        new, gone = mark_deleted(resource, old, self._rt.wall(), options.get("propagation_policy"), options.get("grace_period_seconds"))
+        new, gone = mark_deleted(
+            resource, old, self._rt.wall(), options.get("propagation_policy"), options.get("grace_period_seconds")
+        )
         key = f"{request.namespace}/{old['metadata']['name']}" if resource.namespaced else old["metadata"]["name"]
         if options.get("dry_run"):
             return new
@@ -262,12 +275,19 @@ class Registry:
             self._store.put("poddisruptionbudgets", f"{request.namespace}/{name}", charged, "kube-apiserver")
         if not pod["metadata"].get("deletionTimestamp"):
             condition = {
-                "type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI",
-                "message": "Eviction API: evicting", "lastProbeTime": None, "lastTransitionTime": stamp(self._rt.wall()),
-            }  # fmt: skip
+                "type": "DisruptionTarget",
+                "status": "True",
+                "reason": "EvictionByEvictionAPI",
+                "message": "Eviction API: evicting",
+                "lastProbeTime": None,
+                "lastTransitionTime": stamp(self._rt.wall()),
+            }
             kept = [c for c in get(pod, "status", "conditions", default=()) if c["type"] != "DisruptionTarget"]
             pod = self._store.put(
-                "pods", self._key(resource, request), put(pod, [*kept, condition], "status", "conditions"), request.identity.actor
+                "pods",
+                self._key(resource, request),
+                put(pod, [*kept, condition], "status", "conditions"),
+                request.identity.actor,
             )
         self._delete(resource, request, pod)
         return dict(_DONE)
@@ -276,7 +296,9 @@ class Registry:
         pod = self._read(resource, request, None)
         node = get(request.body, "target", "name", default="")
         if pod["metadata"].get("deletionTimestamp"):
-            raise conflict("", "pods/binding", request.name, f"pod {request.name} is being deleted, cannot be assigned to a host")
+            raise conflict(
+                "", "pods/binding", request.name, f"pod {request.name} is being deleted, cannot be assigned to a host"
+            )
         if pod["spec"].get("nodeName"):
             why = f'pod {request.name} is already assigned to node "{pod["spec"]["nodeName"]}"'
             raise conflict("", "pods/binding", request.name, why)
@@ -286,7 +308,12 @@ class Registry:
         if request.options.get("dry_run"):
             return dict(_DONE)
         kept = [c for c in get(pod, "status", "conditions", default=()) if c["type"] != "PodScheduled"]
-        scheduled = {"type": "PodScheduled", "status": "True", "lastProbeTime": None, "lastTransitionTime": stamp(self._rt.wall())}
+        scheduled = {
+            "type": "PodScheduled",
+            "status": "True",
+            "lastProbeTime": None,
+            "lastTransitionTime": stamp(self._rt.wall()),
+        }
         status = {**pod["status"], "conditions": [*kept, scheduled]}
         bound = {**pod, "spec": {**pod["spec"], "nodeName": node}, "status": status}
         self._store.put("pods", self._key(resource, request), bound, request.identity.actor)
@@ -319,6 +346,9 @@ def _scale_of(resource: Resource, obj: Obj) -> Obj:
     text = ",".join(f"{k}={v}" for k, v in sorted(labels.items()) if isinstance(v, str))
     status = {"replicas": get(obj, "status", "replicas", default=0), **({"selector": text} if text else {})}
     return {
-        "kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": meta,
-        "spec": {"replicas": obj["spec"].get("replicas", 1)}, "status": status,
-    }  # fmt: skip
+        "kind": "Scale",
+        "apiVersion": "autoscaling/v1",
+        "metadata": meta,
+        "spec": {"replicas": obj["spec"].get("replicas", 1)},
+        "status": status,
+    }

@@ -169,7 +169,9 @@ class ApiServer:
 
     def _open(self, sender: str, payload: tuple[Any, ...]) -> None:
         _, key, resource, namespace, labels, fields, since, bookmarks, identity, credential = payload
-        request = Request("watch", resource, namespace, options={"field_selector": fields}, identity=identity, credential=credential)
+        request = Request(
+            "watch", resource, namespace, options={"field_selector": fields}, identity=identity, credential=credential
+        )
         try:
             self._allowed_watch(request)
         except ApiError as refused:

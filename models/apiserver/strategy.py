@@ -69,14 +69,25 @@ def prepare_create(resource: Resource, obj: Obj) -> Obj:
         obj = put(obj, 1, "metadata", "generation")
     if resource.plural == "pods" and get(obj, "spec", "schedulingGates"):
         gated = {
-            "type": "PodScheduled", "status": "False", "reason": "SchedulingGated", "lastProbeTime": None,
-            "lastTransitionTime": None, "message": "Scheduling is blocked due to non-empty scheduling gates",
-        }  # fmt: skip
+            "type": "PodScheduled",
+            "status": "False",
+            "reason": "SchedulingGated",
+            "lastProbeTime": None,
+            "lastTransitionTime": None,
+            "message": "Scheduling is blocked due to non-empty scheduling gates",
+        }
         obj = put(obj, [gated], "status", "conditions")
     return obj
 
 
-_SERVER_OWNED = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "selfLink")
+_SERVER_OWNED = (
+    "uid",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "generation",
+    "selfLink",
+)
 
 
 def prepare_update(resource: Resource, new: Obj, old: Obj, subresource: str) -> Obj:
@@ -96,7 +107,9 @@ def prepare_update(resource: Resource, new: Obj, old: Obj, subresource: str) -> 
                 kept[key] = meta[key]
         out = {**old, "metadata": kept, "status": new.get("status", {})}
         return out
-    if resource.plural == "namespaces":  # only the subresource finalize may change spec.finalizers (namespace/strategy.go)
+    if (
+        resource.plural == "namespaces"
+    ):  # only the subresource finalize may change spec.finalizers (namespace/strategy.go)
         if subresource == "finalize":
             return put(old, get(new, "spec", "finalizers", default=[]), "spec", "finalizers")
         new = {**new, "spec": old.get("spec", {})}

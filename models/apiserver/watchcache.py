@@ -19,9 +19,22 @@ Change = tuple[str, Obj]
 class Watcher:
     """One open watch."""
 
-    __slots__ = ("address", "bookmarks", "key", "labels", "namespace", "node", "other", "pending", "resource", "sent_rv")
+    __slots__ = (
+        "address",
+        "bookmarks",
+        "key",
+        "labels",
+        "namespace",
+        "node",
+        "other",
+        "pending",
+        "resource",
+        "sent_rv",
+    )
 
-    def __init__(self, address: str, key: int, resource: str, namespace: str, labels: str, fields: str, bookmarks: bool) -> None:
+    def __init__(
+        self, address: str, key: int, resource: str, namespace: str, labels: str, fields: str, bookmarks: bool
+    ) -> None:
         self.address = address
         self.key = key
         self.resource = resource

@@ -27,7 +27,9 @@ class WatchStream:
 
     __slots__ = ("ended", "events", "server")
 
-    def __init__(self, events: Callable[[list[Change]], None], ended: Callable[[Obj | None], None], server: str) -> None:
+    def __init__(
+        self, events: Callable[[list[Change]], None], ended: Callable[[Obj | None], None], server: str
+    ) -> None:
         self.events = events
         self.ended = ended
         self.server = server
@@ -175,7 +177,9 @@ class Client:
         self._next_server(server)
         waiting = self._waiting.pop(key, None)
         if waiting is not None:
-            waiting.answer(None, ApiError("ConnectionRefused", f"dial tcp {server}: connect: connection refused", code=0))
+            waiting.answer(
+                None, ApiError("ConnectionRefused", f"dial tcp {server}: connect: connection refused", code=0)
+            )
         stream = self._watches.pop(key, None)
         if stream is not None:
             stream.ended(None)
@@ -212,7 +216,9 @@ class Client:
         key = next(self._ids)
         server = self._servers[self._at]
         self._watches[key] = WatchStream(events, ended, server)
-        self._rt.send(server, ("watch", key, resource, namespace, labels, fields, since_rv, True, identity, credential), key)
+        self._rt.send(
+            server, ("watch", key, resource, namespace, labels, fields, since_rv, True, identity, credential), key
+        )
 
         def close() -> None:
             if self._watches.pop(key, None) is not None:
@@ -249,9 +255,13 @@ class Session:
     async def get(self, resource: str, namespace: str, name: str, *, cached: bool = False) -> Obj:
         """Return one object; ``cached`` reads at resourceVersion 0, which may be stale."""
         options: Obj = {"resource_version": "0"} if cached else {}
-        return await self.client.request(Request("get", resource, namespace, name, options=options, identity=self.identity))
+        return await self.client.request(
+            Request("get", resource, namespace, name, options=options, identity=self.identity)
+        )
 
-    async def list(self, resource: str, namespace: str = "", *, cached: bool = False, labels: str = "", fields: str = "") -> Obj:
+    async def list(
+        self, resource: str, namespace: str = "", *, cached: bool = False, labels: str = "", fields: str = ""
+    ) -> Obj:
         """Return a list object with ``items``."""
         options: Obj = {"label_selector": labels, "field_selector": fields}
         if cached:
@@ -266,15 +276,26 @@ class Session:
         """Replace the object of that name; with a resourceVersion in it, only if unchanged since (409)."""
         meta = obj["metadata"]
         return await self.client.request(
-            Request("update", resource, meta.get("namespace", ""), meta["name"], subresource, obj, identity=self.identity)
+            Request(
+                "update", resource, meta.get("namespace", ""), meta["name"], subresource, obj, identity=self.identity
+            )
         )
 
     async def patch(
-        self, resource: str, namespace: str, name: str, body: Any, *, patch_type: str = "strategic", subresource: str = ""
+        self,
+        resource: str,
+        namespace: str,
+        name: str,
+        body: Any,
+        *,
+        patch_type: str = "strategic",
+        subresource: str = "",
     ) -> Obj:
         """Patch; ``patch_type`` merge, strategic or json."""
         options: Obj = {"patch_type": patch_type}
-        return await self.client.request(Request("patch", resource, namespace, name, subresource, body, options, self.identity))
+        return await self.client.request(
+            Request("patch", resource, namespace, name, subresource, body, options, self.identity)
+        )
 
     async def delete(
         self,
@@ -292,9 +313,13 @@ class Session:
         options: Obj = {"preconditions": conditions, "grace_period_seconds": grace_period_seconds}
         if propagation_policy:
             options["propagation_policy"] = propagation_policy
-        return await self.client.request(Request("delete", resource, namespace, name, options=options, identity=self.identity))
+        return await self.client.request(
+            Request("delete", resource, namespace, name, options=options, identity=self.identity)
+        )
 
     async def evict(self, namespace: str, name: str) -> Obj:
         """Ask to evict a pod; 429 while its budget does not allow it."""
         body = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name, "namespace": namespace}}
-        return await self.client.request(Request("create", "pods", namespace, name, "eviction", body, identity=self.identity))
+        return await self.client.request(
+            Request("create", "pods", namespace, name, "eviction", body, identity=self.identity)
+        )

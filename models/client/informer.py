@@ -28,7 +28,14 @@ class Informer:
     """One kind, optionally restricted by namespace or selectors."""
 
     def __init__(
-        self, rt: Runtime, client: Client, resource: str, identity: Identity, namespace: str = "", labels: str = "", fields: str = ""
+        self,
+        rt: Runtime,
+        client: Client,
+        resource: str,
+        identity: Identity,
+        namespace: str = "",
+        labels: str = "",
+        fields: str = "",
     ) -> None:
         self._rt = rt
         self._client = client
@@ -94,7 +101,9 @@ class Informer:
             return
         namespace, labels, fields = self._scope
         options: dict[str, Any] = {"resource_version": "0", "label_selector": labels, "field_selector": fields}
-        self._client.call(Request("list", self.resource, namespace, options=options, identity=self._identity), self._listed)
+        self._client.call(
+            Request("list", self.resource, namespace, options=options, identity=self._identity), self._listed
+        )
 
     def _listed(self, answer: Obj | None, error: ApiError | None) -> None:
         if self._stopped:
@@ -126,7 +135,9 @@ class Informer:
         if self._stopped:
             return
         namespace, labels, fields = self._scope
-        self._close = self._client.watch(self.resource, self._rv, self._changed, self._ended, namespace, labels, fields, self._identity)
+        self._close = self._client.watch(
+            self.resource, self._rv, self._changed, self._ended, namespace, labels, fields, self._identity
+        )
 
     def _changed(self, batch: list[Change]) -> None:
         self._backoff_s = BACKOFF_S[0]

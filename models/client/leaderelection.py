@@ -24,7 +24,13 @@ class LeaderElector:
     """Calls ``started`` when this candidate becomes leader and ``stopped`` when it can't renew in time."""
 
     def __init__(
-        self, rt: Runtime, client: Client, identity: Identity, name: str, started: Callable[[], None], stopped: Callable[[], None]
+        self,
+        rt: Runtime,
+        client: Client,
+        identity: Identity,
+        name: str,
+        started: Callable[[], None],
+        stopped: Callable[[], None],
     ) -> None:
         self._rt = rt
         self._client = client
@@ -54,14 +60,22 @@ class LeaderElector:
         transitions = (old or {}).get("leaseTransitions", 0)
         if old is None or old.get("holderIdentity") != self._id:
             return {
-                "holderIdentity": self._id, "leaseDurationSeconds": int(LEASE_S), "acquireTime": now, "renewTime": now,
+                "holderIdentity": self._id,
+                "leaseDurationSeconds": int(LEASE_S),
+                "acquireTime": now,
+                "renewTime": now,
                 "leaseTransitions": transitions + (1 if old is not None else 0),
-            }  # fmt: skip
+            }
         return {**old, "renewTime": now}
 
     def _got(self, lease: Obj | None, error: ApiError | None) -> None:
         if error is not None and error.reason == "NotFound":
-            body = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self._name}, "spec": self._spec(None)}
+            body = {
+                "apiVersion": "coordination.k8s.io/v1",
+                "kind": "Lease",
+                "metadata": {"name": self._name},
+                "spec": self._spec(None),
+            }
             self._client.call(Request("create", "leases", "kube-system", body=body, identity=self._identity), self._won)
             return
         if lease is None:
@@ -80,7 +94,9 @@ class LeaderElector:
 
     def _renew(self, lease: Obj) -> None:
         body = {**lease, "spec": self._spec(lease["spec"])}
-        self._client.call(Request("update", "leases", "kube-system", self._name, body=body, identity=self._identity), self._won)
+        self._client.call(
+            Request("update", "leases", "kube-system", self._name, body=body, identity=self._identity), self._won
+        )
 
     def _won(self, lease: Obj | None, error: ApiError | None) -> None:
         if lease is None:

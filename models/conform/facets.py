@@ -14,12 +14,17 @@ NUMBERS: Mapping[str, tuple[str, ...]] = {
     "ReplicationController": ("replicas", "readyReplicas", "availableReplicas"),
     "StatefulSet": ("replicas", "readyReplicas", "availableReplicas", "currentReplicas", "updatedReplicas"),
     "DaemonSet": (
-        "desiredNumberScheduled", "currentNumberScheduled", "numberReady", "numberAvailable", "updatedNumberScheduled", "numberMisscheduled",
+        "desiredNumberScheduled",
+        "currentNumberScheduled",
+        "numberReady",
+        "numberAvailable",
+        "updatedNumberScheduled",
+        "numberMisscheduled",
     ),
     "Job": ("active", "ready", "succeeded", "failed", "terminating"),
     "PodDisruptionBudget": ("expectedPods", "desiredHealthy", "currentHealthy", "disruptionsAllowed"),
     "HorizontalPodAutoscaler": ("currentReplicas", "desiredReplicas"),
-}  # fmt: skip
+}
 _TIMES = ("lastScheduleTime", "lastSuccessfulTime", "lastScaleTime")
 
 
@@ -149,16 +154,30 @@ def _config(obj: Obj, meta: Obj, spec: Obj, status: Obj, out: dict[str, Any]) ->
 
 
 _SPECIAL = {
-    "Pod": _pod, "Node": _node, "EndpointSlice": _slice, "Namespace": _namespace, "PersistentVolume": _volume, "PersistentVolumeClaim": _claim,
-    "ResourceQuota": _quota, "CronJob": _cron, "StatefulSet": _stateful, "Job": _job, "HorizontalPodAutoscaler": _scaler,
-    "ClusterRole": _role, "ConfigMap": _config,
-}  # fmt: skip
+    "Pod": _pod,
+    "Node": _node,
+    "EndpointSlice": _slice,
+    "Namespace": _namespace,
+    "PersistentVolume": _volume,
+    "PersistentVolumeClaim": _claim,
+    "ResourceQuota": _quota,
+    "CronJob": _cron,
+    "StatefulSet": _stateful,
+    "Job": _job,
+    "HorizontalPodAutoscaler": _scaler,
+    "ClusterRole": _role,
+    "ConfigMap": _config,
+}
 
 
 def settles(kind: str, facet: str) -> bool:
     """Tell whether a facet's value counts only if it lasts: it depends on latency while it changes."""
     if kind in NUMBERS:
-        return facet in NUMBERS[kind] or facet.startswith("cond ") or facet in ("spec.replicas", "completedIndexes", "failedIndexes")
+        return (
+            facet in NUMBERS[kind]
+            or facet.startswith("cond ")
+            or facet in ("spec.replicas", "completedIndexes", "failedIndexes")
+        )
     return (
         (kind == "EndpointSlice" and facet == "endpoints")
         or (kind == "ResourceQuota" and facet.startswith("used "))

@@ -30,9 +30,13 @@ def judge(story: Obj, lines: Sequence[Obj]) -> list[Fact]:
     observed = Observed(lines, story["steps"], float(story["until_s"]))
     facts: Obj = story["facts"]
     return [
-        *_final(facts, observed), *_milestones(facts, observed), *_sequences(facts, observed), *_order(facts, observed),
-        *_timing(facts, observed), *_counts(facts, observed, lines),
-    ]  # fmt: skip
+        *_final(facts, observed),
+        *_milestones(facts, observed),
+        *_sequences(facts, observed),
+        *_order(facts, observed),
+        *_timing(facts, observed),
+        *_counts(facts, observed, lines),
+    ]
 
 
 def _final(facts: Obj, seen: Observed) -> Iterator[Fact]:
@@ -53,11 +57,21 @@ def _final(facts: Obj, seen: Observed) -> Iterator[Fact]:
         yield Fact("final", f"{role}: final state", not wrong, "; ".join(wrong[:4]))
     for role, counts in (facts.get("spread") or {}).items():
         yield Fact(
-            "final", f"{role}: pods per node, most first: {counts}", seen.spread.get(role, []) == counts, f"got {seen.spread.get(role)}"
+            "final",
+            f"{role}: pods per node, most first: {counts}",
+            seen.spread.get(role, []) == counts,
+            f"got {seen.spread.get(role)}",
         )
     for kind, roles in (facts.get("roles") or {}).items():
-        others = sorted({one.role: None for one in seen.milestones if one.role.startswith(kind + ":") and one.role not in roles})
-        yield Fact("final", f"no other {kind} than {len(roles)} listed role(s) ever appears", not others, f"unexpected {others[:4]}")
+        others = sorted(
+            {one.role: None for one in seen.milestones if one.role.startswith(kind + ":") and one.role not in roles}
+        )
+        yield Fact(
+            "final",
+            f"no other {kind} than {len(roles)} listed role(s) ever appears",
+            not others,
+            f"unexpected {others[:4]}",
+        )
     for role in facts.get("absent") or ():
         yield Fact("final", f"{role}: does not exist at the end", not seen.final.get(role))
 
@@ -99,7 +113,9 @@ def _order(facts: Obj, seen: Observed) -> Iterator[Fact]:
     for first, second, *_ in facts.get("order") or ():
         text = f"{first}  before  {second}"
         if first not in seen.order or second not in seen.order:
-            yield Fact("order", text, False, "missing: " + ", ".join(one for one in (first, second) if one not in seen.order))
+            yield Fact(
+                "order", text, False, "missing: " + ", ".join(one for one in (first, second) if one not in seen.order)
+            )
             continue
         a, b = seen.at[first], seen.at[second]
         by_time = first.startswith("step ") or second.startswith("step ")
@@ -131,7 +147,9 @@ def _counts(facts: Obj, seen: Observed, lines: Sequence[Obj]) -> Iterator[Fact]:
             continue
         counts = Counter(got)
         wrong = [
-            f"{text}: want {lo}..{hi} got {counts[text]}" for text, (lo, hi) in expected["counts"].items() if not lo <= counts[text] <= hi
+            f"{text}: want {lo}..{hi} got {counts[text]}"
+            for text, (lo, hi) in expected["counts"].items()
+            if not lo <= counts[text] <= hi
         ]
         yield Fact("event", f"{role}: events", not wrong, "; ".join(wrong)[:500])
 
@@ -153,7 +171,12 @@ def _scheduled(story: Obj, lines: Sequence[Obj]) -> Iterator[Fact]:
             )
         elif "reason" in expected:
             holds = not got.get("node") and got.get("reason") == expected["reason"]
-            yield Fact("sched", f"{name}: not scheduled, {expected['reason']}", holds, f"got {got.get('node')} {got.get('reason')}")
+            yield Fact(
+                "sched",
+                f"{name}: not scheduled, {expected['reason']}",
+                holds,
+                f"got {got.get('node')} {got.get('reason')}",
+            )
             if "message" in expected:
                 yield Fact(
                     "sched",

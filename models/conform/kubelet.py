@@ -95,9 +95,11 @@ class StoryKubelet:
     def _write_lease(self) -> None:
         spec = {"holderIdentity": self._node, "leaseDurationSeconds": 40, "renewTime": micro(self._rt.wall())}
         body = {
-            "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
-            "metadata": {"name": self._node, "namespace": LEASE_NS}, "spec": spec,
-        }  # fmt: skip
+            "apiVersion": "coordination.k8s.io/v1",
+            "kind": "Lease",
+            "metadata": {"name": self._node, "namespace": LEASE_NS},
+            "spec": spec,
+        }
 
         def done(_: Obj | None, error: ApiError | None) -> None:
             if error is not None and error.reason == "NotFound":
@@ -135,9 +137,13 @@ class StoryKubelet:
             ("Ready", "True", "KubeletReady"),
         ):
             conditions = set_condition(
-                conditions, {"type": kind, "status": status, "reason": reason, "message": "", "lastHeartbeatTime": now}, now
+                conditions,
+                {"type": kind, "status": status, "reason": reason, "message": "", "lastHeartbeatTime": now},
+                now,
             )
-        await self.api.patch("nodes", "", self._node, {"status": {"conditions": conditions}}, patch_type="merge", subresource="status")
+        await self.api.patch(
+            "nodes", "", self._node, {"status": {"conditions": conditions}}, patch_type="merge", subresource="status"
+        )
 
     # -- pods ----------------------------------------------------------------------------------------------------------
 
@@ -171,16 +177,25 @@ class StoryKubelet:
         rule = self._rules.of(pod)
         if rule.get("never_start"):
             statuses = [
-                {"name": c["name"], "image": c.get("image", ""), "ready": False, "restartCount": 0,
-                 "state": {"waiting": {"reason": "ImagePullBackOff"}}}
+                {
+                    "name": c["name"],
+                    "image": c.get("image", ""),
+                    "ready": False,
+                    "restartCount": 0,
+                    "state": {"waiting": {"reason": "ImagePullBackOff"}},
+                }
                 for c in pod["spec"]["containers"]
-            ]  # fmt: skip
+            ]
             unready = {"status": "False", "reason": "ContainersNotReady"}
             conditions: list[Obj] = [
-                {"type": "PodReadyToStartContainers", "status": "True"}, {"type": "Initialized", "status": "True"},
-                {"type": "Ready", **unready}, {"type": "ContainersReady", **unready},
-            ]  # fmt: skip
-            self._rt.spawn(self._write(pod, {"phase": "Pending", "containerStatuses": statuses}, conditions), f"start {key}")
+                {"type": "PodReadyToStartContainers", "status": "True"},
+                {"type": "Initialized", "status": "True"},
+                {"type": "Ready", **unready},
+                {"type": "ContainersReady", **unready},
+            ]
+            self._rt.spawn(
+                self._write(pod, {"phase": "Pending", "containerStatuses": statuses}, conditions), f"start {key}"
+            )
             return
         self._rt.spawn(self._run(pod, rule), f"start {key}")
 
@@ -192,23 +207,38 @@ class StoryKubelet:
         address = f"10.{64 + self._ip // 65536}.{self._ip // 256 % 256}.{self._ip % 256}"
         now = stamp(self._rt.wall())
         status = {
-            "phase": "Running", "startTime": now, "podIP": address, "podIPs": [{"ip": address}],
+            "phase": "Running",
+            "startTime": now,
+            "podIP": address,
+            "podIPs": [{"ip": address}],
             "containerStatuses": self._statuses(pod, ready, 0, {"running": {"startedAt": now}}),
-        }  # fmt: skip
+        }
         flag = "True" if ready else "False"
         unready = {} if ready else {"reason": "ContainersNotReady"}
-        await self._write(pod, status, [
-            {"type": "PodReadyToStartContainers", "status": "True"}, {"type": "Initialized", "status": "True"},
-            {"type": "Ready", "status": flag, **unready}, {"type": "ContainersReady", "status": flag, **unready},
-        ])  # fmt: skip
+        await self._write(
+            pod,
+            status,
+            [
+                {"type": "PodReadyToStartContainers", "status": "True"},
+                {"type": "Initialized", "status": "True"},
+                {"type": "Ready", "status": flag, **unready},
+                {"type": "ContainersReady", "status": flag, **unready},
+            ],
+        )
 
     @staticmethod
     def _statuses(pod: Obj, ready: bool, restarts: int, state: Obj) -> list[Obj]:
         return [
-            {"name": c["name"], "image": c.get("image", ""), "ready": ready, "started": ready, "restartCount": restarts,
-             "state": state}
+            {
+                "name": c["name"],
+                "image": c.get("image", ""),
+                "ready": ready,
+                "started": ready,
+                "restartCount": restarts,
+                "state": state,
+            }
             for c in pod["spec"]["containers"]
-        ]  # fmt: skip
+        ]
 
     def _exit(self, pod_uid: str, key: str, restarts: int) -> None:
         pod = self._current(key, pod_uid)
@@ -218,7 +248,9 @@ class StoryKubelet:
         code = int(rule.get("exit_code", 0))
         policy = pod["spec"].get("restartPolicy", "Always")
         now = stamp(self._rt.wall())
-        ended_state = {"terminated": {"exitCode": code, "reason": "Completed" if code == 0 else "Error", "finishedAt": now}}
+        ended_state = {
+            "terminated": {"exitCode": code, "reason": "Completed" if code == 0 else "Error", "finishedAt": now}
+        }
         if policy == "Never" or (policy == "OnFailure" and code == 0):
             phase = "Succeeded" if code == 0 else "Failed"
             reason = "PodCompleted" if code == 0 else "PodFailed"
@@ -230,7 +262,9 @@ class StoryKubelet:
             self._rt.spawn(self._write(pod, status, conditions), f"exit {key}")
             return
         status = {"containerStatuses": self._statuses(pod, False, restarts + 1, ended_state)}
-        conditions = [{"type": t, "status": "False", "reason": "ContainersNotReady"} for t in ("Ready", "ContainersReady")]
+        conditions = [
+            {"type": t, "status": "False", "reason": "ContainersNotReady"} for t in ("Ready", "ContainersReady")
+        ]
         self._rt.spawn(self._write(pod, status, conditions), f"exit {key}")
         self._rt.call_later(float(rule.get("restart_s", 1.0)), self._restart, pod_uid, key, restarts + 1)
 

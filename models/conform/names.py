@@ -16,7 +16,15 @@ _UID = re.compile(r"\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f-]{22}\b")
 
 def daemon_node(pod: Obj) -> str:
     """Return the node that a DaemonSet made a pod for."""
-    terms = get(pod, "spec", "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms", default=())
+    terms = get(
+        pod,
+        "spec",
+        "affinity",
+        "nodeAffinity",
+        "requiredDuringSchedulingIgnoredDuringExecution",
+        "nodeSelectorTerms",
+        default=(),
+    )
     for term in terms:
         for field in term.get("matchFields") or ():
             if field["key"] == "metadata.name":

@@ -75,7 +75,11 @@ class Observed:
 
     def _written(self, line: Obj) -> None:
         code = line.get("code", 200)
-        if not 0 <= line["t"] <= self._until_s or code in (404, 409) or line["actor"] in ("user", "kubelet", "recorder"):
+        if (
+            not 0 <= line["t"] <= self._until_s
+            or code in (404, 409)
+            or line["actor"] in ("user", "kubelet", "recorder")
+        ):
             return
         self.writes[f"{line['actor']} {line['verb']} {line['resource']}" + ("" if code < 300 else f" -> {code}")] += 1
 
@@ -92,7 +96,9 @@ class Observed:
         else:
             for facet in {**old, **new}:
                 if settles(kind, facet) and old.get(facet) != new.get(facet):
-                    self._history.setdefault((uid, facet), [(-1.0, -1, role, None)]).append((t, self._place, role, new.get(facet)))
+                    self._history.setdefault((uid, facet), [(-1.0, -1, role, None)]).append(
+                        (t, self._place, role, new.get(facet))
+                    )
             if t >= 0:
                 for text in milestones(_plain(kind, old), _plain(kind, new)):
                     self._add(t, role, text, uid)
@@ -114,7 +120,12 @@ class Observed:
         elif kind == "Namespace":
             base = dict(new)
         for facet, value in new.items():
-            if value in (0, False, None) or facet.startswith(("finalizer ", "hard ")) or facet in _STARTS_AT or settles(kind, facet):
+            if (
+                value in (0, False, None)
+                or facet.startswith(("finalizer ", "hard "))
+                or facet in _STARTS_AT
+                or settles(kind, facet)
+            ):
                 base[facet] = value
             if settles(kind, facet):
                 self._history[(uid, facet)] = self._begin(t, role, facet, value)
@@ -221,7 +232,9 @@ class Observed:
             self.at[label] = one.t
             self.order[label] = index
         self.lives = {
-            role: self._batches(sorted(entries, key=lambda e: e[3])) for role, entries in self._lives.items() if role.startswith("pod:")
+            role: self._batches(sorted(entries, key=lambda e: e[3]))
+            for role, entries in self._lives.items()
+            if role.startswith("pod:")
         }
         self._finals()
 
@@ -249,7 +262,9 @@ class Observed:
         for obj in self._objects.values():
             final[self.names.of(obj)].append(project(obj, self.names))
         self.final = {
-            role: sorted(found, key=lambda p: (canonical({a: b for a, b in p.items() if a != "nodeName"}), canonical(p)))
+            role: sorted(
+                found, key=lambda p: (canonical({a: b for a, b in p.items() if a != "nodeName"}), canonical(p))
+            )
             for role, found in final.items()
         }
         self.spread: dict[str, list[int]] = {}

@@ -12,14 +12,29 @@ from kchaos.models.conform.names import Names
 
 _TIMES = re.compile(r"(Time|Timestamp|time)$")
 _LABELS = (
-    "zqrun", "kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch",
-    "batch.kubernetes.io/controller-uid", "controller-uid",
-)  # fmt: skip
+    "zqrun",
+    "kubernetes.io/hostname",
+    "kubernetes.io/os",
+    "kubernetes.io/arch",
+    "beta.kubernetes.io/os",
+    "beta.kubernetes.io/arch",
+    "batch.kubernetes.io/controller-uid",
+    "controller-uid",
+)
 _NOTES = (
-    "batch.kubernetes.io/cronjob-scheduled-timestamp", "endpoints.kubernetes.io/last-change-trigger-time", "node.alpha.kubernetes.io/ttl",
+    "batch.kubernetes.io/cronjob-scheduled-timestamp",
+    "endpoints.kubernetes.io/last-change-trigger-time",
+    "node.alpha.kubernetes.io/ttl",
     "volumes.kubernetes.io/controller-managed-attach-detach",
-)  # fmt: skip
-_STATUS = ("capacity", "accessModes", "observedGeneration", "lastPhaseTransitionTime", "currentMetrics", "collisionCount")
+)
+_STATUS = (
+    "capacity",
+    "accessModes",
+    "observedGeneration",
+    "lastPhaseTransitionTime",
+    "currentMetrics",
+    "collisionCount",
+)
 _TEMPLATED = ("ReplicaSet", "Deployment", "StatefulSet", "ReplicationController", "DaemonSet")
 
 
@@ -61,7 +76,9 @@ def project(obj: Obj, names: Names) -> Obj:
     elif kind == "Node":
         out["taints"] = sorted(f"{t['key']}:{t['effect']}" for t in spec.get("taints") or ())
         out["unschedulable"] = spec.get("unschedulable")
-        out["conditions"] = {c["type"]: c["status"] + "/" + (c.get("reason") or "") for c in status.get("conditions") or ()}
+        out["conditions"] = {
+            c["type"]: c["status"] + "/" + (c.get("reason") or "") for c in status.get("conditions") or ()
+        }
         del out["annotations"]
     elif kind == "ConfigMap":
         out["data"] = sorted(obj.get("data") or {})
@@ -80,11 +97,14 @@ def _pod(obj: Obj, spec: Obj, status: Obj, out: Obj) -> None:
     out["nodeName"], out["phase"], out["reason"] = spec.get("nodeName"), status.get("phase"), status.get("reason")
     out["conditions"] = conditions(obj)
     out["tolerations"] = sorted(
-        f"{t.get('key', '')}:{t.get('effect', '')}:{t.get('tolerationSeconds', '')}" for t in spec.get("tolerations") or ()
+        f"{t.get('key', '')}:{t.get('effect', '')}:{t.get('tolerationSeconds', '')}"
+        for t in spec.get("tolerations") or ()
     )
     out["hostname"] = spec.get("hostname") or None
     if spec.get("volumes"):
-        out["claims"] = sorted(v["persistentVolumeClaim"]["claimName"] for v in spec["volumes"] if "persistentVolumeClaim" in v)
+        out["claims"] = sorted(
+            v["persistentVolumeClaim"]["claimName"] for v in spec["volumes"] if "persistentVolumeClaim" in v
+        )
     out["images"] = [c.get("image") for c in spec.get("containers") or ()]
 
 
@@ -94,11 +114,14 @@ def _slice(obj: Obj, names: Names, out: Obj) -> None:
     out["ports"] = _plain(obj.get("ports") or [], names)
     ends = [
         {
-            "conditions": one.get("conditions"), "node": one.get("nodeName"), "zone": one.get("zone"), "hostname": one.get("hostname"),
+            "conditions": one.get("conditions"),
+            "node": one.get("nodeName"),
+            "zone": one.get("zone"),
+            "hostname": one.get("hostname"),
             "target": (one.get("targetRef") or {}).get("name"),
         }
         for one in obj.get("endpoints") or ()
-    ]  # fmt: skip
+    ]
     out["endpoints"] = sorted((_plain(one, names) for one in ends), key=canonical)
 
 
@@ -120,7 +143,9 @@ def _workload(kind: str, spec: Obj, status: Obj, names: Names, out: Obj) -> None
         plain.setdefault(field, 0)
     if "conditions" in plain:
         plain["conditions"] = {
-            c["type"]: c["status"] + ("/" + c["reason"] if c.get("reason") else "") + (" | " + c["message"] if c.get("message") else "")
+            c["type"]: c["status"]
+            + ("/" + c["reason"] if c.get("reason") else "")
+            + (" | " + c["message"] if c.get("message") else "")
             for c in plain["conditions"]
         }
     for field in _STATUS:

@@ -34,7 +34,14 @@ class SchedulerStory:
         self.control._start_scheduler(host)
         rt = self.world.start(host, MANAGER)
         manager = ControllerManager(
-            rt, self.control.servers, 0, self.control.constants, (PersistentVolumeBinder,), lambda *_: None, False, lambda: None
+            rt,
+            self.control.servers,
+            0,
+            self.control.constants,
+            (PersistentVolumeBinder,),
+            lambda *_: None,
+            False,
+            lambda: None,
         )
         self.world.loop.soon(manager.start, (), self.world.processes[rt.address].owner)
         self._refused: dict[str, Obj] = {}
@@ -47,7 +54,9 @@ class SchedulerStory:
             self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": one}})
         for obj in self._story["objects"]:
             meta = obj["metadata"]
-            self.control.create({**obj, "metadata": {**meta, "namespace": meta.get("namespace", SPACE)}} if self._spaced(obj) else obj)
+            self.control.create(
+                {**obj, "metadata": {**meta, "namespace": meta.get("namespace", SPACE)}} if self._spaced(obj) else obj
+            )
         self._wait(20.0)
         for spec in self._story["cluster"]["nodes"]:
             self.control.create(self._node(spec))
@@ -70,11 +79,20 @@ class SchedulerStory:
         body: Obj = {"taints": spec["taints"]} if spec.get("taints") else {}
         if spec.get("unschedulable"):
             body["unschedulable"] = True
-        ready = {"type": "Ready", "status": "True", "reason": "KubeletReady", "lastHeartbeatTime": now, "lastTransitionTime": now}
+        ready = {
+            "type": "Ready",
+            "status": "True",
+            "reason": "KubeletReady",
+            "lastHeartbeatTime": now,
+            "lastTransitionTime": now,
+        }
         return {
-            "apiVersion": "v1", "kind": "Node", "metadata": {"name": spec["name"], "labels": {**tags, **(spec.get("labels") or {})}},
-            "spec": body, "status": {"capacity": capacity, "allocatable": capacity, "conditions": [ready]},
-        }  # fmt: skip
+            "apiVersion": "v1",
+            "kind": "Node",
+            "metadata": {"name": spec["name"], "labels": {**tags, **(spec.get("labels") or {})}},
+            "spec": body,
+            "status": {"capacity": capacity, "allocatable": capacity, "conditions": [ready]},
+        }
 
     def _wait(self, seconds: float) -> None:
         """Let time pass; what terminates by then goes, as there is no kubelet to wait for."""
@@ -111,7 +129,9 @@ class SchedulerStory:
         self._refused = {}
         self._create(obj)
         end = self.world.loop.time() + PATIENCE_S
-        while self.world.loop.time() < end and not self._pods()[pod]["spec"].get("nodeName") and pod not in self._refused:
+        while (
+            self.world.loop.time() < end and not self._pods()[pod]["spec"].get("nodeName") and pod not in self._refused
+        ):
             self._wait(0.25)
         line = self._refused.get(pod)
         if line is None:
@@ -132,7 +152,13 @@ class SchedulerStory:
         found = condition(obj, "PodScheduled")
         if found is not None and found["status"] == "False":
             pod = obj["metadata"]["name"]
-            first = {"pod": pod, "node": None, "reason": found["reason"], "message": found.get("message", ""), "nominated": None}
+            first = {
+                "pod": pod,
+                "node": None,
+                "reason": found["reason"],
+                "message": found.get("message", ""),
+                "nominated": None,
+            }
             line = self._refused.setdefault(pod, first)
             line["nominated"] = line["nominated"] or get(obj, "status", "nominatedNodeName")
 

@@ -54,15 +54,23 @@ class Story:
 
     def _event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
         meta = regarding["metadata"]
-        told = self._correlator.record(controller, meta.get("uid", meta["name"]), kind, reason, message, self.world.loop.time())
+        told = self._correlator.record(
+            controller, meta.get("uid", meta["name"]), kind, reason, message, self.world.loop.time()
+        )
         if told is None or self._now() < 0:
             return
         self._event_number += 1
         involved = {"kind": regarding["kind"], "namespace": meta.get("namespace", ""), "name": meta["name"]}
         body = {
-            "kind": "Event", "apiVersion": "v1", "metadata": {"name": f"{meta['name']}.{self._event_number:x}", "uid": f"event-{self._event_number}"},
-            "involvedObject": involved, "type": kind, "reason": reason, "message": told, "source": {"component": controller},
-        }  # fmt: skip
+            "kind": "Event",
+            "apiVersion": "v1",
+            "metadata": {"name": f"{meta['name']}.{self._event_number:x}", "uid": f"event-{self._event_number}"},
+            "involvedObject": involved,
+            "type": kind,
+            "reason": reason,
+            "message": told,
+            "source": {"component": controller},
+        }
         self.log.append({"t": self._now(), "type": "ADDED", "object": body})
 
     def run(self) -> list[Obj]:
@@ -82,23 +90,43 @@ class Story:
 
     def _recorded(self, event: Any) -> None:
         self.log.append({"t": self._now(), "type": event.type, "object": event.obj})
-        if event.actor == "kube-apiserver" and event.resource in CHARGED:  # the server's own write while it serves another request
-            self.log.append({
-                "t": self._now(), "actor": "apiserver", "verb": "update", "resource": f"{event.resource}/status",
-                "name": event.obj["metadata"]["name"], "code": 200,
-            })  # fmt: skip
+        if (
+            event.actor == "kube-apiserver" and event.resource in CHARGED
+        ):  # the server's own write while it serves another request
+            self.log.append(
+                {
+                    "t": self._now(),
+                    "actor": "apiserver",
+                    "verb": "update",
+                    "resource": f"{event.resource}/status",
+                    "name": event.obj["metadata"]["name"],
+                    "code": 200,
+                }
+            )
 
     def _answered(self, request: Request, code: int) -> None:
         if request.verb in READS or request.resource in ("leases", "events"):
             return
         sub = f"/{request.subresource}" if request.subresource else ""
-        self.log.append({
-            "t": self._now(), "actor": request.identity.actor, "verb": request.verb, "resource": request.resource + sub,
-            "name": request.name, "code": code,
-        })  # fmt: skip
+        self.log.append(
+            {
+                "t": self._now(),
+                "actor": request.identity.actor,
+                "verb": request.verb,
+                "resource": request.resource + sub,
+                "name": request.name,
+                "code": code,
+            }
+        )
 
     def _prepare(self) -> None:
-        for one in ("default", "kube-system", "kube-node-lease", "kube-public", get(self._story, "cluster", "namespace", default="story")):
+        for one in (
+            "default",
+            "kube-system",
+            "kube-node-lease",
+            "kube-public",
+            get(self._story, "cluster", "namespace", default="story"),
+        ):
             self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": one}})
         self.control.start()
 
@@ -107,9 +135,12 @@ class Story:
         node = spec["name"]
         capacity = {"cpu": "8", "memory": "32Gi", "pods": "110", **(spec.get("capacity") or {})}
         shape = NodeSpec(
-            name=node, zone=spec.get("zone", "zone-1"), region="r1", labels=dict(spec.get("labels") or {}),
+            name=node,
+            zone=spec.get("zone", "zone-1"),
+            region="r1",
+            labels=dict(spec.get("labels") or {}),
             taints=tuple(spec.get("taints") or ()),
-        )  # fmt: skip
+        )
         body = node_object(shape, {"ephemeral-storage": "100Gi", **capacity}, stamp(EPOCH_S + self.world.loop.time()))
         marks = {k: v for k, v in body["metadata"]["labels"].items() if k != "node.kubernetes.io/instance-type"}
         if not spec.get("zone"):
@@ -122,7 +153,9 @@ class Story:
         if node not in self.world.hosts:
             self.world.add_host(node)
         self._numbers += 1
-        kubelet = StoryKubelet(self.world.start(node, "kubelet"), self.control.servers, node, self._rules, self._numbers)
+        kubelet = StoryKubelet(
+            self.world.start(node, "kubelet"), self.control.servers, node, self._rules, self._numbers
+        )
         self._kubelets[node] = kubelet
         kubelet.start()
 
@@ -141,9 +174,13 @@ class Story:
             return  # metrics are read by the HPA only, which is not modelled
         else:
             table: dict[str, Callable[[Obj], Coroutine[Any, Any, None]]] = {
-                "create": self._create, "patch": self._patch, "delete": self._delete, "evict": self._evict,
-                "set-pod": self._set_pod, "delete-node": self._delete_node,
-            }  # fmt: skip
+                "create": self._create,
+                "patch": self._patch,
+                "delete": self._delete,
+                "evict": self._evict,
+                "set-pod": self._set_pod,
+                "delete-node": self._delete_node,
+            }
             if action not in table:
                 raise InvalidScenario(f"step {index}: unknown action {action!r}")
             self._rt.spawn(self._tolerant(table[action](step), step), f"step {index} {action}")
@@ -228,14 +265,19 @@ class Story:
 
     async def _patch(self, step: Obj) -> None:
         for plural, space, target in self._targets(step):
-            await self._user.patch(plural, space, target, step["patch"], patch_type="merge", subresource=step.get("subresource", ""))
+            await self._user.patch(
+                plural, space, target, step["patch"], patch_type="merge", subresource=step.get("subresource", "")
+            )
 
     async def _delete(self, step: Obj) -> None:
         for plural, space, target in self._targets(step):
             await self._user.delete(
-                plural, space, target,
-                propagation_policy=step.get("propagation"), grace_period_seconds=step.get("grace_s"),
-            )  # fmt: skip
+                plural,
+                space,
+                target,
+                propagation_policy=step.get("propagation"),
+                grace_period_seconds=step.get("grace_s"),
+            )
 
     async def _evict(self, step: Obj) -> None:
         for _, space, target in self._targets(step):

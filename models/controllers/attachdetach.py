@@ -14,7 +14,14 @@ from kchaos.models.api.pods import ended, is_true, name, terminating
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
-from kchaos.models.controllers.volumes_decide import attachment_name, claim_key, claims_of, driver_of, exclusive, needs_attachment
+from kchaos.models.controllers.volumes_decide import (
+    attachment_name,
+    claim_key,
+    claims_of,
+    driver_of,
+    exclusive,
+    needs_attachment,
+)
 
 ATTACH_S = 2.0
 """How long a cloud takes to attach a disk."""
@@ -33,7 +40,9 @@ def uses_volumes(pod: Obj) -> bool:
 
 def lets_go_s(node: Obj | None, since_s: float, now_s: float, force_s: float) -> float:
     """Return in how many seconds a disk may be detached from ``node``; unused since ``since_s``."""
-    if node is not None and (is_true(node, "Ready") or any(t["key"] == OUT_OF_SERVICE for t in node["spec"].get("taints") or ())):
+    if node is not None and (
+        is_true(node, "Ready") or any(t["key"] == OUT_OF_SERVICE for t in node["spec"].get("taints") or ())
+    ):
         return 0.0
     return max(0.0, since_s + force_s - now_s)
 
@@ -51,7 +60,9 @@ class AttachDetachController(Controller):
         self._claims = ctx.informer("persistentvolumeclaims")
         self._volumes = ctx.informer("persistentvolumes")
         self._attachments = ctx.informer("volumeattachments")
-        self._attachments.add_index("volume", lambda one: (get(one, "spec", "source", "persistentVolumeName", default=""),))
+        self._attachments.add_index(
+            "volume", lambda one: (get(one, "spec", "source", "persistentVolumeName", default=""),)
+        )
         self._attachments.add_index("node", lambda one: (one["spec"]["nodeName"],))
         self._unused: dict[str, float] = {}
         self._told: dict[str, str] = {}
@@ -70,7 +81,11 @@ class AttachDetachController(Controller):
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         pod = new if new is not None else old
         assert pod is not None
-        if old is not None and new is not None and (uses_volumes(old), terminating(old)) == (uses_volumes(new), terminating(new)):
+        if (
+            old is not None
+            and new is not None
+            and (uses_volumes(old), terminating(old)) == (uses_volumes(new), terminating(new))
+        ):
             return
         for key in claims_of(pod):
             claim = self._claims.get(key)
@@ -78,7 +93,11 @@ class AttachDetachController(Controller):
                 self._queue.add(claim["spec"]["volumeName"])
 
     def _claim_changed(self, old: Obj | None, new: Obj | None) -> None:
-        if new is not None and get(new, "status", "phase") == "Bound" and (old is None or get(old, "status", "phase") != "Bound"):
+        if (
+            new is not None
+            and get(new, "status", "phase") == "Bound"
+            and (old is None or get(old, "status", "phase") != "Bound")
+        ):
             self._queue.add(new["spec"]["volumeName"])
 
     def _attachment_changed(self, old: Obj | None, new: Obj | None) -> None:
@@ -143,9 +162,11 @@ class AttachDetachController(Controller):
 
     async def _attach(self, volume: Obj, node: str) -> None:
         body = {
-            "apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment", "metadata": {"name": attachment_name(name(volume), node)},
+            "apiVersion": "storage.k8s.io/v1",
+            "kind": "VolumeAttachment",
+            "metadata": {"name": attachment_name(name(volume), node)},
             "spec": {"attacher": driver_of(volume), "nodeName": node, "source": {"persistentVolumeName": name(volume)}},
-        }  # fmt: skip
+        }
         try:
             await self.api.create("volumeattachments", "", body)
         except ApiError as error:
@@ -168,14 +189,18 @@ class AttachDetachController(Controller):
     def _refuse(self, volume: Obj, pods: list[Obj], holder: str, users: dict[str, list[Obj]]) -> None:
         """Say once a pod why its disk is not attached (reportMultiAttachError)."""
         others = ", ".join(name(pod) for pod in users.get(holder, ()))
-        why = f"Volume is already used by pod(s) {others}" if others else (
-            "Volume is already exclusively attached to one node and can't be attached to another"
-        )  # fmt: skip
+        why = (
+            f"Volume is already used by pod(s) {others}"
+            if others
+            else ("Volume is already exclusively attached to one node and can't be attached to another")
+        )
         for pod in pods:
             mark = f"{name(volume)}/{pod['metadata']['uid']}"
             if mark not in self._told:
                 self._told[mark] = why
-                self.event(pod, "Warning", "FailedAttachVolume", f'Multi-Attach error for volume "{name(volume)}" {why}')
+                self.event(
+                    pod, "Warning", "FailedAttachVolume", f'Multi-Attach error for volume "{name(volume)}" {why}'
+                )
 
 
 class Attacher(Controller):

@@ -111,7 +111,9 @@ class HorizontalPodAutoscalers(Controller):
         if kind not in SCALED:
             return
         try:
-            scale = await self.api.client.request(Request("get", _plural(kind), space, target, "scale", identity=self.api.identity))
+            scale = await self.api.client.request(
+                Request("get", _plural(kind), space, target, "scale", identity=self.api.identity)
+            )
         except ApiError as error:
             if error.reason != "NotFound":
                 raise
@@ -120,7 +122,12 @@ class HorizontalPodAutoscalers(Controller):
         wanted = self._wanted(scaler, replicas)
         if wanted != replicas:
             await self.api.update(_plural(kind), {**scale, "spec": {"replicas": wanted}}, "scale")
-            self.event(scaler, "Normal", "SuccessfulRescale", f"New size: {wanted}; reason: {BELOW if wanted > replicas else ABOVE}")
+            self.event(
+                scaler,
+                "Normal",
+                "SuccessfulRescale",
+                f"New size: {wanted}; reason: {BELOW if wanted > replicas else ABOVE}",
+            )
         status = told(scaler.get("status") or {}, replicas, wanted, self.ctx.now())
         if status != scaler.get("status"):
             await self.api.update("horizontalpodautoscalers", {**scaler, "status": status}, "status")

@@ -25,7 +25,9 @@ EventSink = Callable[[str, Obj, str, str, str], None]
 class Context:
     """One controller manager's runtime, connection, informers and constants."""
 
-    def __init__(self, rt: Runtime, client: Client, informers: Informers, constants: Constants, events: EventSink) -> None:
+    def __init__(
+        self, rt: Runtime, client: Client, informers: Informers, constants: Constants, events: EventSink
+    ) -> None:
         self.rt = rt
         self.client = client
         self.informers = informers

@@ -42,7 +42,11 @@ class CronJobController(Controller):
         cron = new if new is not None else old
         assert cron is not None
         key = key_of(cron)
-        if old is not None and new is not None and any(old["spec"].get(k) != new["spec"].get(k) for k in ("schedule", "timeZone")):
+        if (
+            old is not None
+            and new is not None
+            and any(old["spec"].get(k) != new["spec"].get(k) for k in ("schedule", "timeZone"))
+        ):
             schedule = self._schedule(new)
             wait = decide.wait_s(new, schedule, self.rt.wall()) if schedule is not None else None
             if wait is not None:
@@ -105,7 +109,12 @@ class CronJobController(Controller):
             listed = any(one["uid"] == uid(job) for one in active)
             end = decide.finished(job)
             if not listed and not end:
-                self.event(cron, "Warning", "UnexpectedJob", f"Saw a job that the controller did not create or forgot: {name(job)}")
+                self.event(
+                    cron,
+                    "Warning",
+                    "UnexpectedJob",
+                    f"Saw a job that the controller did not create or forgot: {name(job)}",
+                )
             elif listed and end:
                 active[:] = [one for one in active if one["uid"] != uid(job)]
                 self.event(cron, "Normal", "SawCompletedJob", f"Saw completed job: {name(job)}, condition: {end}")
@@ -161,7 +170,9 @@ class CronJobController(Controller):
             shown = format_datetime(datetime.fromtimestamp(int(start_s), UTC))
             self.event(cron, "Warning", "MissSchedule", f"Missed scheduled time to start a job: {shown}")
             return False
-        if any(one["name"] == decide.job_name(cron, start_s) for one in active) or status.get("lastScheduleTime") == stamp(start_s):
+        if any(one["name"] == decide.job_name(cron, start_s) for one in active) or status.get(
+            "lastScheduleTime"
+        ) == stamp(start_s):
             return False
         policy = cron["spec"].get("concurrencyPolicy", "Allow")
         if policy == "Forbid" and active:

@@ -86,9 +86,10 @@ def new_job(cron: Obj, start_s: float) -> Obj:
     zone = cron["spec"].get("timeZone")
     shown = datetime.fromtimestamp(int(start_s), ZoneInfo(zone) if zone else UTC).isoformat().replace("+00:00", "Z")
     body: Obj = {
-        "name": job_name(cron, start_s), "annotations": {**(meta.get("annotations") or {}), SCHEDULED_AT: shown},
+        "name": job_name(cron, start_s),
+        "annotations": {**(meta.get("annotations") or {}), SCHEDULED_AT: shown},
         "ownerReferences": [owner_reference(cron)],
-    }  # fmt: skip
+    }
     if meta.get("labels"):
         body["labels"] = dict(meta["labels"])
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": body, "spec": template["spec"]}
@@ -115,6 +116,10 @@ def _started(job: Obj) -> tuple[bool, float, str]:
 def reference(job: Obj) -> Obj:
     """Return the entry of a job in status.active."""
     return {
-        "apiVersion": "batch/v1", "kind": "Job", "name": name(job), "namespace": job["metadata"]["namespace"], "uid": uid(job),
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "name": name(job),
+        "namespace": job["metadata"]["namespace"],
+        "uid": uid(job),
         "resourceVersion": job["metadata"].get("resourceVersion", ""),
-    }  # fmt: skip
+    }

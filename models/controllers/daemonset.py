@@ -162,7 +162,9 @@ class DaemonSetController(Controller):
         if acted:
             failure = await self._manage(key, owner, where, by_node, digest)
             if failure is None and self._expect.satisfied(key):
-                pods, by_node = await self._nodes_to_pods(owner)  # looked up anew (rollingUpdate): pods that were just made count
+                pods, by_node = await self._nodes_to_pods(
+                    owner
+                )  # looked up anew (rollingUpdate): pods that were just made count
                 if get(owner, "spec", "updateStrategy", "type") == "RollingUpdate":
                     desired = sum(1 for wanted, _ in where.values() if wanted)
                     doomed, nodes = roll(owner, by_node, digest, desired, self.rt.wall())
@@ -244,7 +246,9 @@ class DaemonSetController(Controller):
         body = pod_from_template(template, owner_reference(owner), name(owner) + "-")
         space = namespace(owner)
         creates = [
-            Request("create", "pods", space, body={**body, "spec": for_node(body["spec"], node)}, identity=self.api.identity)
+            Request(
+                "create", "pods", space, body={**body, "spec": for_node(body["spec"], node)}, identity=self.api.identity
+            )
             for node in nodes
         ]
         answered = 0
@@ -264,7 +268,11 @@ class DaemonSetController(Controller):
         _, failure = await slow_start(self.rt, self.api, creates, created)
         for _ in range(len(creates) - answered):
             self._expect.creation_seen(key)
-        if failure is not None and failure.reason == "Forbidden" and "because it is being terminated" in failure.message:
+        if (
+            failure is not None
+            and failure.reason == "Forbidden"
+            and "because it is being terminated" in failure.message
+        ):
             failure = None
         failures = [failure] if failure is not None else []
 
@@ -279,7 +287,14 @@ class DaemonSetController(Controller):
                 failures.append(error)
 
         deletes = [
-            Request("delete", "pods", space, name(pod), options={"preconditions": {"uid": uid(pod)}}, identity=self.api.identity)
+            Request(
+                "delete",
+                "pods",
+                space,
+                name(pod),
+                options={"preconditions": {"uid": uid(pod)}},
+                identity=self.api.identity,
+            )
             for pod in doomed
         ]
         await all_of(self.rt, self.api, deletes, deleted)
@@ -304,11 +319,19 @@ class DaemonSetController(Controller):
     async def _snapshot(self, owner: Obj, data: Obj, number: int) -> Obj:
         digest = pod_template_hash(owner["spec"]["template"], get(owner, "status", "collisionCount"))
         meta: Obj = {
-            "name": f"{name(owner)}-{digest}", "namespace": namespace(owner), "ownerReferences": [owner_reference(owner)],
+            "name": f"{name(owner)}-{digest}",
+            "namespace": namespace(owner),
+            "ownerReferences": [owner_reference(owner)],
             "labels": {**get(owner, "spec", "template", "metadata", "labels", default={}), LABEL: digest},
             "annotations": dict(notes_of(owner)),
-        }  # fmt: skip
-        body = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": meta, "data": data, "revision": number}
+        }
+        body = {
+            "apiVersion": "apps/v1",
+            "kind": "ControllerRevision",
+            "metadata": meta,
+            "data": data,
+            "revision": number,
+        }
         try:
             return await self.api.create("controllerrevisions", namespace(owner), body)
         except ApiError as error:
@@ -317,7 +340,10 @@ class DaemonSetController(Controller):
             found = await self.api.get("controllerrevisions", namespace(owner), meta["name"])
             if found["data"] == data:
                 return found
-            status = {**(owner.get("status") or {}), "collisionCount": (get(owner, "status", "collisionCount") or 0) + 1}
+            status = {
+                **(owner.get("status") or {}),
+                "collisionCount": (get(owner, "status", "collisionCount") or 0) + 1,
+            }
             await self.api.update("daemonsets", {**owner, "status": status}, "status")
             raise
 
@@ -337,7 +363,9 @@ class DaemonSetController(Controller):
         self, owner: Obj, where: dict[str, _Verdict], by_node: dict[str, list[Obj]], digest: str, observed: bool
     ) -> None:
         wall = self.rt.wall()
-        status = status_of(owner, [(node, wanted) for node, (wanted, _) in where.items()], by_node, digest, wall, observed)
+        status = status_of(
+            owner, [(node, wanted) for node, (wanted, _) in where.items()], by_node, digest, wall, observed
+        )
         if status != (owner.get("status") or {}):
             try:
                 await self.api.update("daemonsets", {**owner, "status": status}, "status")

@@ -20,9 +20,13 @@ GENERATION_LABEL = "pod-template-generation"
 GENERATION_NOTE = "deprecated.daemonset.template.generation"
 _PREFIX = "node.kubernetes.io/"
 _TOLERATED = (
-    ("not-ready", "NoExecute"), ("unreachable", "NoExecute"), ("disk-pressure", "NoSchedule"), ("memory-pressure", "NoSchedule"),
-    ("pid-pressure", "NoSchedule"), ("unschedulable", "NoSchedule"),
-)  # fmt: skip
+    ("not-ready", "NoExecute"),
+    ("unreachable", "NoExecute"),
+    ("disk-pressure", "NoSchedule"),
+    ("memory-pressure", "NoSchedule"),
+    ("pid-pressure", "NoSchedule"),
+    ("unschedulable", "NoSchedule"),
+)
 
 
 def with_tolerations(spec: Obj) -> Obj:
@@ -36,7 +40,10 @@ def for_node(spec: Obj, node: str) -> Obj:
     """Return a pod spec that only ``node`` fits (ReplaceDaemonSetPodNodeNameNodeAffinity)."""
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
     affinity = spec.get("affinity") or {}
-    required = {**(affinity.get("nodeAffinity") or {}), "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+    required = {
+        **(affinity.get("nodeAffinity") or {}),
+        "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]},
+    }
     return {**spec, "affinity": {**affinity, "nodeAffinity": required}}
 
 
@@ -84,13 +91,17 @@ def should_run(spec: Obj, node: Obj) -> tuple[bool, bool]:
 
 def by_age(pods: Iterable[Obj]) -> list[Obj]:
     """Return pods that have a node first, then the oldest first, then by name (podByCreationTimestampAndPhase)."""
-    return sorted(pods, key=lambda pod: (not pod["spec"].get("nodeName"), pod["metadata"]["creationTimestamp"], name(pod)))
+    return sorted(
+        pods, key=lambda pod: (not pod["spec"].get("nodeName"), pod["metadata"]["creationTimestamp"], name(pod))
+    )
 
 
 def updated(pod: Obj, digest: str, owner: Obj) -> bool:
     """Tell whether a pod is of the present template."""
     generation = notes_of(owner).get(GENERATION_NOTE)
-    return labels(pod).get(LABEL) == digest or (generation is not None and labels(pod).get(GENERATION_LABEL) == generation)
+    return labels(pod).get(LABEL) == digest or (
+        generation is not None and labels(pod).get(GENERATION_LABEL) == generation
+    )
 
 
 class Limits(NamedTuple):
@@ -129,7 +140,11 @@ def excess(owner: Obj, running: list[Obj], digest: str, wall_s: float) -> list[O
             old = pod
         else:
             out.append(pod)
-    if new is not None and old is not None and (not ready(old) or available(new, owner["spec"].get("minReadySeconds", 0), wall_s)):
+    if (
+        new is not None
+        and old is not None
+        and (not ready(old) or available(new, owner["spec"].get("minReadySeconds", 0), wall_s))
+    ):
         out.append(old)
     return out
 
@@ -141,7 +156,9 @@ def _pair(owner: Obj, pods: list[Obj], digest: str) -> tuple[Obj | None, Obj | N
     return (new[0] if new else None, old[0] if old else None) if len(new) <= 1 and len(old) <= 1 else None
 
 
-def roll(owner: Obj, by_node: Mapping[str, list[Obj]], digest: str, desired: int, wall_s: float) -> tuple[list[Obj], list[str]]:
+def roll(
+    owner: Obj, by_node: Mapping[str, list[Obj]], digest: str, desired: int, wall_s: float
+) -> tuple[list[Obj], list[str]]:
     """Return (pods to delete, nodes to make new pods on) of this step of the rolling update."""
     limit = limits(owner, desired)
     wait = owner["spec"].get("minReadySeconds", 0)
@@ -175,7 +192,12 @@ def roll(owner: Obj, by_node: Mapping[str, list[Obj]], digest: str, desired: int
 
 
 def status_of(
-    owner: Obj, nodes: Iterable[tuple[str, bool]], by_node: Mapping[str, list[Obj]], digest: str, wall_s: float, observed: bool
+    owner: Obj,
+    nodes: Iterable[tuple[str, bool]],
+    by_node: Mapping[str, list[Obj]],
+    digest: str,
+    wall_s: float,
+    observed: bool,
 ) -> Obj:
     """Return the status; ``nodes`` are (name, should run). ``observed``: this generation has been acted upon."""
     old = owner.get("status") or {}
@@ -195,11 +217,22 @@ def status_of(
         usable += ready(first) and available(first, wait, wall_s)
         fresh += updated(first, digest, owner)
     status: Obj = {
-        "desiredNumberScheduled": desired, "currentNumberScheduled": current, "numberMisscheduled": wrong, "numberReady": up,
-    }  # fmt: skip
-    status.update({key: value for key, value in (
-        ("updatedNumberScheduled", fresh), ("numberAvailable", usable), ("numberUnavailable", desired - usable),
-    ) if value})  # fmt: skip
+        "desiredNumberScheduled": desired,
+        "currentNumberScheduled": current,
+        "numberMisscheduled": wrong,
+        "numberReady": up,
+    }
+    status.update(
+        {
+            key: value
+            for key, value in (
+                ("updatedNumberScheduled", fresh),
+                ("numberAvailable", usable),
+                ("numberUnavailable", desired - usable),
+            )
+            if value
+        }
+    )
     generation = owner["metadata"].get("generation", 1) if observed else old.get("observedGeneration", 0)
     if generation:
         status["observedGeneration"] = generation

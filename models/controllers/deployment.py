@@ -29,9 +29,13 @@ from kchaos.models.controllers.ownership import claim
 HASH = "pod-template-hash"
 HISTORY = "deployment.kubernetes.io/revision-history"
 NOT_COPIED = {
-    "kubectl.kubernetes.io/last-applied-configuration", rolling.REVISION, HISTORY, rolling.DESIRED, rolling.MAX,
+    "kubectl.kubernetes.io/last-applied-configuration",
+    rolling.REVISION,
+    HISTORY,
+    rolling.DESIRED,
+    rolling.MAX,
     "deprecated.deployment.rollback.to",
-}  # fmt: skip
+}
 
 
 class DeploymentController(Controller):
@@ -70,7 +74,11 @@ class DeploymentController(Controller):
         if new is not None or old is None:
             return
         ref = controller_of(old)
-        rs = self._sets.get(f"{namespace(old)}/{ref['name']}") if ref is not None and ref["kind"] == "ReplicaSet" else None
+        rs = (
+            self._sets.get(f"{namespace(old)}/{ref['name']}")
+            if ref is not None and ref["kind"] == "ReplicaSet"
+            else None
+        )
         above = controller_of(rs) if rs is not None else None
         if above is None:
             return
@@ -130,7 +138,9 @@ class DeploymentController(Controller):
             await self._rollout_status(deployment, uid(new) if new is not None else "", sets)
             return
         left = any(get(rs, "status", "replicas", default=0) for rs in olds)
-        if left or any(phase(p) not in ("Succeeded", "Failed") for rs in olds for p in self._pods.by("controller", uid(rs))):
+        if left or any(
+            phase(p) not in ("Succeeded", "Failed") for rs in olds for p in self._pods.by("controller", uid(rs))
+        ):
             await self._rollout_status(deployment, uid(new) if new is not None else "", sets)
             return
         deployment, new, sets = await self._ensure_new(deployment, sets)
@@ -173,7 +183,9 @@ class DeploymentController(Controller):
             changed = put(new, notes, "metadata", "annotations")
             if wait or "minReadySeconds" in new["spec"]:
                 changed = put(changed, wait, "spec", "minReadySeconds")
-            return deployment, await self.api.update("replicasets", changed)  # the Deployment's revision follows in the next sync
+            return deployment, await self.api.update(
+                "replicasets", changed
+            )  # the Deployment's revision follows in the next sync
         conditions = list(get(deployment, "status", "conditions", default=()))
         if progress.has_deadline(deployment) and progress.find(conditions, "Progressing") is None:
             text = f'Found new replica set "{name(new)}"'
@@ -247,12 +259,16 @@ class DeploymentController(Controller):
         if deployment["spec"].get("minReadySeconds"):
             spec["minReadySeconds"] = deployment["spec"]["minReadySeconds"]
         body: Obj = {
-            "apiVersion": "apps/v1", "kind": "ReplicaSet", "spec": spec,
+            "apiVersion": "apps/v1",
+            "kind": "ReplicaSet",
+            "spec": spec,
             "metadata": {
-                "name": f"{name(deployment)}-{digest}", "namespace": namespace(deployment), "labels": marks,
+                "name": f"{name(deployment)}-{digest}",
+                "namespace": namespace(deployment),
+                "labels": marks,
                 "ownerReferences": [owner_reference(deployment)],
             },
-        }  # fmt: skip
+        }
         revision = max([self._revision(rs) for rs in sets], default=0) + 1
         return put(body, self._notes(deployment, body, revision, exists=False), "metadata", "annotations")
 
@@ -315,7 +331,9 @@ class DeploymentController(Controller):
         paused = bool(deployment["spec"].get("paused"))
         if paused is noted:
             return deployment
-        reason, text = (progress.PAUSED, "Deployment is paused") if paused else ("DeploymentResumed", "Deployment is resumed")
+        reason, text = (
+            (progress.PAUSED, "Deployment is paused") if paused else ("DeploymentResumed", "Deployment is resumed")
+        )
         new = progress.new_condition("Progressing", "Unknown", reason, text, self.ctx.now())
         changed = put(deployment, progress.with_condition(conditions, new), "status", "conditions")
         return await self.api.update("deployments", changed, "status")

@@ -91,7 +91,9 @@ def plan_olds(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
         if taken >= budget:
             break
         unhealthy = replicas(rs) - available(rs)
-        if unhealthy < 0:  # the set was sized and its status not yet written: what is available there is not known ("invalid request")
+        if (
+            unhealthy < 0
+        ):  # the set was sized and its status not yet written: what is available there is not known ("invalid request")
             return plan
         count = min(budget - taken, unhealthy)
         if count > 0:

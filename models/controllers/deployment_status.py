@@ -24,8 +24,13 @@ def has_deadline(deployment: Obj) -> bool:
 def new_condition(kind: str, status: str, reason: str, message: str, now: str) -> Obj:
     """Return a condition stamped now."""
     return {
-        "type": kind, "status": status, "lastUpdateTime": now, "lastTransitionTime": now, "reason": reason, "message": message,
-    }  # fmt: skip
+        "type": kind,
+        "status": status,
+        "lastUpdateTime": now,
+        "lastTransitionTime": now,
+        "reason": reason,
+        "message": message,
+    }
 
 
 def find(conditions: list[Obj], kind: str) -> Obj | None:
@@ -98,7 +103,9 @@ def calculate(deployment: Obj, new: Obj | None, sets: list[Obj], now: str) -> Ob
     _, unavailable = bounds(deployment)
     conditions = list(old.get("conditions") or ())
     if up >= replicas(deployment) - unavailable:
-        new_one = new_condition("Available", "True", "MinimumReplicasAvailable", "Deployment has minimum availability.", now)
+        new_one = new_condition(
+            "Available", "True", "MinimumReplicasAvailable", "Deployment has minimum availability.", now
+        )
     else:
         text = "Deployment does not have minimum availability."
         new_one = new_condition("Available", "False", "MinimumReplicasUnavailable", text, now)
@@ -114,7 +121,11 @@ def rollout_status(deployment: Obj, new: Obj | None, sets: list[Obj], now: str, 
     before = find(list(old.get("conditions") or ()), "Progressing")
     if not has_deadline(deployment):
         conditions = without(conditions, "Progressing")
-    done = status.get("replicas", 0) == status.get("updatedReplicas", 0) and before is not None and before["reason"] == NEW_AVAILABLE
+    done = (
+        status.get("replicas", 0) == status.get("updatedReplicas", 0)
+        and before is not None
+        and before["reason"] == NEW_AVAILABLE
+    )
     if has_deadline(deployment) and not done:
         who = f'ReplicaSet "{name(new)}"' if new is not None else f'Deployment "{name(deployment)}"'
         if complete(deployment, status):
@@ -146,4 +157,6 @@ def stuck_for_s(deployment: Obj, status: Obj, wall_s: float) -> float | None:
     found = find(status["conditions"], "Progressing")
     if not has_deadline(deployment) or found is None or complete(deployment, status) or found["reason"] == TIMED_OUT:
         return None
-    return max(0.0, parse(found["lastUpdateTime"]) + float(deployment["spec"]["progressDeadlineSeconds"]) - wall_s) + 1.0
+    return (
+        max(0.0, parse(found["lastUpdateTime"]) + float(deployment["spec"]["progressDeadlineSeconds"]) - wall_s) + 1.0
+    )

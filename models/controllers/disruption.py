@@ -20,9 +20,11 @@ from kchaos.models.controllers.base import Context, Controller
 DISRUPTED_S = 120.0
 _UNSCALED = {"DaemonSet": "daemonsets.apps", "Job": "jobs.batch"}
 _OWNERS = {
-    "ReplicaSet": "replicasets", "StatefulSet": "statefulsets", "ReplicationController": "replicationcontrollers",
+    "ReplicaSet": "replicasets",
+    "StatefulSet": "statefulsets",
+    "ReplicationController": "replicationcontrollers",
     "Deployment": "deployments",
-}  # fmt: skip
+}
 
 
 Scale = Callable[[Obj], tuple[str, int]]
@@ -60,7 +62,9 @@ def unmanaged_text(budget: Obj) -> str:
     selector = budget["spec"].get("selector") or {}
     marks = "".join(f"{k}: {v}," for k, v in sorted((selector.get("matchLabels") or {}).items()))
     rules = "".join(
-        "LabelSelectorRequirement{" + f"Key:{one['key']},Operator:{one['operator']},Values:[{' '.join(one.get('values') or ())}]," + "},"
+        "LabelSelectorRequirement{"
+        + f"Key:{one['key']},Operator:{one['operator']},Values:[{' '.join(one.get('values') or ())}],"
+        + "},"
         for one in selector.get("matchExpressions") or ()
     )
     shown = f"&LabelSelector{{MatchLabels:map[string]string{{{marks}}},MatchExpressions:[]LabelSelectorRequirement{{{rules}}},}}"
@@ -126,7 +130,9 @@ class DisruptionController(Controller):
         assert ref is not None
         if ref["kind"] in _UNSCALED:
             raise ValueError(f"{_UNSCALED[ref['kind']]} does not implement the scale subresource")
-        owner = self._owners[ref["kind"]].get(f"{namespace(pod)}/{ref['name']}") if ref["kind"] in self._owners else None
+        owner = (
+            self._owners[ref["kind"]].get(f"{namespace(pod)}/{ref['name']}") if ref["kind"] in self._owners else None
+        )
         above = controller_of(owner) if owner is not None else None
         if owner is not None and uid(owner) == ref["uid"] and above is not None and above["kind"] == "Deployment":
             owner = self._owners["Deployment"].get(f"{namespace(pod)}/{above['name']}")
@@ -149,11 +155,19 @@ class DisruptionController(Controller):
             count, desired, unmanaged = expected(budget, pods, self._scale)
         except ValueError as error:
             failed = {
-                "type": "DisruptionAllowed", "status": "False", "reason": "SyncFailed", "message": str(error),
+                "type": "DisruptionAllowed",
+                "status": "False",
+                "reason": "SyncFailed",
+                "message": str(error),
                 "observedGeneration": old.get("observedGeneration", 0),
-            }  # fmt: skip
+            }
             status = {**old, "disruptionsAllowed": 0, "conditions": set_condition(conditions, failed, now)}
-            self.event(budget, "Warning", "CalculateExpectedPodCountFailed", f"Failed to calculate the number of expected pods: {error}")
+            self.event(
+                budget,
+                "Warning",
+                "CalculateExpectedPodCountFailed",
+                f"Failed to calculate the number of expected pods: {error}",
+            )
             await self._write(budget, status)
             return
         present = {name(pod): pod for pod in pods}
@@ -166,13 +180,20 @@ class DisruptionController(Controller):
         allowed = up - desired if count > 0 and up > desired else 0
         good = allowed > 0
         condition = {
-            "type": "DisruptionAllowed", "status": "True" if good else "False", "message": "",
-            "reason": "SufficientPods" if good else "InsufficientPods", "observedGeneration": generation,
-        }  # fmt: skip
+            "type": "DisruptionAllowed",
+            "status": "True" if good else "False",
+            "message": "",
+            "reason": "SufficientPods" if good else "InsufficientPods",
+            "observedGeneration": generation,
+        }
         status = {
-            "currentHealthy": up, "desiredHealthy": desired, "disruptionsAllowed": allowed, "expectedPods": count,
-            "observedGeneration": generation, "conditions": set_condition(conditions, condition, now),
-        }  # fmt: skip
+            "currentHealthy": up,
+            "desiredHealthy": desired,
+            "disruptionsAllowed": allowed,
+            "expectedPods": count,
+            "observedGeneration": generation,
+            "conditions": set_condition(conditions, condition, now),
+        }
         if disrupted:
             status["disruptedPods"] = disrupted
             self._queue.add_after(key, min(parse(asked) + DISRUPTED_S - wall for asked in disrupted.values()) + 1)

@@ -29,10 +29,14 @@ def endpoint_of(pod: Obj, service: Obj, zone: str | None) -> Obj:
     serving = ready(pod)
     out: Obj = {
         "addresses": [pod["status"]["podIP"]],
-        "conditions": {"ready": publish or (serving and not terminating(pod)), "serving": serving, "terminating": terminating(pod)},
+        "conditions": {
+            "ready": publish or (serving and not terminating(pod)),
+            "serving": serving,
+            "terminating": terminating(pod),
+        },
         "targetRef": {"kind": "Pod", "namespace": namespace(pod), "name": name(pod), "uid": pod["metadata"]["uid"]},
         "nodeName": pod["spec"]["nodeName"],
-    }  # fmt: skip
+    }
     if zone:
         out["zone"] = zone
     if pod["spec"].get("hostname") and pod["spec"].get("subdomain") == name(service):
@@ -65,7 +69,9 @@ def _named(pod: Obj, wanted: str, protocol: str) -> int | None:
     return None
 
 
-def pack(wanted: dict[str, Obj], slices: list[Obj], limit: int) -> tuple[list[tuple[Obj, list[Obj]]], list[list[Obj]], list[Obj]]:
+def pack(
+    wanted: dict[str, Obj], slices: list[Obj], limit: int
+) -> tuple[list[tuple[Obj, list[Obj]]], list[list[Obj]], list[Obj]]:
     """Return (existing slices with their new endpoints, contents of new slices, slices to delete).
 
     Endpoints stay where they are; new ones fill slices that change anyway, then new slices, or the fullest one that has room.
@@ -148,8 +154,13 @@ class EndpointSliceController(Controller):
     @staticmethod
     def _facts(pod: Obj) -> tuple[object, ...]:
         return (
-            labels(pod), ready(pod), terminating(pod), ended(pod), get(pod, "status", "podIP"), pod["spec"].get("nodeName"),
-        )  # fmt: skip
+            labels(pod),
+            ready(pod),
+            terminating(pod),
+            ended(pod),
+            get(pod, "status", "podIP"),
+            pod["spec"].get("nodeName"),
+        )
 
     def _seen_own_writes(self, key: str) -> bool:
         """Tell whether the cache has caught up with what we wrote (endpointslice tracker, StaleSlices)."""
@@ -175,7 +186,11 @@ class EndpointSliceController(Controller):
         if terminating(service):
             return
         groups = self._wanted(service)
-        existing = [one for one in self._slices.by("service", key) if labels(one).get(MANAGER) == self.MANAGED_BY and not terminating(one)]
+        existing = [
+            one
+            for one in self._slices.by("service", key)
+            if labels(one).get(MANAGER) == self.MANAGED_BY and not terminating(one)
+        ]
         taken: list[Obj] = []
         for ports, wanted in groups:
             mine = [one for one in existing if (one.get("ports") or []) == ports and one not in taken]
@@ -191,7 +206,12 @@ class EndpointSliceController(Controller):
         fits = from_map(service["spec"]["selector"])
         groups: list[tuple[list[Obj], dict[str, Obj]]] = []
         for pod in self._pods.by("namespace", namespace(service)):
-            if not fits(labels(pod)) or ended(pod) or not get(pod, "status", "podIP") or not pod["spec"].get("nodeName"):
+            if (
+                not fits(labels(pod))
+                or ended(pod)
+                or not get(pod, "status", "podIP")
+                or not pod["spec"].get("nodeName")
+            ):
                 continue
             node = self._nodes.get(pod["spec"]["nodeName"])
             zone = labels(node).get("topology.kubernetes.io/zone") if node is not None else None
@@ -216,7 +236,8 @@ class EndpointSliceController(Controller):
         for one, endpoints in updates:
             meta = {**one["metadata"], "annotations": {**(one["metadata"].get("annotations") or {}), **self._trigger()}}
             await self._tolerant(
-                "update", {**one, "metadata": meta, "endpoints": endpoints, "ports": ports if wanted else one.get("ports")}
+                "update",
+                {**one, "metadata": meta, "endpoints": endpoints, "ports": ports if wanted else one.get("ports")},
             )
         for endpoints in creates:
             await self._tolerant("create", self._new(service, ports, endpoints))
@@ -231,12 +252,19 @@ class EndpointSliceController(Controller):
         if service["spec"].get("clusterIP") == "None":
             marks[HEADLESS] = ""
         return {
-            "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4", "endpoints": endpoints, "ports": ports,
+            "apiVersion": "discovery.k8s.io/v1",
+            "kind": "EndpointSlice",
+            "addressType": "IPv4",
+            "endpoints": endpoints,
+            "ports": ports,
             "metadata": {
-                "generateName": f"{name(service)}-", "namespace": namespace(service), "labels": marks, "annotations": self._trigger(),
+                "generateName": f"{name(service)}-",
+                "namespace": namespace(service),
+                "labels": marks,
+                "annotations": self._trigger(),
                 "ownerReferences": [owner_reference(service)],
             },
-        }  # fmt: skip
+        }
 
     async def _tolerant(self, verb: str, body: Obj) -> None:
         try:

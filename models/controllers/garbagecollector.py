@@ -12,15 +12,51 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
 from kchaos.models.client.informer import Handler
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.controllers.garbagecollector_graph import MISPLACED, OwnerGraph, Place, Work, place_of_owner, refs_of, waits
+from kchaos.models.controllers.garbagecollector_graph import (
+    MISPLACED,
+    OwnerGraph,
+    Place,
+    Work,
+    place_of_owner,
+    refs_of,
+    waits,
+)
 
 KINDS = (
-    "pods", "replicasets", "deployments", "statefulsets", "daemonsets", "jobs", "cronjobs", "replicationcontrollers",
-    "controllerrevisions", "services", "endpointslices", "endpoints", "configmaps", "secrets", "serviceaccounts",
-    "persistentvolumeclaims", "persistentvolumes", "poddisruptionbudgets", "horizontalpodautoscalers", "ingresses", "networkpolicies",
-    "roles", "rolebindings", "resourcequotas", "limitranges", "podtemplates", "nodes", "namespaces", "clusterroles",
-    "clusterrolebindings", "storageclasses", "volumeattachments", "customresourcedefinitions",
-)  # fmt: skip
+    "pods",
+    "replicasets",
+    "deployments",
+    "statefulsets",
+    "daemonsets",
+    "jobs",
+    "cronjobs",
+    "replicationcontrollers",
+    "controllerrevisions",
+    "services",
+    "endpointslices",
+    "endpoints",
+    "configmaps",
+    "secrets",
+    "serviceaccounts",
+    "persistentvolumeclaims",
+    "persistentvolumes",
+    "poddisruptionbudgets",
+    "horizontalpodautoscalers",
+    "ingresses",
+    "networkpolicies",
+    "roles",
+    "rolebindings",
+    "resourcequotas",
+    "limitranges",
+    "podtemplates",
+    "nodes",
+    "namespaces",
+    "clusterroles",
+    "clusterrolebindings",
+    "storageclasses",
+    "volumeattachments",
+    "customresourcedefinitions",
+)
 """Leases and events are left out: no controller owns any here, and heartbeats would be most of the work."""
 WORKERS = 20
 """--concurrent-gc-syncs."""
@@ -66,7 +102,10 @@ class GarbageCollector(Controller):
     @staticmethod
     def _matters(old: Obj, new: Obj) -> bool:
         one, other = old["metadata"], new["metadata"]
-        return any(one.get(field) != other.get(field) for field in ("uid", "ownerReferences", "deletionTimestamp", "finalizers"))
+        return any(
+            one.get(field) != other.get(field)
+            for field in ("uid", "ownerReferences", "deletionTimestamp", "finalizers")
+        )
 
     def _enqueue(self, work: Work) -> None:
         for key in work.attempt:
@@ -98,7 +137,9 @@ class GarbageCollector(Controller):
         solid, dangling, waiting = sorted_refs
         if solid:
             if dangling or waiting:
-                await self._set_refs(place, item, [ref for ref in item["metadata"]["ownerReferences"] if ref["uid"] in solid])
+                await self._set_refs(
+                    place, item, [ref for ref in item["metadata"]["ownerReferences"] if ref["uid"] in solid]
+                )
             return
         policy = "Background"
         finalizers = item["metadata"].get("finalizers") or ()
@@ -120,7 +161,9 @@ class GarbageCollector(Controller):
         for dependent in self._graph.dependents(uid(item)):
             found = self._item(dependent)
             if found is not None and waits(found[1], FOREGROUND):
-                await self._set_refs(place, item, [{**ref, "blockOwnerDeletion": False} for ref in item["metadata"]["ownerReferences"]])
+                await self._set_refs(
+                    place, item, [{**ref, "blockOwnerDeletion": False} for ref in item["metadata"]["ownerReferences"]]
+                )
                 return
 
     async def _waiting_for_dependents(self, place: Place, item: Obj) -> None:
@@ -132,7 +175,9 @@ class GarbageCollector(Controller):
             if found is not None and not terminating(found[1]):
                 self._deletions.add(key)
 
-    async def _classify(self, place: Place, item: Obj) -> tuple[dict[str, None], dict[str, None], dict[str, None]] | None:
+    async def _classify(
+        self, place: Place, item: Obj
+    ) -> tuple[dict[str, None], dict[str, None], dict[str, None]] | None:
         """Return (solid, dangling, waiting for dependents) owners; None if an owner can't be one: then nothing is ever done."""
         solid: dict[str, None] = {}
         dangling: dict[str, None] = {}
@@ -178,7 +223,9 @@ class GarbageCollector(Controller):
 
     def _say_misplaced(self, item: Obj, ref: Obj) -> None:
         text = f"ownerRef [{ref['apiVersion']}/{ref['kind']}, namespace: {namespace(item)}, name: {ref['name']}, uid: {ref['uid']}]"
-        self.event(item, "Warning", "OwnerRefInvalidNamespace", f'{text} does not exist in namespace "{namespace(item)}"')
+        self.event(
+            item, "Warning", "OwnerRefInvalidNamespace", f'{text} does not exist in namespace "{namespace(item)}"'
+        )
 
     # -- orphaning ---------------------------------------------------------------------------------------------------
 

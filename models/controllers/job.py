@@ -19,7 +19,7 @@ from kchaos.models.api.pods import (
     set_condition,
     terminating,
     uid,
-)  # fmt: skip
+)
 from kchaos.models.api.request import Request
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
@@ -56,7 +56,7 @@ from kchaos.models.controllers.job_decide import (
     tracked,
     verdict,
     wanted_active,
-)  # fmt: skip
+)
 from kchaos.models.controllers.ownership import claim
 from kchaos.models.controllers.podcontrol import BURST, Answer, all_of, pod_from_template, slow_start
 from kchaos.runtime import Timer
@@ -171,7 +171,15 @@ class JobController(Controller):
     def _free_request(self, pod: Obj) -> Request:
         left = [one for one in pod["metadata"].get("finalizers") or () if one != FINALIZER]
         body = {"metadata": {"finalizers": left or None, "uid": uid(pod)}}
-        return Request("patch", "pods", namespace(pod), name(pod), body=body, options={"patch_type": "merge"}, identity=self.api.identity)
+        return Request(
+            "patch",
+            "pods",
+            namespace(pod),
+            name(pod),
+            body=body,
+            options={"patch_type": "merge"},
+            identity=self.api.identity,
+        )
 
     # -- sync --------------------------------------------------------------------------------------------------------
 
@@ -193,14 +201,18 @@ class JobController(Controller):
         at.active = len(live)
         uncounted = get(job, "status", "uncountedTerminatedPods", default={})
         good, bad = self._newly_ended(at, uncounted)
-        at.succeeded = int(get(job, "status", "succeeded", default=0)) + len(good) + len(uncounted.get("succeeded") or ())
+        at.succeeded = (
+            int(get(job, "status", "succeeded", default=0)) + len(good) + len(uncounted.get("succeeded") or ())
+        )
         counted = sum(1 for pod in bad if counts(job, pod))
         failures = int(get(job, "status", "failed", default=0)) + counted + len(uncounted.get("failed") or ())
         status = dict(job.get("status") or {})
         if not status.get("startTime") and not job["spec"].get("suspend"):
             status["startTime"] = self.ctx.now()
             job = at.job = {**job, "status": status}
-        at.backoff = self._backoff.get(key, Backoff()).after([finish_s(p, now) for p in good], [finish_s(p, now) for p in bad])
+        at.backoff = self._backoff.get(key, Backoff()).after(
+            [finish_s(p, now) for p in good], [finish_s(p, now) for p in bad]
+        )
         at.verdict = standing_verdict(job) or verdict(job, [p for p in pods if uid(p) not in at.skip], failures, now)
         left = deadline_left_s(job, now)
         if at.verdict is None and left is not None:
@@ -301,7 +313,14 @@ class JobController(Controller):
                 failures.append(error)
 
         requests = [
-            Request("delete", "pods", namespace(pod), name(pod), options={"preconditions": {"uid": uid(pod)}}, identity=self.api.identity)
+            Request(
+                "delete",
+                "pods",
+                namespace(pod),
+                name(pod),
+                options={"preconditions": {"uid": uid(pod)}},
+                identity=self.api.identity,
+            )
             for pod in pods
         ]
         await all_of(self.rt, self.api, requests, each)
@@ -345,7 +364,13 @@ class JobController(Controller):
         indexes: list[int] = []
         if wait == 0 and indexed(job):
             busy = [index_of(job, pod) for pod in at.live] + (
-                [index_of(job, pod) for pod in at.pods if terminating(pod) and phase(pod) not in ("Succeeded", "Failed")] if going else []
+                [
+                    index_of(job, pod)
+                    for pod in at.pods
+                    if terminating(pod) and phase(pod) not in ("Succeeded", "Failed")
+                ]
+                if going
+                else []
             )
             taken = [*at.done, *at.failed, *(one for one in busy if one is not None)]
             indexes = pending_indexes(job, taken, missing)
@@ -373,10 +398,16 @@ class JobController(Controller):
             body = pod_from_template(template, owner_reference(job), prefix[:58])
             meta = {**body["metadata"], "finalizers": [*(body["metadata"].get("finalizers") or ()), FINALIZER]}
             if index is not None:
-                meta["annotations"] = {**(meta.get("annotations") or {}), INDEX: str(index), **inherited_failures(job, at.held.get(index))}
+                meta["annotations"] = {
+                    **(meta.get("annotations") or {}),
+                    INDEX: str(index),
+                    **inherited_failures(job, at.held.get(index)),
+                }
                 meta["labels"] = {**(meta.get("labels") or {}), INDEX: str(index)}
                 body["spec"] = {**body["spec"], "hostname": f"{name(job)}-{index}"}
-            requests.append(Request("create", "pods", namespace(job), body={**body, "metadata": meta}, identity=self.api.identity))
+            requests.append(
+                Request("create", "pods", namespace(job), body={**body, "metadata": meta}, identity=self.api.identity)
+            )
         answered = 0
 
         def each(_: int, answer: Answer) -> None:
@@ -431,10 +462,18 @@ class JobController(Controller):
                         new_done[index] = None
                 elif uid(pod) not in good:
                     good.append(uid(pod))
-            elif (failed or failing) and uid(pod) not in bad and (not indexed(job) or index is not None) and counts(job, pod):
+            elif (
+                (failed or failing)
+                and uid(pod) not in bad
+                and (not indexed(job) or index is not None)
+                and counts(job, pod)
+            ):
                 bad.append(uid(pod))
         if indexed(job):
-            done = {**parse_indexes(status.get("completedIndexes", ""), int(job["spec"].get("completions") or 0)), **new_done}
+            done = {
+                **parse_indexes(status.get("completedIndexes", ""), int(job["spec"].get("completions") or 0)),
+                **new_done,
+            }
             status["succeeded"] = len(done)
             if done:
                 status["completedIndexes"] = show_indexes(done)
@@ -454,11 +493,18 @@ class JobController(Controller):
             if not indexed(job):
                 status["succeeded"] = status.get("succeeded", 0) + sum(1 for one in good if one in freed)
             status["failed"] = status.get("failed", 0) + sum(1 for one in bad if one in freed)
-            left = {"succeeded": [one for one in good if one not in freed], "failed": [one for one in bad if one not in freed]}
+            left = {
+                "succeeded": [one for one in good if one not in freed],
+                "failed": [one for one in bad if one not in freed],
+            }
             status["uncountedTerminatedPods"] = {k: v for k, v in left.items() if v}
         else:
             status = dict(job["status"])
-        final = at.verdict if at.verdict is not None and not status.get("uncountedTerminatedPods") and at.going == 0 else None
+        final = (
+            at.verdict
+            if at.verdict is not None and not status.get("uncountedTerminatedPods") and at.going == 0
+            else None
+        )
         if final is not None:
             kind = "Complete" if final[0] == "SuccessCriteriaMet" else "Failed"
             status["conditions"] = self._with(status, (kind, final[1], final[2]))
@@ -467,7 +513,9 @@ class JobController(Controller):
         await self._write(job, job, status)
         if final is not None:
             done_well = final[0] == "SuccessCriteriaMet"
-            self.event(job, *(("Normal", "Completed", "Job completed") if done_well else ("Warning", final[1], final[2])))
+            self.event(
+                job, *(("Normal", "Completed", "Job completed") if done_well else ("Warning", final[1], final[2]))
+            )
 
     def _with(self, status: Obj, new: Verdict) -> list[Obj]:
         body = {"type": new[0], "status": "True", "reason": new[1], "message": new[2], "lastProbeTime": self.ctx.now()}

@@ -141,7 +141,11 @@ def delayed(job: Obj, pods: Iterable[Obj], failed: dict[int, None], skip: dict[s
             before = out.get(index)
             if before is None or int(notes_of(before).get(FAILURES, "0")) < count:
                 out[index] = pod
-    return {i: pod for i, pod in out.items() if replaced.get(i, -1) <= int(notes_of(pod).get(FAILURES, "0")) and i not in replaced}
+    return {
+        i: pod
+        for i, pod in out.items()
+        if replaced.get(i, -1) <= int(notes_of(pod).get(FAILURES, "0")) and i not in replaced
+    }
 
 
 def pending_indexes(job: Obj, busy: Iterable[int], count: int) -> list[int]:
@@ -291,7 +295,11 @@ def index_verdict(job: Obj, done: dict[int, None], failed: dict[int, None]) -> V
     """Return why a job with limits per index has failed."""
     most = job["spec"].get("maxFailedIndexes")
     if most is not None and len(failed) > most:
-        return "FailureTarget", "MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes"
+        return (
+            "FailureTarget",
+            "MaxFailedIndexesExceeded",
+            "Job has exceeded the specified maximal number of failed indexes",
+        )
     if failed and len(failed) + len(done) >= int(job["spec"].get("completions") or 0):
         return "FailureTarget", "FailedIndexes", "Job has failed indexes"
     return None

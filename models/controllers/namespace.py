@@ -17,15 +17,25 @@ from kchaos.models.controllers.base import Context, Controller
 FINALIZER = "kubernetes"
 FINALIZER_ESTIMATE_S = 15
 """How long content with finalizers is expected to take (finalizerEstimateSeconds)."""
-KINDS = tuple(one.plural for one in RESOURCES if one.namespaced and one.plural not in ("bindings", "events", "pods", "leases"))
+KINDS = tuple(
+    one.plural for one in RESOURCES if one.namespaced and one.plural not in ("bindings", "events", "pods", "leases")
+)
 
 
-def conditions(old: list[Obj], remaining: dict[str, int], finalizers: dict[str, int], failure: str, now: str) -> list[Obj]:
+def conditions(
+    old: list[Obj], remaining: dict[str, int], finalizers: dict[str, int], failure: str, now: str
+) -> list[Obj]:
     """Return the namespace's conditions after a pass (status_condition_utils.go): ``remaining`` counts by kind, by finalizer."""
     good = {
         "NamespaceDeletionDiscoveryFailure": ("ResourcesDiscovered", "All resources successfully discovered"),
-        "NamespaceDeletionGroupVersionParsingFailure": ("ParsedGroupVersions", "All legacy kube types successfully parsed"),
-        "NamespaceDeletionContentFailure": ("ContentDeleted", "All content successfully deleted, may be waiting on finalization"),
+        "NamespaceDeletionGroupVersionParsingFailure": (
+            "ParsedGroupVersions",
+            "All legacy kube types successfully parsed",
+        ),
+        "NamespaceDeletionContentFailure": (
+            "ContentDeleted",
+            "All content successfully deleted, may be waiting on finalization",
+        ),
         "NamespaceContentRemaining": ("ContentRemoved", "All content successfully removed"),
         "NamespaceFinalizersRemaining": ("ContentHasNoFinalizers", "All content-preserving finalizers finished"),
     }
@@ -37,7 +47,10 @@ def conditions(old: list[Obj], remaining: dict[str, int], finalizers: dict[str, 
         bad["NamespaceContentRemaining"] = ("SomeResourcesRemain", f"Some resources are remaining: {text}")
     if finalizers:
         text = ", ".join(f"{one} in {count} resource instances" for one, count in sorted(finalizers.items()))
-        bad["NamespaceFinalizersRemaining"] = ("SomeFinalizersRemain", f"Some content in the namespace has finalizers remaining: {text}")
+        bad["NamespaceFinalizersRemaining"] = (
+            "SomeFinalizersRemain",
+            f"Some content in the namespace has finalizers remaining: {text}",
+        )
     out = old
     for kind, (reason, message) in good.items():
         status = "False"
@@ -107,7 +120,9 @@ class NamespaceController(Controller):
         """Delete all of one kind; return in how many seconds the rest may be gone, and count the rest."""
         estimate = await self._grace(space) if kind == "pods" else 0
         options: Obj = {"propagation_policy": "Background"}
-        await self.api.client.request(Request("deletecollection", kind, space, options=options, identity=self.api.identity))
+        await self.api.client.request(
+            Request("deletecollection", kind, space, options=options, identity=self.api.identity)
+        )
         left = await self._left(kind, space)
         if not left:
             return 0

@@ -84,7 +84,12 @@ class NodeLifecycleController(Controller):
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         """A pod that is bound to a node that is not ready is marked at once (podUpdated)."""
         node = new["spec"].get("nodeName") if new is not None else None
-        if node and new is not None and (old is None or old["spec"].get("nodeName") != node) and self._ready.get(node, "True") != "True":
+        if (
+            node
+            and new is not None
+            and (old is None or old["spec"].get("nodeName") != node)
+            and self._ready.get(node, "True") != "True"
+        ):
             self._bound.add(key_of(new))
 
     async def _pod_bound(self, key: str) -> None:
@@ -106,8 +111,14 @@ class NodeLifecycleController(Controller):
         down: list[tuple[Obj, str]] = []
         for node in self._nodes.values():
             key, status = name(node), health.ready_status(node)
-            seen = self._health[key] = health.observed(self._health.get(key), node, self._leases.get(f"{LEASES}/{key}"), now)
-            grace = constants.node_monitor_grace_s if condition(node, "Ready") is not None else constants.node_startup_grace_s
+            seen = self._health[key] = health.observed(
+                self._health.get(key), node, self._leases.get(f"{LEASES}/{key}"), now
+            )
+            grace = (
+                constants.node_monitor_grace_s
+                if condition(node, "Ready") is not None
+                else constants.node_startup_grace_s
+            )
             age = now - seen.probe_s
             if age >= grace - 1e-6:
                 if status != "Unknown" or health.silenced(node, "") is not None:
@@ -139,10 +150,17 @@ class NodeLifecycleController(Controller):
         """Note nodes that came and went since the last pass (classifyNodes)."""
         for node in self._nodes.values():
             if name(node) not in self._known:
-                self.event(node, "Normal", "RegisteredNode", f"Node {name(node)} event: Registered Node {name(node)} in Controller")
+                self.event(
+                    node,
+                    "Normal",
+                    "RegisteredNode",
+                    f"Node {name(node)} event: Registered Node {name(node)} in Controller",
+                )
             self._known[name(node)] = node
         for key in [one for one in self._known if self._nodes.get(one) is None]:
-            self.event(self._known.pop(key), "Normal", "RemovingNode", f"Node {key} event: Removing Node {key} from Controller")
+            self.event(
+                self._known.pop(key), "Normal", "RemovingNode", f"Node {key} event: Removing Node {key} from Controller"
+            )
             self._health.pop(key, None)
             self._ready.pop(key, None)
 
@@ -204,7 +222,8 @@ class NodeLifecycleController(Controller):
             return
         now = self.ctx.now()
         conditions = [
-            {**c, "status": "False", "lastTransitionTime": now} if c["type"] == "Ready" else c for c in pod["status"]["conditions"]
+            {**c, "status": "False", "lastTransitionTime": now} if c["type"] == "Ready" else c
+            for c in pod["status"]["conditions"]
         ]
         try:
             await self.api.update("pods", put(pod, conditions, "status", "conditions"), "status")
@@ -296,10 +315,17 @@ class NodeLifecycleController(Controller):
         for _ in range(TAINT_TRIES):
             if node is None or first is None or uid(node) != uid(first):
                 return True
-            taints = health.with_taints(node, keys, effect, self.ctx.now()) if add else health.without_taints(node, keys, effect)
+            taints = (
+                health.with_taints(node, keys, effect, self.ctx.now())
+                if add
+                else health.without_taints(node, keys, effect)
+            )
             if taints == (node["spec"].get("taints") or []):
                 return True
-            patch = {"metadata": {"resourceVersion": node["metadata"]["resourceVersion"]}, "spec": {"taints": taints or None}}
+            patch = {
+                "metadata": {"resourceVersion": node["metadata"]["resourceVersion"]},
+                "spec": {"taints": taints or None},
+            }
             try:
                 await self.api.patch("nodes", "", key, patch, patch_type="merge")
                 return True

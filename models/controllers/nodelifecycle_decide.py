@@ -72,18 +72,26 @@ def silenced(node: Obj, now: str) -> Obj | None:
         if one["type"] in CONDITIONS and one["status"] != "Unknown":
             changed = True
             one = {
-                **one, "status": "Unknown", "reason": "NodeStatusUnknown", "message": "Kubelet stopped posting node status.",
+                **one,
+                "status": "Unknown",
+                "reason": "NodeStatusUnknown",
+                "message": "Kubelet stopped posting node status.",
                 "lastTransitionTime": now,
-            }  # fmt: skip
+            }
         out.append(one)
     for kind in CONDITIONS:
         if not any(one["type"] == kind for one in conditions):
             changed = True
-            out.append({
-                "type": kind, "status": "Unknown", "reason": "NodeStatusNeverUpdated",
-                "message": "Kubelet never posted node status.", "lastTransitionTime": now,
-                "lastHeartbeatTime": node["metadata"].get("creationTimestamp"),
-            })  # fmt: skip
+            out.append(
+                {
+                    "type": kind,
+                    "status": "Unknown",
+                    "reason": "NodeStatusNeverUpdated",
+                    "message": "Kubelet never posted node status.",
+                    "lastTransitionTime": now,
+                    "lastHeartbeatTime": node["metadata"].get("creationTimestamp"),
+                }
+            )
     return {**node["status"], "conditions": out} if changed else None
 
 
@@ -113,7 +121,9 @@ class Swap(NamedTuple):
 def no_schedule_swap(node: Obj) -> Swap:
     """Return which of our NoSchedule taints are missing or too many."""
     wanted = no_schedule_taints(node)
-    have = {t["key"]: None for t in node["spec"].get("taints") or () if t["effect"] == "NoSchedule" and t["key"] in _OURS}
+    have = {
+        t["key"]: None for t in node["spec"].get("taints") or () if t["effect"] == "NoSchedule" and t["key"] in _OURS
+    }
     return Swap(tuple(key for key in wanted if key not in have), tuple(key for key in have if key not in wanted))
 
 

@@ -15,7 +15,12 @@ from kchaos.models.client.client import Session
 
 
 async def claim(
-    api: Session, owner_resource: str, owner: Obj, resource: str, candidates: Iterable[Obj], matches: Callable[[dict[str, str]], bool]
+    api: Session,
+    owner_resource: str,
+    owner: Obj,
+    resource: str,
+    candidates: Iterable[Obj],
+    matches: Callable[[dict[str, str]], bool],
 ) -> list[Obj]:
     """Return the candidates that ``owner`` controls after adopting and releasing. Raises ApiError."""
     mine: list[Obj] = []

@@ -34,7 +34,9 @@ class PodGarbageCollector(Controller):
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         """What the next pass will act upon must keep the run alive until then."""
         taints = get(new, "spec", "taints", default=()) if new is not None else ()
-        if (new is None and old is not None and self._pods.by("node", name(old))) or any(t["key"] == OUT_OF_SERVICE for t in taints):
+        if (new is None and old is not None and self._pods.by("node", name(old))) or any(
+            t["key"] == OUT_OF_SERVICE for t in taints
+        ):
             self.rt.call_later(self.ctx.constants.pod_gc_period_s + 1, _nothing)
 
     def _tick(self) -> None:
@@ -86,10 +88,16 @@ class PodGarbageCollector(Controller):
         if not ended(pod):
             status: Obj = {"phase": "Failed"}
             if why:
-                status["conditions"] = [{
-                    "type": "DisruptionTarget", "status": "True", "reason": "DeletionByPodGC", "message": why,
-                    "lastTransitionTime": self.ctx.now(), "lastProbeTime": None,
-                }]  # fmt: skip
+                status["conditions"] = [
+                    {
+                        "type": "DisruptionTarget",
+                        "status": "True",
+                        "reason": "DeletionByPodGC",
+                        "message": why,
+                        "lastTransitionTime": self.ctx.now(),
+                        "lastProbeTime": None,
+                    }
+                ]
             await self.api.patch("pods", namespace(pod), name(pod), {"status": status}, subresource="status")
         await self.api.delete("pods", namespace(pod), name(pod), uid=uid(pod), grace_period_seconds=0)
 

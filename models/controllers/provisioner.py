@@ -42,8 +42,12 @@ class Provisioner(Controller):
 
     def start(self) -> None:
         """Watch claims handed over to a provisioner, and volumes released."""
-        self._claims.add_handler(lambda old, new: self._queue.add(key_of(new)) if new is not None and self._wanted(new) else None)
-        self._volumes.add_handler(lambda old, new: self._deletions.add(name(new)) if new is not None and self._released(new) else None)
+        self._claims.add_handler(
+            lambda old, new: self._queue.add(key_of(new)) if new is not None and self._wanted(new) else None
+        )
+        self._volumes.add_handler(
+            lambda old, new: self._deletions.add(name(new)) if new is not None and self._released(new) else None
+        )
         self._queue.start()
         self._deletions.start()
 
@@ -75,12 +79,16 @@ class Provisioner(Controller):
         if SELECTED_NODE in notes_of(claim) and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer":
             node = self._nodes.get(notes_of(claim)[SELECTED_NODE])
             if node is None:
-                await self._give_back(claim, f'failed to get target node: nodes "{notes_of(claim)[SELECTED_NODE]}" not found')
+                await self._give_back(
+                    claim, f'failed to get target node: nodes "{notes_of(claim)[SELECTED_NODE]}" not found'
+                )
                 return
         zones = sorted({zone for zone in (labels(one).get(ZONE) for one in self._nodes.values()) if zone})
         topology = topology_of(claim, storage_class, node, zones)
         if topology is False:
-            await self._give_back(claim, f'failed to provision volume with StorageClass "{name(storage_class)}": topology not allowed')
+            await self._give_back(
+                claim, f'failed to provision volume with StorageClass "{name(storage_class)}": topology not allowed'
+            )
             return
         assert topology is None or isinstance(topology, tuple)
         try:

@@ -39,10 +39,13 @@ DEFAULT_PROVISIONER = "kchaos.io/zonal-disk"
 def default_storage_class() -> Obj:
     """Return the default class of a cluster whose manifests bring none: zonal disks, made where the pod is placed."""
     return {
-        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
         "metadata": {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
-        "provisioner": DEFAULT_PROVISIONER, "reclaimPolicy": "Delete", "volumeBindingMode": "WaitForFirstConsumer",
-    }  # fmt: skip
+        "provisioner": DEFAULT_PROVISIONER,
+        "reclaimPolicy": "Delete",
+        "volumeBindingMode": "WaitForFirstConsumer",
+    }
 
 
 def waits_for_consumer(claim: Obj, storage_class: Obj | None) -> bool:
@@ -161,14 +164,21 @@ class PersistentVolumeBinder(Controller):
         elif kind:
             await self._provision(claim, kind, storage_class)
         else:
-            self.event(claim, "Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set")
+            self.event(
+                claim,
+                "Normal",
+                "FailedBinding",
+                "no persistent volumes available for this claim and no storage class is set",
+            )
 
     def _say_waiting(self, claim: Obj) -> None:
         waiting = [name(pod) for pod in self._pods.by("claims", key_of(claim)) if not pod["spec"].get("nodeName")]
         if waiting:
             self.event(claim, "Normal", "WaitForPodScheduled", f"waiting for pod {waiting[0]} to be scheduled")
         else:
-            self.event(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
+            self.event(
+                claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding"
+            )
 
     async def _provision(self, claim: Obj, kind: str, storage_class: Obj | None) -> None:
         """Hand a claim over to its class's provisioner (provisionClaim, setClaimProvisioner)."""
@@ -197,13 +207,17 @@ class PersistentVolumeBinder(Controller):
         if not volume["spec"].get("claimRef"):
             why = unfit(volume, claim)
             if why:
-                self.event(claim, "Warning", "VolumeMismatch", f'Cannot bind to requested volume "{name(volume)}": {why}')
+                self.event(
+                    claim, "Warning", "VolumeMismatch", f'Cannot bind to requested volume "{name(volume)}": {why}'
+                )
                 return
             await self._bind(volume, claim)
         elif reserved_for(volume, claim):
             await self._bind(volume, claim)
         elif BOUND_BY_CONTROLLER not in notes_of(claim):
-            self.event(claim, "Warning", "FailedBinding", f'volume "{name(volume)}" already bound to a different claim.')
+            self.event(
+                claim, "Warning", "FailedBinding", f'volume "{name(volume)}" already bound to a different claim.'
+            )
 
     async def _sync_bound(self, claim: Obj) -> None:
         wanted = claim["spec"].get("volumeName")
@@ -214,7 +228,9 @@ class PersistentVolumeBinder(Controller):
         elif not volume["spec"].get("claimRef") or reserved_for(volume, claim):
             await self._bind(volume, claim)
         else:
-            await self._lose(claim, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly")
+            await self._lose(
+                claim, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly"
+            )
 
     async def _lose(self, claim: Obj, reason: str, message: str) -> None:
         if get(claim, "status", "phase") == "Lost":

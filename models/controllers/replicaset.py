@@ -21,7 +21,7 @@ from kchaos.models.api.pods import (
     set_condition,
     terminating,
     uid,
-)  # fmt: skip
+)
 from kchaos.models.api.request import Request
 from kchaos.models.api.selectors import Predicate, compile_selector, from_map
 from kchaos.models.api.tree import Obj
@@ -58,7 +58,9 @@ class ReplicaSetController(Controller):
         self._sets = ctx.in_namespace(self.resource)
         self._sets.add_index("controller", lambda obj: ((controller_of(obj) or {"uid": ""})["uid"],))
         self._pods = ctx.owned("pods")
-        self._pods.add_index("orphan", lambda pod: (pod["metadata"].get("namespace", ""),) if controller_of(pod) is None else ())
+        self._pods.add_index(
+            "orphan", lambda pod: (pod["metadata"].get("namespace", ""),) if controller_of(pod) is None else ()
+        )
         self._expect = Expectations(ctx.rt)
         self._facts: dict[str, tuple[Obj | None, dict[int, Fact]]] = {}
         self._queue = ctx.queue(self.name, self._sync)
@@ -139,7 +141,9 @@ class ReplicaSetController(Controller):
         if failure is not None:
             raise failure
 
-    def _own(self, key: str, owner: Obj, candidates: list[Obj], fits: Predicate) -> tuple[list[Obj] | None, Counts | None]:
+    def _own(
+        self, key: str, owner: Obj, candidates: list[Obj], fits: Predicate
+    ) -> tuple[list[Obj] | None, Counts | None]:
         """Return the active pods if all are surely the owner's, and their counts; (None, None) if some must be claimed or released.
 
         What is known of an unchanged object is kept (by identity: objects are immutable), so that ten thousand pods cost little.
@@ -201,7 +205,14 @@ class ReplicaSetController(Controller):
         victims = rank(mine, self._related(owner), self.rt.wall())[:count] if count < len(mine) else list(mine)
         self._expect.expect_deletions(key, [uid(pod) for pod in victims])
         requests = [
-            Request("delete", "pods", namespace(pod), name(pod), options={"preconditions": {"uid": uid(pod)}}, identity=self.api.identity)
+            Request(
+                "delete",
+                "pods",
+                namespace(pod),
+                name(pod),
+                options={"preconditions": {"uid": uid(pod)}},
+                identity=self.api.identity,
+            )
             for pod in victims
         ]
         failures: list[ApiError] = []
@@ -243,25 +254,35 @@ class ReplicaSetController(Controller):
             if error.reason != "Conflict":
                 raise
             current = await self.api.get(self.resource, namespace(owner), name(owner))
-            status = {**status, "observedGeneration": max(owner["metadata"]["generation"], old.get("observedGeneration", 0))}
+            status = {
+                **status,
+                "observedGeneration": max(owner["metadata"]["generation"], old.get("observedGeneration", 0)),
+            }
             fresh = await self.api.update(self.resource, {**current, "status": status}, "status")
         wait = fresh["spec"].get("minReadySeconds", 0)
         if wait and status["readyReplicas"] == fresh["spec"].get("replicas") != status["availableReplicas"]:
             self._queue.add_after(key, wait)
 
 
-def decide_status(owner: Obj, mine: list[Obj], failure: ApiError | None, wall_s: float, now: str, counted: Counts | None = None) -> Obj:
+def decide_status(
+    owner: Obj, mine: list[Obj], failure: ApiError | None, wall_s: float, now: str, counted: Counts | None = None
+) -> Obj:
     """Return the status of a set whose active pods are ``mine`` (replica_set_utils.go: calculateStatus)."""
     template = owner["spec"]["template"].get("metadata", {}).get("labels") or {}
     wait = owner["spec"].get("minReadySeconds", 0)
     old = owner.get("status") or {}
     if counted is None:
-        counted = (sum(all(labels(pod).get(k) == v for k, v in template.items()) for pod in mine), sum(ready(pod) for pod in mine))
+        counted = (
+            sum(all(labels(pod).get(k) == v for k, v in template.items()) for pod in mine),
+            sum(ready(pod) for pod in mine),
+        )
     labelled, up = counted
     counts = {
-        "replicas": len(mine), "fullyLabeledReplicas": labelled, "readyReplicas": up,
+        "replicas": len(mine),
+        "fullyLabeledReplicas": labelled,
+        "readyReplicas": up,
         "availableReplicas": sum(1 for pod in mine if available(pod, wait, wall_s)) if wait else up,
-    }  # fmt: skip
+    }
     status: Obj = {**counts, "observedGeneration": owner["metadata"].get("generation", 1)}
     conditions = list(old.get("conditions") or ())
     failed = [one for one in conditions if one["type"] == "ReplicaFailure"]

@@ -42,17 +42,24 @@ def new_revision(owner: Obj, number: int, collisions: int) -> Obj:
     """Return the revision that the owner's present template makes."""
     data = revision_data(owner)
     digest = revision_hash(data, collisions)
-    marks = {**((owner["spec"]["template"].get("metadata") or {}).get("labels") or {}), "controller.kubernetes.io/hash": digest}
+    marks = {
+        **((owner["spec"]["template"].get("metadata") or {}).get("labels") or {}),
+        "controller.kubernetes.io/hash": digest,
+    }
     meta: Obj = {
-        "name": f"{name(owner)[:223]}-{digest}", "namespace": namespace(owner), "labels": marks,
+        "name": f"{name(owner)[:223]}-{digest}",
+        "namespace": namespace(owner),
+        "labels": marks,
         "ownerReferences": [owner_reference(owner)],
-    }  # fmt: skip
+    }
     if notes_of(owner):
         meta["annotations"] = dict(notes_of(owner))
     return {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": meta, "data": data, "revision": number}
 
 
-async def current_and_update(api: Session, owner: Obj, resource: str, revisions: list[Obj], current_name: str) -> tuple[Obj, Obj, int]:
+async def current_and_update(
+    api: Session, owner: Obj, resource: str, revisions: list[Obj], current_name: str
+) -> tuple[Obj, Obj, int]:
     """Return (current revision, update revision, collision count), creating or re-using the update revision.
 
     A template that was there before re-uses its old revision under the next number: that is what a rollback is.

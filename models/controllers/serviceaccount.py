@@ -52,7 +52,9 @@ class _PerNamespace(Controller, ABC):
         try:
             await self.api.create(self.resource, space, body)
         except ApiError as error:
-            gone = error.reason == "NotFound" or (error.reason == "Forbidden" and "because it is being terminated" in error.message)
+            gone = error.reason == "NotFound" or (
+                error.reason == "Forbidden" and "because it is being terminated" in error.message
+            )
             if error.reason != "AlreadyExists" and not gone:
                 raise
 

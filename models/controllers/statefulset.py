@@ -76,7 +76,9 @@ class StatefulSetController(Controller):
             current = next((one for one in past if name(one) == before), update)
             collisions = int((owner.get("status") or {}).get("collisionCount") or 0)
         else:
-            current, update, collisions = await history.current_and_update(self.api, owner, "statefulsets", revisions, before)
+            current, update, collisions = await history.current_and_update(
+                self.api, owner, "statefulsets", revisions, before
+            )
         decision = decide(owner, pods, name(current), name(update), collisions, self.rt.wall(), self._patient)
         failure: ApiError | None = None
         for action in decision.actions:

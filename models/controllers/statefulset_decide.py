@@ -100,7 +100,9 @@ def _sorted_out(owner: Obj, pods: list[Obj], wall_s: float) -> _Set:
     return _Set(owner, wall_s, wait, monotonic, replicas, condemned, first)
 
 
-def decide(owner: Obj, pods: list[Obj], current: str, update: str, collisions: int, wall_s: float, patient: bool = True) -> Decision:
+def decide(
+    owner: Obj, pods: list[Obj], current: str, update: str, collisions: int, wall_s: float, patient: bool = True
+) -> Decision:
     """Return the next actions and the status; ``current`` and ``update`` are revision names."""
     state = _sorted_out(owner, pods, wall_s)._replace(patient=patient)
     status = _status(state, pods, current, update, collisions)
@@ -135,7 +137,9 @@ def _serve(state: _Set) -> tuple[list[Action], bool]:
             if state.monotonic:
                 return actions, False
             continue
-        if state.monotonic and (terminating(pod) or not _running_ready(pod) or not available(pod, state.min_ready_s, state.wall_s)):
+        if state.monotonic and (
+            terminating(pod) or not _running_ready(pod) or not available(pod, state.min_ready_s, state.wall_s)
+        ):
             if phase(pod) == "Pending":
                 actions.append(Repair(pod))
             return actions, False
@@ -203,8 +207,10 @@ def _status(state: _Set, pods: list[Obj], current: str, update: str, collisions:
     status: Obj = {key: value for key, value in counts.items() if value or key in ("replicas", "availableReplicas")}
     status.update(
         observedGeneration=state.owner["metadata"].get("generation", 1),
-        currentRevision=current, updateRevision=update, collisionCount=collisions,
-    )  # fmt: skip
+        currentRevision=current,
+        updateRevision=update,
+        collisionCount=collisions,
+    )
     if (state.owner.get("status") or {}).get("conditions"):
         status["conditions"] = state.owner["status"]["conditions"]
     return status
@@ -214,7 +220,11 @@ def complete(owner: Obj, status: Obj) -> Obj:
     """Return the status with the update revision made current when all pods have it (completeRollingUpdate)."""
     rolling = get(owner, "spec", "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate"
     want = owner["spec"].get("replicas", 1)
-    if rolling and status.get("updatedReplicas", 0) == want == status["replicas"] and status.get("readyReplicas", 0) == want:
+    if (
+        rolling
+        and status.get("updatedReplicas", 0) == want == status["replicas"]
+        and status.get("readyReplicas", 0) == want
+    ):
         status = {**status, "currentRevision": status["updateRevision"]}
         if want:
             status["currentReplicas"] = want

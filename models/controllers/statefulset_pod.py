@@ -12,7 +12,10 @@ POD_INDEX = "apps.kubernetes.io/pod-index"
 
 def claim_names(owner: Obj, pod_name: str) -> dict[str, str]:
     """Return volume name -> claim name of a pod."""
-    return {c["metadata"]["name"]: f"{c['metadata']['name']}-{pod_name}" for c in owner["spec"].get("volumeClaimTemplates") or ()}
+    return {
+        c["metadata"]["name"]: f"{c['metadata']['name']}-{pod_name}"
+        for c in owner["spec"].get("volumeClaimTemplates") or ()
+    }
 
 
 def new_pod(owner: Obj, revision: Obj, ordinal: int) -> Obj:
@@ -30,9 +33,12 @@ def new_pod(owner: Obj, revision: Obj, ordinal: int) -> Obj:
     if volumes:
         spec["volumes"] = volumes
     out: Obj = {
-        "name": pod_name, "generateName": f"{name(owner)}-", "namespace": namespace(owner), "labels": marks,
+        "name": pod_name,
+        "generateName": f"{name(owner)}-",
+        "namespace": namespace(owner),
+        "labels": marks,
         "ownerReferences": [owner_reference(owner)],
-    }  # fmt: skip
+    }
     for key in ("annotations", "finalizers"):
         if meta.get(key):
             out[key] = meta[key]
@@ -55,7 +61,11 @@ def new_claims(owner: Obj, pod_name: str) -> list[Obj]:
 
 def identity_matches(owner: Obj, pod: Obj) -> bool:
     """Tell whether a pod carries its identity labels and claims."""
-    claims = {v["name"]: v["persistentVolumeClaim"]["claimName"] for v in pod["spec"].get("volumes") or () if "persistentVolumeClaim" in v}
+    claims = {
+        v["name"]: v["persistentVolumeClaim"]["claimName"]
+        for v in pod["spec"].get("volumes") or ()
+        if "persistentVolumeClaim" in v
+    }
     wanted = claim_names(owner, name(pod))
     return labels(pod).get(POD_NAME) == name(pod) and all(claims.get(k) == v for k, v in wanted.items())
 
@@ -71,9 +81,11 @@ def retained_refs(owner: Obj, pod: Obj | None, claim: Obj, condemned: bool) -> l
     policy = owner["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     ours = {uid(owner), *((uid(pod),) if pod is not None else ())}
     refs = [
-        ref for ref in claim["metadata"].get("ownerReferences") or ()
-        if ref["uid"] not in ours and not (ref["kind"] == "Pod" and ref["name"] == (name(pod) if pod is not None else ""))
-    ]  # fmt: skip
+        ref
+        for ref in claim["metadata"].get("ownerReferences") or ()
+        if ref["uid"] not in ours
+        and not (ref["kind"] == "Pod" and ref["name"] == (name(pod) if pod is not None else ""))
+    ]
     if policy.get("whenScaled") == "Delete" and condemned and pod is not None:
         refs.append(owner_reference(pod))
     elif policy.get("whenDeleted") == "Delete":

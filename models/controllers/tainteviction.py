@@ -57,7 +57,11 @@ class TaintEvictionController(Controller):
 
     @staticmethod
     def _taints(node: Obj | None) -> list[Obj]:
-        return [t for t in get(node, "spec", "taints", default=()) if t["effect"] == "NoExecute"] if node is not None else []
+        return (
+            [t for t in get(node, "spec", "taints", default=()) if t["effect"] == "NoExecute"]
+            if node is not None
+            else []
+        )
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         if new is None:
@@ -76,7 +80,11 @@ class TaintEvictionController(Controller):
         node = new["spec"].get("nodeName")
         if not node:
             return
-        if old is not None and old["spec"].get("nodeName") == node and old["spec"].get("tolerations") == new["spec"].get("tolerations"):
+        if (
+            old is not None
+            and old["spec"].get("nodeName") == node
+            and old["spec"].get("tolerations") == new["spec"].get("tolerations")
+        ):
             return
         taints = self._taints(self._nodes.get(node))
         if taints:
@@ -101,7 +109,9 @@ class TaintEvictionController(Controller):
         found = self._due.pop(uid(pod), None)
         if found is not None:
             found.cancel()
-            self.event(pod, "Normal", "TaintManagerEviction", f"Cancelling deletion of Pod {namespace(pod)}/{name(pod)}")
+            self.event(
+                pod, "Normal", "TaintManagerEviction", f"Cancelling deletion of Pod {namespace(pod)}/{name(pod)}"
+            )
 
     def _evict(self, pod: Obj) -> None:
         self._due.pop(uid(pod), None)
@@ -111,9 +121,13 @@ class TaintEvictionController(Controller):
     async def _delete(self, pod: Obj) -> None:
         self.event(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {namespace(pod)}/{name(pod)}")
         condition = {
-            "type": "DisruptionTarget", "status": "True", "reason": "DeletionByTaintManager",
-            "message": "Taint manager: deleting due to NoExecute taint", "lastTransitionTime": self.ctx.now(), "lastProbeTime": None,
-        }  # fmt: skip
+            "type": "DisruptionTarget",
+            "status": "True",
+            "reason": "DeletionByTaintManager",
+            "message": "Taint manager: deleting due to NoExecute taint",
+            "lastTransitionTime": self.ctx.now(),
+            "lastProbeTime": None,
+        }
         for attempt in range(5):
             current = self._pods.get(key_of(pod))
             if current is None or uid(current) != uid(pod):

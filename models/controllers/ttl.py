@@ -26,7 +26,9 @@ class TtlAfterFinished(Controller):
 
     def start(self) -> None:
         """Watch jobs."""
-        self._jobs.add_handler(lambda old, new: self._queue.add(key_of(new)) if new is not None and self._due(new) is not None else None)
+        self._jobs.add_handler(
+            lambda old, new: self._queue.add(key_of(new)) if new is not None and self._due(new) is not None else None
+        )
         self._queue.start()
 
     @staticmethod

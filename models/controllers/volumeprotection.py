@@ -19,7 +19,9 @@ PV_FINALIZER = "kubernetes.io/pv-protection"
 
 def without_finalizer(obj: Obj, finalizer: str) -> Obj:
     """Return ``obj`` without one finalizer."""
-    return put(obj, [one for one in obj["metadata"].get("finalizers") or () if one != finalizer], "metadata", "finalizers")
+    return put(
+        obj, [one for one in obj["metadata"].get("finalizers") or () if one != finalizer], "metadata", "finalizers"
+    )
 
 
 class ClaimProtection(Controller):
@@ -75,12 +77,18 @@ class VolumeProtection(Controller):
 
     def start(self) -> None:
         """Watch volumes."""
-        self._volumes.add_handler(lambda old, new: self._queue.add(name(new)) if new is not None and terminating(new) else None)
+        self._volumes.add_handler(
+            lambda old, new: self._queue.add(name(new)) if new is not None and terminating(new) else None
+        )
         self._queue.start()
 
     async def _sync(self, key: str) -> None:
         volume = self._volumes.get(key)
-        if volume is None or not terminating(volume) or PV_FINALIZER not in (volume["metadata"].get("finalizers") or ()):
+        if (
+            volume is None
+            or not terminating(volume)
+            or PV_FINALIZER not in (volume["metadata"].get("finalizers") or ())
+        ):
             return
         if get(volume, "status", "phase") != "Bound":
             await self.api.update("persistentvolumes", without_finalizer(volume, PV_FINALIZER))
@@ -103,7 +111,11 @@ class EphemeralVolumes(Controller):
         self._queue.start()
 
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
-        if new is not None and not terminating(new) and any("ephemeral" in one for one in new["spec"].get("volumes") or ()):
+        if (
+            new is not None
+            and not terminating(new)
+            and any("ephemeral" in one for one in new["spec"].get("volumes") or ())
+        ):
             self._queue.add(key_of(new))
 
     async def _sync(self, key: str) -> None:
@@ -124,4 +136,9 @@ class EphemeralVolumes(Controller):
                 continue
             owner = controller_of(found)
             if owner is None or owner["uid"] != uid(pod):
-                self.event(pod, "Warning", "FailedBinding", f"PVC {key_of(body)} was not created for pod {key} (pod is not owner)")
+                self.event(
+                    pod,
+                    "Warning",
+                    "FailedBinding",
+                    f"PVC {key_of(body)} was not created for pod {key} (pod is not owner)",
+                )

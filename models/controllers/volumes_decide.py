@@ -86,7 +86,9 @@ def best_match(claim: Obj, volumes: Iterable[Obj], delayed: bool) -> Obj | None:
     for volume in volumes:
         if terminating(volume) or _mode(volume) != _mode(claim):
             continue
-        if (volume["spec"].get("volumeAttributesClassName") or "") != (claim["spec"].get("volumeAttributesClassName") or ""):
+        if (volume["spec"].get("volumeAttributesClassName") or "") != (
+            claim["spec"].get("volumeAttributesClassName") or ""
+        ):
             continue
         modes = volume["spec"].get("accessModes") or ()
         if reserved_for(volume, claim):
@@ -133,9 +135,13 @@ def bound_volume(volume: Obj, claim: Obj) -> Obj:
     if not ref:
         out = put(out, {**notes_of(out), BOUND_BY_CONTROLLER: "yes"}, "metadata", "annotations")
     new = {
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": name(claim), "namespace": namespace(claim),
-        "resourceVersion": claim["metadata"]["resourceVersion"], "uid": uid(claim),
-    }  # fmt: skip
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "name": name(claim),
+        "namespace": namespace(claim),
+        "resourceVersion": claim["metadata"]["resourceVersion"],
+        "uid": uid(claim),
+    }
     return put(out, new, "spec", "claimRef")
 
 
@@ -213,23 +219,33 @@ def provisioned(claim: Obj, storage_class: Obj, topology: tuple[str, str] | None
     volume = f"pvc-{uid(claim)}"
     provisioner = storage_class["provisioner"]
     ref = {
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": name(claim), "namespace": namespace(claim),
-        "resourceVersion": claim["metadata"]["resourceVersion"], "uid": uid(claim),
-    }  # fmt: skip
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "name": name(claim),
+        "namespace": namespace(claim),
+        "resourceVersion": claim["metadata"]["resourceVersion"],
+        "uid": uid(claim),
+    }
     spec: Obj = {
-        "capacity": {"storage": asked(claim)}, "accessModes": list(claim["spec"].get("accessModes") or ()), "claimRef": ref,
-        "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy", "Delete"), "storageClassName": name(storage_class),
-        "volumeMode": _mode(claim), "csi": {"driver": provisioner, "volumeHandle": volume},
-    }  # fmt: skip
+        "capacity": {"storage": asked(claim)},
+        "accessModes": list(claim["spec"].get("accessModes") or ()),
+        "claimRef": ref,
+        "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy", "Delete"),
+        "storageClassName": name(storage_class),
+        "volumeMode": _mode(claim),
+        "csi": {"driver": provisioner, "volumeHandle": volume},
+    }
     if storage_class.get("mountOptions"):
         spec["mountOptions"] = storage_class["mountOptions"]
     if topology is not None:
         term = {"matchExpressions": [{"key": topology[0], "operator": "In", "values": [topology[1]]}]}
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
     return {
-        "apiVersion": "v1", "kind": "PersistentVolume",
-        "metadata": {"name": volume, "annotations": {PROVISIONED_BY: provisioner}}, "spec": spec,
-    }  # fmt: skip
+        "apiVersion": "v1",
+        "kind": "PersistentVolume",
+        "metadata": {"name": volume, "annotations": {PROVISIONED_BY: provisioner}},
+        "spec": spec,
+    }
 
 
 def ephemeral_claim(pod: Obj, volume: Obj) -> Obj:
@@ -237,9 +253,10 @@ def ephemeral_claim(pod: Obj, volume: Obj) -> Obj:
     template = volume["ephemeral"]["volumeClaimTemplate"]
     meta = template.get("metadata") or {}
     out: Obj = {
-        "name": f"{name(pod)}-{volume['name']}", "namespace": namespace(pod),
+        "name": f"{name(pod)}-{volume['name']}",
+        "namespace": namespace(pod),
         "ownerReferences": [owner_reference({**pod, "apiVersion": "v1", "kind": "Pod"})],
-    }  # fmt: skip
+    }
     for key in ("labels", "annotations"):
         if meta.get(key):
             out[key] = meta[key]
@@ -250,9 +267,12 @@ def ephemeral_claim(pod: Obj, volume: Obj) -> Obj:
 
 
 _IN_TREE = {
-    "awsElasticBlockStore": "ebs.csi.aws.com", "gcePersistentDisk": "pd.csi.storage.gke.io", "azureDisk": "disk.csi.azure.com",
-    "cinder": "cinder.csi.openstack.org", "vsphereVolume": "csi.vsphere.vmware.com",
-}  # fmt: skip
+    "awsElasticBlockStore": "ebs.csi.aws.com",
+    "gcePersistentDisk": "pd.csi.storage.gke.io",
+    "azureDisk": "disk.csi.azure.com",
+    "cinder": "cinder.csi.openstack.org",
+    "vsphereVolume": "csi.vsphere.vmware.com",
+}
 """In-tree disks, which CSI drivers serve since their migration."""
 
 

@@ -29,8 +29,21 @@ def catalog() -> Catalog[Cluster]:
     """Return the catalog."""
     out: Catalog[Cluster] = Catalog(resolve)
     for module in (
-        nodes, disks, containers, operations, objects, jobs, controlplane, requests, webhooks, watches, links, partitions, network, corruption,
-    ):  # fmt: skip
+        nodes,
+        disks,
+        containers,
+        operations,
+        objects,
+        jobs,
+        controlplane,
+        requests,
+        webhooks,
+        watches,
+        links,
+        partitions,
+        network,
+        corruption,
+    ):
         for kind in module.KINDS:
             out.add(kind)
     return out

@@ -112,14 +112,67 @@ def _flap(cluster: Cluster, args: dict[str, Any]) -> Active:
     return Once({"pods_flapped": noticed})
 
 
-
-
 _kind = partial(Kind[Cluster], klass="container", target="workload", one_pod=True)
 KINDS: tuple[Kind[Cluster], ...] = (
-_kind(name='pod-kill', summary='one pod is deleted without grace', evidence='pods deleted', traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH, column="crash", weakness="crash", inject=lambda cluster, args: _PodKill(cluster, args['target']),),
-_kind(name='container-kill', summary='the containers of one pod crash', evidence='containers killed', traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH, column="crash", weakness="crash", inject=lambda cluster, args: _kill(cluster, args, 'Error'),),
-_kind(name='oom-kill', summary='the containers of one pod are killed for using too much memory', evidence='containers killed', traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH, column="crash", weakness="crash", inject=lambda cluster, args: _kill(cluster, args, 'OOMKilled'),),
-_kind(name='slow-start', summary='containers take a minute longer to start, during a restart of the workload', evidence='slow starts', one_pod=False, arguments=(Argument('extra_s', 60.0, usual=(5.0, 300.0)),), traits=Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="slow start", weakness="rollout", inject=lambda cluster, args: _SlowStart(cluster, args['target'], float(args['extra_s'])),),
-_kind(name='probe-flap', summary='all probes of one pod fail for 45 s', evidence='pods that turn unready or are killed', arguments=(Argument('for_s', 45.0, usual=(5.0, 120.0)),), traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH, needs=Needs(probes=True), column="crash", weakness="crash", inject=_flap,),
-_kind(name='image-pull-failure', summary="images can't be pulled, during a restart of the workload", evidence='failed pulls', one_pod=False, traits=Trait.ROLLS | Trait.BLOCKS_NEW_PODS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="bad image", weakness="rollout", inject=lambda cluster, args: _BadImage(cluster, args['target']),),
+    _kind(
+        name="pod-kill",
+        summary="one pod is deleted without grace",
+        evidence="pods deleted",
+        traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH,
+        column="crash",
+        weakness="crash",
+        inject=lambda cluster, args: _PodKill(cluster, args["target"]),
+    ),
+    _kind(
+        name="container-kill",
+        summary="the containers of one pod crash",
+        evidence="containers killed",
+        traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH,
+        column="crash",
+        weakness="crash",
+        inject=lambda cluster, args: _kill(cluster, args, "Error"),
+    ),
+    _kind(
+        name="oom-kill",
+        summary="the containers of one pod are killed for using too much memory",
+        evidence="containers killed",
+        traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH,
+        column="crash",
+        weakness="crash",
+        inject=lambda cluster, args: _kill(cluster, args, "OOMKilled"),
+    ),
+    _kind(
+        name="slow-start",
+        summary="containers take a minute longer to start, during a restart of the workload",
+        evidence="slow starts",
+        one_pod=False,
+        arguments=(Argument("extra_s", 60.0, usual=(5.0, 300.0)),),
+        traits=Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=ROLLED),
+        column="slow start",
+        weakness="rollout",
+        inject=lambda cluster, args: _SlowStart(cluster, args["target"], float(args["extra_s"])),
+    ),
+    _kind(
+        name="probe-flap",
+        summary="all probes of one pod fail for 45 s",
+        evidence="pods that turn unready or are killed",
+        arguments=(Argument("for_s", 45.0, usual=(5.0, 120.0)),),
+        traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(probes=True),
+        column="crash",
+        weakness="crash",
+        inject=_flap,
+    ),
+    _kind(
+        name="image-pull-failure",
+        summary="images can't be pulled, during a restart of the workload",
+        evidence="failed pulls",
+        one_pod=False,
+        traits=Trait.ROLLS | Trait.BLOCKS_NEW_PODS | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=ROLLED),
+        column="bad image",
+        weakness="rollout",
+        inject=lambda cluster, args: _BadImage(cluster, args["target"]),
+    ),
 )

@@ -24,7 +24,9 @@ def component(args: dict[str, Any]) -> str:
     """Return the component that a step names. Raises InvalidScenario."""
     target = str(args.get("target", ""))
     if target not in COMPONENTS:
-        raise InvalidScenario(f"not a component that elects a leader: {target!r}", hint=f"write {' or '.join(COMPONENTS)}")
+        raise InvalidScenario(
+            f"not a component that elects a leader: {target!r}", hint=f"write {' or '.join(COMPONENTS)}"
+        )
     return target
 
 
@@ -132,19 +134,52 @@ class _Stale:
 
 def _kind(name: str, summary: str, target: str, evidence: str, inject: Any, *arguments: Argument) -> Kind[Cluster]:
     return Kind(
-        name=name, summary=summary, klass="process", target=target, evidence=evidence, inject=inject, level1=False, arguments=arguments
+        name=name,
+        summary=summary,
+        klass="process",
+        target=target,
+        evidence=evidence,
+        inject=inject,
+        level1=False,
+        arguments=arguments,
     )
 
 
 KINDS = (
-    _kind("leader-crash", "the leading controller manager or scheduler dies and is started again", "component", "leaders crashed", _crash,
-          Argument("server", "leader()", target="master")),
-    _kind("leader-loss", "the leader can't renew its lease and steps down", "component", "renewals refused",
-          lambda cluster, args: _NoRenewal(cluster, component(args))),
-    _kind("two-leaders", "the leader freezes, another takes over, and the first goes on until it notices", "component", "leaders frozen",
-          lambda cluster, args: _TwoLeaders(cluster, component(args))),
-    _kind("apiserver-crash", "an API server dies and is started again", "master", "servers crashed",
-          lambda cluster, args: _ApiCrash(cluster, _server(cluster, args))),
-    _kind("stale-apiserver", "an API server's cache stops following the store", "master", "revisions behind",
-          lambda cluster, args: _Stale(cluster, _server(cluster, args))),
-)  # fmt: skip
+    _kind(
+        "leader-crash",
+        "the leading controller manager or scheduler dies and is started again",
+        "component",
+        "leaders crashed",
+        _crash,
+        Argument("server", "leader()", target="master"),
+    ),
+    _kind(
+        "leader-loss",
+        "the leader can't renew its lease and steps down",
+        "component",
+        "renewals refused",
+        lambda cluster, args: _NoRenewal(cluster, component(args)),
+    ),
+    _kind(
+        "two-leaders",
+        "the leader freezes, another takes over, and the first goes on until it notices",
+        "component",
+        "leaders frozen",
+        lambda cluster, args: _TwoLeaders(cluster, component(args)),
+    ),
+    _kind(
+        "apiserver-crash",
+        "an API server dies and is started again",
+        "master",
+        "servers crashed",
+        lambda cluster, args: _ApiCrash(cluster, _server(cluster, args)),
+    ),
+    _kind(
+        "stale-apiserver",
+        "an API server's cache stops following the store",
+        "master",
+        "revisions behind",
+        lambda cluster, args: _Stale(cluster, _server(cluster, args)),
+    ),
+)

@@ -90,5 +90,8 @@ class OutOfService(Setting):
         taints = [taint for taint in node["spec"].get("taints") or () if taint["key"] != OUT_OF_SERVICE]
         if on:
             taints.append({"key": OUT_OF_SERVICE, "value": "nodeshutdown", "effect": "NoExecute"})
-        body = {"metadata": {"resourceVersion": node["metadata"]["resourceVersion"]}, "spec": {"taints": taints or None}}
+        body = {
+            "metadata": {"resourceVersion": node["metadata"]["resourceVersion"]},
+            "spec": {"taints": taints or None},
+        }
         await self._cluster.user.patch("nodes", "", self._node, body, patch_type="merge")

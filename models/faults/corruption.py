@@ -80,7 +80,11 @@ def at(obj: Obj | None, path: Path) -> Any:
 def _pods(store: Store, target: str) -> list[tuple[Key, Obj]]:
     space = parts(target)[1] + "/"
     table = sorted(store.table("pods").items())
-    return [(key, pod) for key, pod in table if key.startswith(space) and active(pod) and workload_id(pod, store.get) == target]
+    return [
+        (key, pod)
+        for key, pod in table
+        if key.startswith(space) and active(pod) and workload_id(pod, store.get) == target
+    ]
 
 
 def _plural(kind: str) -> str:
@@ -148,7 +152,9 @@ def _services(store: Store, target: str) -> Iterable[tuple[Key, Obj]]:
     pods = _pods(store, target)
     for key, service in sorted(store.table("services").items()):
         selector = service["spec"].get("selector")
-        if selector and any(pod.startswith(key.partition("/")[0] + "/") and from_map(selector)(labels(obj)) for pod, obj in pods):
+        if selector and any(
+            pod.startswith(key.partition("/")[0] + "/") and from_map(selector)(labels(obj)) for pod, obj in pods
+        ):
             yield key, service
 
 
@@ -181,17 +187,47 @@ CLASSES = {
     for one in (
         _Class("corrupt-labels", "identity", "a label of one pod changes: its controller loses it", "", _labels),
         _Class("corrupt-uid", "identity", "the uid of the pods' owner changes: they have no owner any more", "", _uid),
-        _Class("corrupt-owner", "dependency", "the owner reference of one pod changes: it has no owner any more", "", _owner),
+        _Class(
+            "corrupt-owner",
+            "dependency",
+            "the owner reference of one pod changes: it has no owner any more",
+            "",
+            _owner,
+        ),
         _Class("corrupt-claim", "dependency", "a volume's reference to its claim changes", "", _claim),
-        _Class("corrupt-replicas", "count", "the number of replicas that are asked for changes", "", _own("spec", "replicas")),
-        _Class("corrupt-status", "count", "the number of replicas that are reported changes", "its controller", _own("status", "replicas")),
-        _Class("corrupt-generation", "count", "status.observedGeneration changes", "its controller", _own("status", "observedGeneration")),
-        _Class("corrupt-pod-ip", "network", "the address of one pod, as reported, changes", "its kubelet", _pod_field("status", "podIP")),
+        _Class(
+            "corrupt-replicas",
+            "count",
+            "the number of replicas that are asked for changes",
+            "",
+            _own("spec", "replicas"),
+        ),
+        _Class(
+            "corrupt-status",
+            "count",
+            "the number of replicas that are reported changes",
+            "its controller",
+            _own("status", "replicas"),
+        ),
+        _Class(
+            "corrupt-generation",
+            "count",
+            "status.observedGeneration changes",
+            "its controller",
+            _own("status", "observedGeneration"),
+        ),
+        _Class(
+            "corrupt-pod-ip",
+            "network",
+            "the address of one pod, as reported, changes",
+            "its kubelet",
+            _pod_field("status", "podIP"),
+        ),
         _Class("corrupt-endpoints", "network", "an address behind a Service changes", "", _endpoints),
         _Class("corrupt-selector", "network", "a Service's selector changes: it finds no pods", "", _selector),
         _Class("corrupt-node", "network", "the node of one pod changes", "", _pod_field("spec", "nodeName")),
     )
-}  # fmt: skip
+}
 
 
 def applies(fault: str, target: str, store: Store) -> bool:
@@ -225,9 +261,17 @@ class _Corrupted:
         self._since_s = self._now()
         self._after_s = 0.0
         cluster.recorder.mark(
-            "corruption", state="begun", fault=kind.name, target=target, resource=resource, key=key, field=self._field.words, before=self._before,
-            after=self._wrong, repairs=kind.repairs,
-        )  # fmt: skip
+            "corruption",
+            state="begun",
+            fault=kind.name,
+            target=target,
+            resource=resource,
+            key=key,
+            field=self._field.words,
+            before=self._before,
+            after=self._wrong,
+            repairs=kind.repairs,
+        )
         self._mark = cluster.recorder.mark
         self._store.subscribe(self._seen)
         self._store.put(resource, key, changed(obj, path, self._wrong), CORRUPTION)
@@ -243,9 +287,13 @@ class _Corrupted:
                 self._by, self._after_s = event.actor or "the API server", self._now() - self._since_s
                 self._all.pop(self._field, None)
                 self._mark(
-                    "corruption", state="gone" if gone else "repaired", resource=event.resource, key=event.key, field=self._field.words,
+                    "corruption",
+                    state="gone" if gone else "repaired",
+                    resource=event.resource,
+                    key=event.key,
+                    field=self._field.words,
                     by=self._by,
-                )  # fmt: skip
+                )
 
     def undo(self) -> None:
         """Put the value back, if it is still the wrong one."""
@@ -266,14 +314,20 @@ class _Corrupted:
                 key=self._field.key,
                 field=self._field.words,
             )
-            self._store.put(self._field.resource, self._field.key, changed(obj, self._field.path, self._before), CORRUPTION)
+            self._store.put(
+                self._field.resource, self._field.key, changed(obj, self._field.path, self._before), CORRUPTION
+            )
 
     def evidence(self) -> Evidence:
         """Return which field changed, who made it another, and after how long."""
         if self._field is None:
             return {"fields_changed": 0}
         found: Evidence = {"fields_changed": 1, "field": self._field.words}
-        return {**found, "written_by": self._by, "after_s": round(self._after_s, 3)} if self._by else {**found, "restored": self._restored}
+        return (
+            {**found, "written_by": self._by, "after_s": round(self._after_s, 3)}
+            if self._by
+            else {**found, "restored": self._restored}
+        )
 
 
 def _kind(one: _Class) -> Kind[Cluster]:
@@ -281,8 +335,14 @@ def _kind(one: _Class) -> Kind[Cluster]:
         return _Corrupted(cluster, one, args["target"])
 
     return Kind(
-        name=one.name, summary=one.summary, klass="corruption", target="workload", evidence="fields changed", inject=inject, level1=False
-    )  # fmt: skip
+        name=one.name,
+        summary=one.summary,
+        klass="corruption",
+        target="workload",
+        evidence="fields changed",
+        inject=inject,
+        level1=False,
+    )
 
 
 KINDS = tuple(_kind(one) for one in CLASSES.values())

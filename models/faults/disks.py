@@ -47,11 +47,24 @@ class _DiskFull:
 
     def _seen(self, entry: Entry) -> None:
         if isinstance(entry, Mark):
-            if self._uid and entry.what == "pod" and entry.data["event"] == "stopped" and entry.data["uid"] == self._uid:
+            if (
+                self._uid
+                and entry.what == "pod"
+                and entry.data["event"] == "stopped"
+                and entry.data["uid"] == self._uid
+            ):
                 self._full.undo()
-        elif entry.resource == "pods" and entry.actor == "kubelet" and entry.prev is not None and entry.type == "MODIFIED":
+        elif (
+            entry.resource == "pods"
+            and entry.actor == "kubelet"
+            and entry.prev is not None
+            and entry.type == "MODIFIED"
+        ):
             state, before = entry.obj.get("status") or {}, entry.prev.get("status") or {}
-            if state.get("reason") == "Evicted" != before.get("reason") and entry.obj["spec"].get("nodeName") == self._node:
+            if (
+                state.get("reason") == "Evicted" != before.get("reason")
+                and entry.obj["spec"].get("nodeName") == self._node
+            ):
                 rejected = str(state.get("message", "")).startswith("Pod was rejected")
                 self._rejected += rejected
                 self._evicted += not rejected
@@ -72,8 +85,16 @@ def _inject(cluster: Cluster, args: dict[str, Any]) -> _DiskFull:
 
 KINDS: tuple[Kind[Cluster], ...] = (
     Kind(
-        name="disk-full", summary="a node's disk runs full: its pods are evicted one by one, and it takes no others", klass="disk",
-        target="node", evidence="pods evicted or refused", level1=False, inject=_inject, traits=Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost",
+        name="disk-full",
+        summary="a node's disk runs full: its pods are evicted one by one, and it takes no others",
+        klass="disk",
+        target="node",
+        evidence="pods evicted or refused",
+        level1=False,
+        inject=_inject,
+        traits=Trait.KEEPS_VIEWS_FRESH,
+        column="node lost",
+        weakness="node lost",
         arguments=(Argument("filler", HOST, choices=(HOST, POD)), Argument("free", 0.0, high=1.0, usual=(0.0, 0.2))),
     ),
-)  # fmt: skip
+)

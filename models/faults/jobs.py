@@ -35,10 +35,18 @@ def job_from(target: str, given: Obj, stored: Obj | None) -> Obj:
     template = given["spec"]["jobTemplate"]
     meta = template.get("metadata") or {}
     made: Obj = {
-        "name": name, "namespace": space, "labels": meta.get("labels") or {}, "annotations": {**(meta.get("annotations") or {}), MANUAL: "manual"},
-    }  # fmt: skip
+        "name": name,
+        "namespace": space,
+        "labels": meta.get("labels") or {},
+        "annotations": {**(meta.get("annotations") or {}), MANUAL: "manual"},
+    }
     if stored is not None:
-        own = {"apiVersion": "batch/v1", "kind": "CronJob", "name": stored["metadata"]["name"], "uid": stored["metadata"]["uid"]}
+        own = {
+            "apiVersion": "batch/v1",
+            "kind": "CronJob",
+            "name": stored["metadata"]["name"],
+            "uid": stored["metadata"]["uid"],
+        }
         made["ownerReferences"] = [own]  # no controller: a manual run is none of the schedule
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": made, "spec": template.get("spec") or {}}
 
@@ -87,10 +95,19 @@ def _run(cluster: Cluster, args: dict[str, Any]) -> _Run:
 
 KINDS = (
     Kind[Cluster](
-        name=RUN, summary="a Job is made anew, as at install or for one run of its CronJob", klass="workload", target="workload",
-        planned=True, operation=True, level1=False, evidence="Jobs made", inject=_run, traits=Trait.STAGING | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=()),  # Jobs have scenarios of their own
+        name=RUN,
+        summary="a Job is made anew, as at install or for one run of its CronJob",
+        klass="workload",
+        target="workload",
+        planned=True,
+        operation=True,
+        level1=False,
+        evidence="Jobs made",
+        inject=_run,
+        traits=Trait.STAGING | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=()),  # Jobs have scenarios of their own
     ),
-)  # fmt: skip
+)
 
 
 def runs(objects: list[Obj]) -> dict[str, Obj]:

@@ -133,7 +133,9 @@ class _LostLease:
     async def _patch(self, notes: dict[str, Any]) -> None:
         for _ in range(20):
             try:
-                await self._cluster.user.patch("nodes", "", self._node, {"metadata": {"annotations": notes}}, patch_type="merge")
+                await self._cluster.user.patch(
+                    "nodes", "", self._node, {"metadata": {"annotations": notes}}, patch_type="merge"
+                )
                 if not any(notes.values()):
                     self._lost += 1
                 return
@@ -150,13 +152,47 @@ class _LostLease:
         return {"leases_lost": self._lost}
 
 
-
-
 _kind = partial(Kind[Cluster], klass="overlay", target="node", level1=False)
 KINDS: tuple[Kind[Cluster], ...] = (
-_kind(name='overlay-loss', summary='overlay packets to a node are lost; its pods do not reach those of other nodes', evidence='paths lost', column="network", weakness="network", inject=lambda cluster, args: _OverlayLoss(cluster, args['target']),),
-_kind(name='stale-fdb', summary="a node's forwarding entry for another node points elsewhere", evidence='paths lost', column="network", weakness="network", inject=lambda cluster, args: _StaleEntry(cluster, args['target']),),
-_kind(name='proxy-stopped', summary='kube-proxy of a node syncs no more; its rules grow stale', evidence='changes missed', column="network", weakness="network", inject=lambda cluster, args: _StoppedProxy(cluster, args['target']),),
-_kind(name='dns-replica-dead', summary='one of two DNS replicas answers nothing until its probe fails', evidence='seconds dead', target='cluster', column="network", weakness="network", inject=lambda cluster, args: _DeadDns(cluster),),
-_kind(name='lease-lost', summary="a node's pod subnet lease vanishes; the others forget the way to its pods", evidence='leases lost', column="network", weakness="network", inject=lambda cluster, args: _LostLease(cluster, args['target']),),
+    _kind(
+        name="overlay-loss",
+        summary="overlay packets to a node are lost; its pods do not reach those of other nodes",
+        evidence="paths lost",
+        column="network",
+        weakness="network",
+        inject=lambda cluster, args: _OverlayLoss(cluster, args["target"]),
+    ),
+    _kind(
+        name="stale-fdb",
+        summary="a node's forwarding entry for another node points elsewhere",
+        evidence="paths lost",
+        column="network",
+        weakness="network",
+        inject=lambda cluster, args: _StaleEntry(cluster, args["target"]),
+    ),
+    _kind(
+        name="proxy-stopped",
+        summary="kube-proxy of a node syncs no more; its rules grow stale",
+        evidence="changes missed",
+        column="network",
+        weakness="network",
+        inject=lambda cluster, args: _StoppedProxy(cluster, args["target"]),
+    ),
+    _kind(
+        name="dns-replica-dead",
+        summary="one of two DNS replicas answers nothing until its probe fails",
+        evidence="seconds dead",
+        target="cluster",
+        column="network",
+        weakness="network",
+        inject=lambda cluster, args: _DeadDns(cluster),
+    ),
+    _kind(
+        name="lease-lost",
+        summary="a node's pod subnet lease vanishes; the others forget the way to its pods",
+        evidence="leases lost",
+        column="network",
+        weakness="network",
+        inject=lambda cluster, args: _LostLease(cluster, args["target"]),
+    ),
 )

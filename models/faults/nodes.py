@@ -68,7 +68,9 @@ class _Cut:
     def _held(self) -> int:
         network = self._cluster.world.network
         return sum(
-            network.link(a, b).held_total for master in self._cluster.control.hosts for a, b in ((self._node, master), (master, self._node))
+            network.link(a, b).held_total
+            for master in self._cluster.control.hosts
+            for a, b in ((self._node, master), (master, self._node))
         )
 
     def undo(self) -> None:
@@ -95,7 +97,9 @@ class _OutOfService:
         rt = self._cluster.user.client._rt
         while not self._done:
             node = self._cluster.control.store.get("nodes", name)
-            ready = next((c for c in (node or {}).get("status", {}).get("conditions", ()) if c["type"] == "Ready"), None)
+            ready = next(
+                (c for c in (node or {}).get("status", {}).get("conditions", ()) if c["type"] == "Ready"), None
+            )
             if ready is not None and ready["status"] == "Unknown":
                 await rt.sleep(10.0)
                 break
@@ -115,12 +119,64 @@ class _OutOfService:
         return {**self._power.evidence(), "taints_set": int(self._tainted)}
 
 
-
-
 KINDS: tuple[Kind[Cluster], ...] = (
-Kind(name='node-power-loss', summary='a node loses power; its disk keeps what was synced', klass='node', target='node', evidence='pods lost', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="off", inject=lambda cluster, args: _Power(cluster, [args['target']]),),
-Kind(name='zone-power-loss', summary='all nodes of a zone lose power', klass='zone', target='zone', evidence='nodes off', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.KEEPS_VIEWS_FRESH, column="zone lost", node_state="off", inject=lambda cluster, args: _Power(cluster, _nodes_of_zone(cluster, args['target'])),),
-Kind(name='node-pause', summary='a node freezes (hung hypervisor) and goes on later', klass='node', target='node', evidence='pods frozen', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="frozen", inject=lambda cluster, args: _Pause(cluster, args['target']),),
-Kind(name='network-partition', summary='a node loses its connection to the control plane; its pods run on', klass='network', target='node', evidence='messages held', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="cut off", inject=lambda cluster, args: _Cut(cluster, args['target']),),
-Kind(name='out-of-service', summary='a node loses power for good; an operator sets the out-of-service taint', klass='node', target='node', evidence='taint set', traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.FENCES_NODE | Trait.KEEPS_VIEWS_FRESH, column="node lost", weakness="node lost", node_state="off", inject=lambda cluster, args: _OutOfService(cluster, args['target']),),
+    Kind(
+        name="node-power-loss",
+        summary="a node loses power; its disk keeps what was synced",
+        klass="node",
+        target="node",
+        evidence="pods lost",
+        traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.KEEPS_VIEWS_FRESH,
+        column="node lost",
+        weakness="node lost",
+        node_state="off",
+        inject=lambda cluster, args: _Power(cluster, [args["target"]]),
+    ),
+    Kind(
+        name="zone-power-loss",
+        summary="all nodes of a zone lose power",
+        klass="zone",
+        target="zone",
+        evidence="nodes off",
+        traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.KEEPS_VIEWS_FRESH,
+        column="zone lost",
+        node_state="off",
+        inject=lambda cluster, args: _Power(cluster, _nodes_of_zone(cluster, args["target"])),
+    ),
+    Kind(
+        name="node-pause",
+        summary="a node freezes (hung hypervisor) and goes on later",
+        klass="node",
+        target="node",
+        evidence="pods frozen",
+        traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.KEEPS_VIEWS_FRESH,
+        column="node lost",
+        weakness="node lost",
+        node_state="frozen",
+        inject=lambda cluster, args: _Pause(cluster, args["target"]),
+    ),
+    Kind(
+        name="network-partition",
+        summary="a node loses its connection to the control plane; its pods run on",
+        klass="network",
+        target="node",
+        evidence="messages held",
+        traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.KEEPS_VIEWS_FRESH,
+        column="node lost",
+        weakness="node lost",
+        node_state="cut off",
+        inject=lambda cluster, args: _Cut(cluster, args["target"]),
+    ),
+    Kind(
+        name="out-of-service",
+        summary="a node loses power for good; an operator sets the out-of-service taint",
+        klass="node",
+        target="node",
+        evidence="taint set",
+        traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.FENCES_NODE | Trait.KEEPS_VIEWS_FRESH,
+        column="node lost",
+        weakness="node lost",
+        node_state="off",
+        inject=lambda cluster, args: _OutOfService(cluster, args["target"]),
+    ),
 )

@@ -36,7 +36,9 @@ def place(target: str) -> tuple[Resource, str, str]:
     kind, _, rest = target.partition("/")
     resource = by_kind(None, kind)
     if resource is None:
-        raise InvalidScenario(f"no kind {kind!r} in {target!r}", hint="write Kind/namespace/name, such as ConfigMap/default/app")
+        raise InvalidScenario(
+            f"no kind {kind!r} in {target!r}", hint="write Kind/namespace/name, such as ConfigMap/default/app"
+        )
     space, _, name = rest.rpartition("/")
     if not name or "/" in space or bool(space) != resource.namespaced:
         hint = f"write {kind}/namespace/name" if resource.namespaced else f"write {kind}/name"
@@ -64,7 +66,9 @@ class Asked:
         try:
             self.changed += await request()
         except ApiError as error:
-            self.cluster.recorder.mark("operation", what=self.what, target=self.target, state="refused", why=error.message)
+            self.cluster.recorder.mark(
+                "operation", what=self.what, target=self.target, state="refused", why=error.message
+            )
         self.answered = True
 
     def undo(self) -> None:
@@ -84,7 +88,10 @@ class _Apply(Asked):
         wanted = {key: value for key, value in {**obj, "metadata": meta}.items() if key != "status"}
         note = json.dumps(wanted, separators=(",", ":"), sort_keys=True)
         self._wanted = wanted
-        self._noted = {**wanted, "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), LAST_APPLIED: note}}}
+        self._noted = {
+            **wanted,
+            "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), LAST_APPLIED: note}},
+        }
         self.begin(self._run)
 
     async def _run(self) -> bool:
@@ -144,7 +151,9 @@ class _ScaleTo(Asked):
 
     async def _run(self) -> bool:
         body = {"spec": {"replicas": self._replicas}}
-        await self.cluster.user.patch(self.resource.plural, self.space, self.name, body, patch_type="merge", subresource="scale")
+        await self.cluster.user.patch(
+            self.resource.plural, self.space, self.name, body, patch_type="merge", subresource="scale"
+        )
         return True
 
 
@@ -179,13 +188,50 @@ class _Taint(Asked):
         return True
 
 
-
-
 _kind = partial(Kind[Cluster], klass=KLASS, planned=True, operation=True, level1=False, evidence="objects changed")
 KINDS: tuple[Kind[Cluster], ...] = (
-_kind(name='apply', summary='an object is applied, as kubectl does it; it stays', target='object', arguments=(Argument('object', {}, tree=True, required=True),), traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH, weakness="rollout", inject=lambda cluster, args: _Apply(cluster, args['target'], args['object']),),
-_kind(name='patch', summary='an object is changed by a merge patch; it stays', target='object', arguments=(Argument('patch', {}, tree=True, required=True),), traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH, weakness="rollout", inject=lambda cluster, args: _Patch(cluster, args['target'], args['patch']),),
-_kind(name='delete', summary='an object is deleted; it stays away', target='object', arguments=(Argument('grace_s', -1, low=-1, whole=True, usual=(0, 60)),), traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH, weakness="crash", inject=lambda cluster, args: _Delete(cluster, args['target'], args['grace_s']),),
-_kind(name='taint', summary='a node gets a taint, as kubectl sets it; it stays', target='object', arguments=(Argument('taint', {}, tree=True, required=True),), traits=Trait.AT_ONCE, inject=lambda cluster, args: _Taint(cluster, args['target'], args['taint']),),
-_kind(name='scale', summary='a workload gets that many replicas, and keeps them', target='workload', arguments=(Argument('replicas', 2, whole=True, usual=(0, 5), required=True),), traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH, weakness="scaling", inject=lambda cluster, args: _ScaleTo(cluster, args['target'], args['replicas']),),
+    _kind(
+        name="apply",
+        summary="an object is applied, as kubectl does it; it stays",
+        target="object",
+        arguments=(Argument("object", {}, tree=True, required=True),),
+        traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
+        weakness="rollout",
+        inject=lambda cluster, args: _Apply(cluster, args["target"], args["object"]),
+    ),
+    _kind(
+        name="patch",
+        summary="an object is changed by a merge patch; it stays",
+        target="object",
+        arguments=(Argument("patch", {}, tree=True, required=True),),
+        traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
+        weakness="rollout",
+        inject=lambda cluster, args: _Patch(cluster, args["target"], args["patch"]),
+    ),
+    _kind(
+        name="delete",
+        summary="an object is deleted; it stays away",
+        target="object",
+        arguments=(Argument("grace_s", -1, low=-1, whole=True, usual=(0, 60)),),
+        traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH,
+        weakness="crash",
+        inject=lambda cluster, args: _Delete(cluster, args["target"], args["grace_s"]),
+    ),
+    _kind(
+        name="taint",
+        summary="a node gets a taint, as kubectl sets it; it stays",
+        target="object",
+        arguments=(Argument("taint", {}, tree=True, required=True),),
+        traits=Trait.AT_ONCE,
+        inject=lambda cluster, args: _Taint(cluster, args["target"], args["taint"]),
+    ),
+    _kind(
+        name="scale",
+        summary="a workload gets that many replicas, and keeps them",
+        target="workload",
+        arguments=(Argument("replicas", 2, whole=True, usual=(0, 5), required=True),),
+        traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH,
+        weakness="scaling",
+        inject=lambda cluster, args: _ScaleTo(cluster, args["target"], args["replicas"]),
+    ),
 )

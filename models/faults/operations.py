@@ -91,13 +91,20 @@ class _Drain:
                 if why != told:
                     told = why
                     self._cluster.recorder.mark(
-                        "operation", what="drain", target=self._node, state="blocked", pod=f"{namespace(pod)}/{name(pod)}",
-                        owner=owner_of(self._cluster, pod), why=why,
-                    )  # fmt: skip
+                        "operation",
+                        what="drain",
+                        target=self._node,
+                        state="blocked",
+                        pod=f"{namespace(pod)}/{name(pod)}",
+                        owner=owner_of(self._cluster, pod),
+                        why=why,
+                    )
                 await self._rt.sleep(RETRY_S, background=True)
         while not self._over:
             current = self._cluster.control.store.get("pods", f"{namespace(pod)}/{name(pod)}")
-            if current is None or uid(current) != uid(pod):  # kubectl waits for the object, also when its containers have ended
+            if current is None or uid(current) != uid(
+                pod
+            ):  # kubectl waits for the object, also when its containers have ended
                 break
             await self._rt.sleep(1.0, background=True)
         if self._over:
@@ -158,7 +165,9 @@ class _BadRollout:
         self._over = self._reverted = False
         self._image: str | None = None
         """What it was, once the bad one has been sent and answered."""
-        self._matches: Callable[[Obj], bool] = lambda pod: any(c.get("image") == BROKEN_IMAGE for c in pod["spec"]["containers"])
+        self._matches: Callable[[Obj], bool] = lambda pod: any(
+            c.get("image") == BROKEN_IMAGE for c in pod["spec"]["containers"]
+        )
         for kubelet in cluster.kubelets.values():
             kubelet.runtime.bad_images.append(self._matches)
         cluster.recorder.mark("operation", what="rollback", target=target, state="begun")
@@ -213,13 +222,63 @@ class _BadRollout:
         return {"templates_changed": self._changed}
 
 
-
-
 _kind = partial(Kind[Cluster], klass="workload", planned=True, operation=True)
 KINDS: tuple[Kind[Cluster], ...] = (
-_kind(name='drain', summary='a node is drained (kubectl drain, with --delete-emptydir-data and --force where its pods need them), and uncordoned afterwards', target='node', evidence='pods evicted or refused', klass="node", traits=Trait.TAKES_NODE | Trait.KEEPS_VIEWS_FRESH, column="drain", inject=lambda cluster, args: _Drain(cluster, args['target']),),
-_kind(name='rollout', summary='a rolling restart of the workload', target='workload', evidence='templates changed', traits=Trait.AT_ONCE | Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="rollout", weakness="rollout", inject=lambda cluster, args: _Restart(cluster, args['target']),),
-_kind(name='rollback', summary='a rollout of an image that does not exist, undone after two minutes', target='workload', evidence='templates changed', arguments=(Argument('after_s', 120.0, usual=(5.0, 300.0)),), traits=Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=ROLLED), column="bad image", weakness="rollout", inject=lambda cluster, args: _BadRollout(cluster, args['target'], float(args['after_s'])),),
-_kind(name='scale-up', summary='one replica more, and back', target='workload', evidence='scale changed', arguments=(Argument('by', 1, low=1, whole=True, usual=(1, 3)),), traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=SCALED), column="scaling", weakness="scaling", inject=lambda cluster, args: Scale(cluster, args['target'], args['by']),),
-_kind(name='scale-down', summary='one replica less, and back', target='workload', evidence='scale changed', arguments=(Argument('by', 1, low=1, whole=True, usual=(1, 1)),), traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH, needs=Needs(kinds=SCALED, replicas=2), column="scaling", weakness="scaling", inject=lambda cluster, args: Scale(cluster, args['target'], -args['by']),),
+    _kind(
+        name="drain",
+        summary="a node is drained (kubectl drain, with --delete-emptydir-data and --force where its pods need them), and uncordoned afterwards",
+        target="node",
+        evidence="pods evicted or refused",
+        klass="node",
+        traits=Trait.TAKES_NODE | Trait.KEEPS_VIEWS_FRESH,
+        column="drain",
+        inject=lambda cluster, args: _Drain(cluster, args["target"]),
+    ),
+    _kind(
+        name="rollout",
+        summary="a rolling restart of the workload",
+        target="workload",
+        evidence="templates changed",
+        traits=Trait.AT_ONCE | Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=ROLLED),
+        column="rollout",
+        weakness="rollout",
+        inject=lambda cluster, args: _Restart(cluster, args["target"]),
+    ),
+    _kind(
+        name="rollback",
+        summary="a rollout of an image that does not exist, undone after two minutes",
+        target="workload",
+        evidence="templates changed",
+        arguments=(Argument("after_s", 120.0, usual=(5.0, 300.0)),),
+        traits=Trait.ROLLS | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=ROLLED),
+        column="bad image",
+        weakness="rollout",
+        inject=lambda cluster, args: _BadRollout(cluster, args["target"], float(args["after_s"])),
+    ),
+    _kind(
+        name="scale-up",
+        summary="one replica more, and back",
+        target="workload",
+        evidence="scale changed",
+        arguments=(Argument("by", 1, low=1, whole=True, usual=(1, 3)),),
+        traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=SCALED),
+        column="scaling",
+        weakness="scaling",
+        inject=lambda cluster, args: Scale(cluster, args["target"], args["by"]),
+    ),
+    _kind(
+        name="scale-down",
+        summary="one replica less, and back",
+        target="workload",
+        evidence="scale changed",
+        arguments=(Argument("by", 1, low=1, whole=True, usual=(1, 1)),),
+        traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=SCALED, replicas=2),
+        column="scaling",
+        weakness="scaling",
+        inject=lambda cluster, args: Scale(cluster, args["target"], -args["by"]),
+    ),
 )

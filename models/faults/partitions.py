@@ -131,16 +131,75 @@ def _own(cluster: Cluster, args: dict[str, Any]) -> Active:
     return _Partition(cluster, each_its_own(cluster.node_names(), (*masters[1:], *masters[:1])))
 
 
-
-
 _WAY = Argument("way", "both", choices=("both", "to", "from"))
 _kind = partial(Kind[Cluster], klass="network", level1=False)
 KINDS: tuple[Kind[Cluster], ...] = (
-_kind(name='zone-partition', summary='a zone is cut off from the other zones and from the masters', target='zone', evidence='messages held, ways cut', arguments=(_WAY,), column="network", weakness="network", node_state="cut off", inject=_zone,),
-_kind(name='apiserver-partition', summary="the API server that it talks to can't be reached from a node, a master or the user", target='client', evidence='messages held', arguments=(Argument('masters', 'server-of()', target='master'), _WAY), needs=Needs(masters=2), column="network", inject=_servers,),
-_kind(name='apiserver-each', summary='every node reaches one API server only', target='cluster', evidence='messages held', needs=Needs(masters=2), column="network", inject=_own,),
-_kind(name='masters-apart', summary="a master's store member is cut off from the others: its API server answers nothing", target='master', evidence='requests unanswered, watches lost', needs=Needs(masters=2), inject=_apart,),
-_kind(name='partition-halves', summary='half of the nodes and the majority of the masters on one side, the rest on the other', target='cluster', evidence='messages held, ways cut', traits=Trait.SPLITS_CLUSTER, column="network", weakness="network", inject=_halves,),
-_kind(name='partition-bridge', summary="two halves of the nodes don't reach each other; one master reaches both", target='cluster', evidence='messages held, ways cut', traits=Trait.SPLITS_CLUSTER, column="network", weakness="network", inject=_bridge,),
-_kind(name='partition-ring', summary='every host reaches its neighbours on a ring only, a majority, and no two the same', target='cluster', evidence='messages held, ways cut', traits=Trait.SPLITS_CLUSTER, column="network", weakness="network", inject=_ring,),
+    _kind(
+        name="zone-partition",
+        summary="a zone is cut off from the other zones and from the masters",
+        target="zone",
+        evidence="messages held, ways cut",
+        arguments=(_WAY,),
+        column="network",
+        weakness="network",
+        node_state="cut off",
+        inject=_zone,
+    ),
+    _kind(
+        name="apiserver-partition",
+        summary="the API server that it talks to can't be reached from a node, a master or the user",
+        target="client",
+        evidence="messages held",
+        arguments=(Argument("masters", "server-of()", target="master"), _WAY),
+        needs=Needs(masters=2),
+        column="network",
+        inject=_servers,
+    ),
+    _kind(
+        name="apiserver-each",
+        summary="every node reaches one API server only",
+        target="cluster",
+        evidence="messages held",
+        needs=Needs(masters=2),
+        column="network",
+        inject=_own,
+    ),
+    _kind(
+        name="masters-apart",
+        summary="a master's store member is cut off from the others: its API server answers nothing",
+        target="master",
+        evidence="requests unanswered, watches lost",
+        needs=Needs(masters=2),
+        inject=_apart,
+    ),
+    _kind(
+        name="partition-halves",
+        summary="half of the nodes and the majority of the masters on one side, the rest on the other",
+        target="cluster",
+        evidence="messages held, ways cut",
+        traits=Trait.SPLITS_CLUSTER,
+        column="network",
+        weakness="network",
+        inject=_halves,
+    ),
+    _kind(
+        name="partition-bridge",
+        summary="two halves of the nodes don't reach each other; one master reaches both",
+        target="cluster",
+        evidence="messages held, ways cut",
+        traits=Trait.SPLITS_CLUSTER,
+        column="network",
+        weakness="network",
+        inject=_bridge,
+    ),
+    _kind(
+        name="partition-ring",
+        summary="every host reaches its neighbours on a ring only, a majority, and no two the same",
+        target="cluster",
+        evidence="messages held, ways cut",
+        traits=Trait.SPLITS_CLUSTER,
+        column="network",
+        weakness="network",
+        inject=_ring,
+    ),
 )

@@ -101,24 +101,47 @@ class _Expired(Refusing):
 def _failing(name: str, summary: str, code: int, phase: str, every: int) -> Kind[Cluster]:
     """Return the kind of fault under which every so-manieth write fails with ``code``."""
     arguments = (
-        Argument("code", code, choices=CODES), Argument("phase", phase, choices=("before", "after")),
-        Argument("every", every, low=1, whole=True, usual=(1, 5)), Argument("n", 0, whole=True, usual=(0, 5)),
-    )  # fmt: skip
+        Argument("code", code, choices=CODES),
+        Argument("phase", phase, choices=("before", "after")),
+        Argument("every", every, low=1, whole=True, usual=(1, 5)),
+        Argument("n", 0, whole=True, usual=(0, 5)),
+    )
     return Kind(
-        name=name, summary=summary, klass="api", target="actor", evidence="requests failed", level1=False, arguments=arguments,
-        inject=lambda cluster, args: _Failing(cluster, args["target"], args["code"], args["phase"], args["every"], args["n"]),
-    )  # fmt: skip
+        name=name,
+        summary=summary,
+        klass="api",
+        target="actor",
+        evidence="requests failed",
+        level1=False,
+        arguments=arguments,
+        inject=lambda cluster, args: _Failing(
+            cluster, args["target"], args["code"], args["phase"], args["every"], args["n"]
+        ),
+    )
 
 
 KINDS: tuple[Kind[Cluster], ...] = (
     _failing("request-refused", "every other write of a client is refused before its commit (500)", 500, "before", 2),
     _failing("request-conflict", "every other write of a client is answered 409 Conflict", 409, "before", 2),
     _failing("request-throttled", "every other write of a client is answered 429 Too Many Requests", 429, "before", 2),
-    _failing("request-failed-after-commit", "every other write of a client is carried out and answered with an error", 500, "after", 2),
-    _failing("answer-lost", "every third write of a client is carried out, and its answer never arrives", LOST, "after", 3),
+    _failing(
+        "request-failed-after-commit",
+        "every other write of a client is carried out and answered with an error",
+        500,
+        "after",
+        2,
+    ),
+    _failing(
+        "answer-lost", "every third write of a client is carried out, and its answer never arrives", LOST, "after", 3
+    ),
     _failing("store-full", "the store is out of space: every write is refused", 507, "before", 1),
     Kind(
-        name="certificate-expired", summary="a node's client certificate has expired: all its requests are refused", klass="api",
-        target="node", evidence="requests refused", level1=False, inject=lambda cluster, args: _Expired(cluster, args["target"]),
+        name="certificate-expired",
+        summary="a node's client certificate has expired: all its requests are refused",
+        klass="api",
+        target="node",
+        evidence="requests refused",
+        level1=False,
+        inject=lambda cluster, args: _Expired(cluster, args["target"]),
     ),
-)  # fmt: skip
+)

@@ -73,12 +73,16 @@ class _Replicas:
             stands = self._asked
             body: dict[str, Any] = {"spec": {"replicas": stands}}
             try:
-                await self._cluster.user.patch(self._resource, self._space, self._owner, body, patch_type="merge", subresource="scale")
+                await self._cluster.user.patch(
+                    self._resource, self._space, self._owner, body, patch_type="merge", subresource="scale"
+                )
                 for step in self._waiting:
                     step.changed += 1
             except ApiError as error:
                 self._asked = stands = self._now()
-                self._cluster.recorder.mark("operation", what="scale", target=self._target, state="refused", why=error.message)
+                self._cluster.recorder.mark(
+                    "operation", what="scale", target=self._target, state="refused", why=error.message
+                )
             self._waiting.clear()
         self._writing = False
 

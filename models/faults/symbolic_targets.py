@@ -39,18 +39,26 @@ class Symbol(NamedTuple):
 
 def _leader(cluster: Cluster, process: str, sort: str) -> Resolved:
     if process not in COMPONENTS:
-        raise InvalidScenario(f"not a component that elects a leader: {process!r}", hint=f"write {' or '.join(COMPONENTS)}")
+        raise InvalidScenario(
+            f"not a component that elects a leader: {process!r}", hint=f"write {' or '.join(COMPONENTS)}"
+        )
     host = cluster.control.leader(process)
     if host is None:
         return Resolved((), f"nobody leads {process} now")
-    return Resolved((process if sort == "component" else host,), f"the leader of {process}" + (f", on {host}" * (sort == "component")))
+    return Resolved(
+        (process if sort == "component" else host,),
+        f"the leader of {process}" + (f", on {host}" * (sort == "component")),
+    )
 
 
 def actor_of(controller: str) -> str:
     """Return the name under which a controller asks: ``deployment`` is ``deployment-controller``; empty if there is none."""
     names = list(dict.fromkeys(one.name for one in CONTROLLERS))
     plain = controller.replace("-", "")
-    return next((name for name in names if plain in (name.replace("-", ""), name.removesuffix("-controller").replace("-", ""))), "")
+    return next(
+        (name for name in names if plain in (name.replace("-", ""), name.removesuffix("-controller").replace("-", ""))),
+        "",
+    )
 
 
 def _controller(cluster: Cluster, controller: str, sort: str) -> Resolved:
@@ -70,14 +78,19 @@ def _minority(cluster: Cluster, _: str, sort: str) -> Resolved:
     count = (len(members) - 1) // 2
     what = "master" if sort == "master" else "node"
     if not count:
-        return Resolved((), f"{len(members)} {what}{'s' * (len(members) > 1)} {'have' if len(members) > 1 else 'has'} no minority")
+        return Resolved(
+            (), f"{len(members)} {what}{'s' * (len(members) > 1)} {'have' if len(members) > 1 else 'has'} no minority"
+        )
     return Resolved(tuple(members[-count:]), f"a minority of the {what}s")
 
 
 def _majority(cluster: Cluster, _: str, sort: str) -> Resolved:
     """Take the first ones: more than half."""
     members = _members(cluster, sort)
-    return Resolved(tuple(members[: len(members) // 2 + 1]), f"a majority of the {'master' if sort in ('master', 'host') else 'node'}s")
+    return Resolved(
+        tuple(members[: len(members) // 2 + 1]),
+        f"a majority of the {'master' if sort in ('master', 'host') else 'node'}s",
+    )
 
 
 def _zone(cluster: Cluster, zone: str, sort: str) -> Resolved:
@@ -89,14 +102,17 @@ def _zone(cluster: Cluster, zone: str, sort: str) -> Resolved:
 
 
 def _nodes_with_pods(cluster: Cluster) -> list[str]:
-    used = dict.fromkeys(pod["spec"].get("nodeName", "") for pod in cluster.control.store.table("pods").values() if active(pod))
+    used = dict.fromkeys(
+        pod["spec"].get("nodeName", "") for pod in cluster.control.store.table("pods").values() if active(pod)
+    )
     return [name for name in cluster.node_names() if name in used]
 
 
 def _placed(cluster: Cluster, node: str, words: str, sort: str) -> Resolved:
     if sort == "zone":
         return Resolved(
-            (next(one.zone for one in cluster.topology.nodes if one.name == node),), f"the zone of {words.removeprefix('the ')}"
+            (next(one.zone for one in cluster.topology.nodes if one.name == node),),
+            f"the zone of {words.removeprefix('the ')}",
         )
     return Resolved((node,), words)
 
@@ -106,7 +122,9 @@ def _any_node(cluster: Cluster, number: str, sort: str) -> Resolved:
     nodes = _nodes_with_pods(cluster)
     if not nodes:
         return Resolved((), "no node has pods now")
-    return _placed(cluster, nodes[(int(number or 1) - 1) % len(nodes)], f"node {int(number or 1)} of those with pods", sort)
+    return _placed(
+        cluster, nodes[(int(number or 1) - 1) % len(nodes)], f"node {int(number or 1)} of those with pods", sort
+    )
 
 
 def _node_of(cluster: Cluster, target: str, sort: str) -> Resolved:
@@ -133,7 +151,11 @@ def _owner(cluster: Cluster, text: str, _: str) -> Resolved:
     store = cluster.control.store
     if text.startswith("Pod/"):
         pod = store.get("pods", text.removeprefix("Pod/"))
-        return Resolved((owner_of(cluster, pod),), f"the owner of {text}") if pod is not None else Resolved((), f"{text} is gone")
+        return (
+            Resolved((owner_of(cluster, pod),), f"the owner of {text}")
+            if pod is not None
+            else Resolved((), f"{text} is gone")
+        )
     space, _, name = text.rpartition("/")
     for kind in OWNERS:
         resource = by_kind(None, kind)
@@ -170,17 +192,29 @@ SYMBOLS = {
     one.word: one
     for one in (
         Symbol("leader", "component", ("master", "component", "client"), "the master whose process leads", _leader),
-        Symbol("controller", "controller", ("actor", "component", "master", "client"), "a controller, or where it runs", _controller),
+        Symbol(
+            "controller",
+            "controller",
+            ("actor", "component", "master", "client"),
+            "a controller, or where it runs",
+            _controller,
+        ),
         Symbol("minority", "", ("master", "node"), "fewer than half", _minority),
         Symbol("majority", "", ("master", "node"), "more than half", _majority),
-        Symbol("server-of", "client", ("master", "client"), "the API server that a node, a component's leader or the user talks to", _server_of),
+        Symbol(
+            "server-of",
+            "client",
+            ("master", "client"),
+            "the API server that a node, a component's leader or the user talks to",
+            _server_of,
+        ),
         Symbol("zone", "zone", _WHERE, "a zone, or all its nodes", _zone),
         Symbol("node-of", "workload", _WHERE, "the node, or zone, of a workload's first ready pod", _node_of),
         Symbol("any-node", "n", _WHERE, "the n-th node with pods", _any_node),
         Symbol("owner", "name", ("workload",), "the workload of that name, or of a pod", _owner),
         Symbol("pod-of", "workload, n", ("pod",), "one pod of a workload", _pod_of),
     )
-}  # fmt: skip
+}
 """All words. The sort ``pod`` is what a fault takes that takes one pod of a workload."""
 
 
@@ -208,7 +242,9 @@ def check(kind: Kind[Any], sort: str, text: str, scope: Scope, own: bool = True)
     if call is not None:
         _check_call(kind, sort, call, scope, own)
     elif "(" in text:
-        raise InvalidScenario(f"not a symbolic target: {text}", hint=f"write one word with brackets: {_forms(words_for(kind, sort))}")
+        raise InvalidScenario(
+            f"not a symbolic target: {text}", hint=f"write one word with brackets: {_forms(words_for(kind, sort))}"
+        )
     elif sort == "workload":
         parts(text)
         if not any(text.startswith(one) for one in scope["generated"]):
@@ -231,7 +267,9 @@ def _check_call(kind: Kind[Any], sort: str, call: Call, scope: Scope, own: bool)
     wanted = SYMBOLS[call.word].argument
     if not call.argument and wanted and wanted != "n" and own:
         what = wanted.removesuffix(", n")
-        raise InvalidScenario(f"{call.word}(…) needs a {what} in its brackets", hint=f"write for example {_example(wanted, scope)}")
+        raise InvalidScenario(
+            f"{call.word}(…) needs a {what} in its brackets", hint=f"write for example {_example(wanted, scope)}"
+        )
     if call.argument and not wanted:
         raise InvalidScenario(f"{call.word}() takes nothing in its brackets", hint=f"write {call.word}()")
     if call.argument:
@@ -240,8 +278,12 @@ def _check_call(kind: Kind[Any], sort: str, call: Call, scope: Scope, own: bool)
 
 def _example(wanted: str, scope: Scope) -> str:
     found = {
-        "component": MANAGER, "controller": "deployment", "client": SCHEDULER, "zone": next(iter(scope["zone"]), "zone-a"), "name": "web",
-    }  # fmt: skip
+        "component": MANAGER,
+        "controller": "deployment",
+        "client": SCHEDULER,
+        "zone": next(iter(scope["zone"]), "zone-a"),
+        "name": "web",
+    }
     return found.get(wanted) or next(iter(scope["workload"]), "Deployment/default/web")
 
 
@@ -257,12 +299,16 @@ def _one_of(what: str, name: str, names: Iterable[str]) -> None:
 
 def _check_controller(call: Call, scope: Scope) -> None:
     if not actor_of(call.argument):
-        raise InvalidScenario(f"no controller {call.argument}", hint=did_you_mean(call.argument, (one.name for one in CONTROLLERS)))
+        raise InvalidScenario(
+            f"no controller {call.argument}", hint=did_you_mean(call.argument, (one.name for one in CONTROLLERS))
+        )
 
 
 def _check_number(call: Call, scope: Scope) -> None:
     if not call.argument.isdecimal() or int(call.argument) < 1:
-        raise InvalidScenario(f"{call.word}({call.argument}): must be a whole number, 1 or more", hint=f"write {call.word}(1)")
+        raise InvalidScenario(
+            f"{call.word}({call.argument}): must be a whole number, 1 or more", hint=f"write {call.word}(1)"
+        )
 
 
 def _check_pods(call: Call, scope: Scope) -> None:
@@ -292,5 +338,10 @@ def _check_zone(call: Call, scope: Scope) -> None:
 _CHECKS: dict[str, Callable[[Call, Scope], None]] = {
     "component": lambda call, scope: _one_of("component", call.argument, COMPONENTS),
     "client": lambda call, scope: _one_of("node or component", call.argument, [*scope["node"], *COMPONENTS, "user"]),
-    "controller": _check_controller, "n": _check_number, "workload": _check_pods, "workload, n": _check_pods, "name": _check_name, "zone": _check_zone,
-}  # fmt: skip
+    "controller": _check_controller,
+    "n": _check_number,
+    "workload": _check_pods,
+    "workload, n": _check_pods,
+    "name": _check_name,
+    "zone": _check_zone,
+}

@@ -20,7 +20,9 @@ def parts(target: str) -> tuple[str, str, str]:
     """Return (kind, namespace, name). Raises InvalidScenario for text of another form."""
     found = target.split("/")
     if len(found) != 3 or by_kind(None, found[0]) is None:
-        raise InvalidScenario(f"not a workload: {target!r}", hint="write Kind/namespace/name, such as Deployment/default/web")
+        raise InvalidScenario(
+            f"not a workload: {target!r}", hint="write Kind/namespace/name, such as Deployment/default/web"
+        )
     return found[0], found[1], found[2]
 
 
@@ -47,7 +49,9 @@ def pods_of(cluster: Cluster, target: str) -> list[Obj]:
     """Return the workload's pods, by name."""
     space = parts(target)[1] + "/"
     mine = selects(cluster, target)
-    return [pod for key, pod in sorted(cluster.control.store.table("pods").items()) if key.startswith(space) and mine(pod)]
+    return [
+        pod for key, pod in sorted(cluster.control.store.table("pods").items()) if key.startswith(space) and mine(pod)
+    ]
 
 
 def restart(cluster: Cluster, target: str, why: str) -> None:

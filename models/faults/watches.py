@@ -133,19 +133,52 @@ class _Reordered(_Filtered):
 
 
 def _kind(name: str, summary: str, target: str, evidence: str, inject: Any) -> Kind[Cluster]:
-    return Kind(name=name, summary=summary, klass="watch", target=target, evidence=evidence, inject=inject, level1=False)
+    return Kind(
+        name=name, summary=summary, klass="watch", target=target, evidence=evidence, inject=inject, level1=False
+    )
 
 
 KINDS = (
-    _kind("watch-closed", "all watches end, as after a server's time-out", "cluster", "watches ended", lambda cluster, args: _end(cluster, None)),
-    _kind("watch-expired", "all watches end with 410 Gone: clients must list again", "cluster", "watches ended",
-          lambda cluster, args: _end(cluster, ApiError("Expired", EXPIRED))),
-    _kind("events-held", "a kind's watch events arrive late, all at once", "resource", "events held",
-          lambda cluster, args: _Held(cluster, args["target"])),
-    _kind("events-missed", "every third watch event of a kind does not arrive", "resource", "events missed",
-          lambda cluster, args: _Missed(cluster, args["target"])),
-    _kind("events-duplicated", "every watch event of a kind arrives twice", "resource", "events duplicated",
-          lambda cluster, args: _Duplicated(cluster, args["target"])),
-    _kind("events-reordered", "each watch event of a kind is overtaken by the next", "resource", "events reordered",
-          lambda cluster, args: _Reordered(cluster, args["target"])),
-)  # fmt: skip
+    _kind(
+        "watch-closed",
+        "all watches end, as after a server's time-out",
+        "cluster",
+        "watches ended",
+        lambda cluster, args: _end(cluster, None),
+    ),
+    _kind(
+        "watch-expired",
+        "all watches end with 410 Gone: clients must list again",
+        "cluster",
+        "watches ended",
+        lambda cluster, args: _end(cluster, ApiError("Expired", EXPIRED)),
+    ),
+    _kind(
+        "events-held",
+        "a kind's watch events arrive late, all at once",
+        "resource",
+        "events held",
+        lambda cluster, args: _Held(cluster, args["target"]),
+    ),
+    _kind(
+        "events-missed",
+        "every third watch event of a kind does not arrive",
+        "resource",
+        "events missed",
+        lambda cluster, args: _Missed(cluster, args["target"]),
+    ),
+    _kind(
+        "events-duplicated",
+        "every watch event of a kind arrives twice",
+        "resource",
+        "events duplicated",
+        lambda cluster, args: _Duplicated(cluster, args["target"]),
+    ),
+    _kind(
+        "events-reordered",
+        "each watch event of a kind is overtaken by the next",
+        "resource",
+        "events reordered",
+        lambda cluster, args: _Reordered(cluster, args["target"]),
+    ),
+)

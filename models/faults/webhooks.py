@@ -51,7 +51,9 @@ def _kind(name: str, summary: str, hangs: bool) -> Kind[Cluster]:
     def inject(cluster: Cluster, args: dict[str, Any]) -> _Failing:
         return _Failing(cluster, args["target"], hangs)
 
-    return Kind(name=name, summary=summary, klass="api", target="webhook", evidence="calls failed", inject=inject, level1=False)
+    return Kind(
+        name=name, summary=summary, klass="api", target="webhook", evidence="calls failed", inject=inject, level1=False
+    )
 
 
 KINDS = (

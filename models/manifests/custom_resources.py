@@ -167,18 +167,48 @@ def harmless(api_version: str, kind: str) -> bool:
 
 
 _WITHOUT = (
-    "cert-manager.io", "acme.cert-manager.io", "external-secrets.io", "generators.external-secrets.io", "bitnami.com", "keda.sh", "istio.io", "linkerd.io",
-    "gateway.networking.k8s.io", "traefik.io", "traefik.containo.us", "projectcontour.io", "configuration.konghq.com", "getambassador.io", "k8s.nginx.org",
-    "cilium.io", "projectcalico.org", "metallb.io", "externaldns.k8s.io", "kyverno.io", "gatekeeper.sh", "toolkit.fluxcd.io", "argoproj.io", "velero.io",
-    "snapshot.storage.k8s.io", "autoscaling.k8s.io", "karpenter.sh", "k8s.aws", "cloud.google.com", "gke.io", "crossplane.io", "policy.linkerd.io",
-)  # fmt: skip
+    "cert-manager.io",
+    "acme.cert-manager.io",
+    "external-secrets.io",
+    "generators.external-secrets.io",
+    "bitnami.com",
+    "keda.sh",
+    "istio.io",
+    "linkerd.io",
+    "gateway.networking.k8s.io",
+    "traefik.io",
+    "traefik.containo.us",
+    "projectcontour.io",
+    "configuration.konghq.com",
+    "getambassador.io",
+    "k8s.nginx.org",
+    "cilium.io",
+    "projectcalico.org",
+    "metallb.io",
+    "externaldns.k8s.io",
+    "kyverno.io",
+    "gatekeeper.sh",
+    "toolkit.fluxcd.io",
+    "argoproj.io",
+    "velero.io",
+    "snapshot.storage.k8s.io",
+    "autoscaling.k8s.io",
+    "karpenter.sh",
+    "k8s.aws",
+    "cloud.google.com",
+    "gke.io",
+    "crossplane.io",
+    "policy.linkerd.io",
+)
 """Groups, and all below them, of which no pods come but by the kinds of the table."""
 
 
 def may_make(api_version: str, kind: str) -> bool:
     """Tell whether an operator may make pods of a kind: the table says so, or nobody knows its group."""
     group = group_of(api_version)
-    known = any(one.partition("/")[0] == group for one in MAKERS) or any(f".{group}".endswith(f".{one}") for one in _WITHOUT)
+    known = any(one.partition("/")[0] == group for one in MAKERS) or any(
+        f".{group}".endswith(f".{one}") for one in _WITHOUT
+    )
     return maker(api_version, kind) is not None or not known
 
 
@@ -189,7 +219,11 @@ def is_custom(api_version: str, kind: str = "") -> bool:
     ``apps.k8s.io`` Deployment.
     """
     group = group_of(api_version)
-    return "." in group and group not in BUILT_IN and not (group.endswith(".k8s.io") and any(one.kind == kind for one in RESOURCES))
+    return (
+        "." in group
+        and group not in BUILT_IN
+        and not (group.endswith(".k8s.io") and any(one.kind == kind for one in RESOURCES))
+    )
 
 
 def folders(obj: Obj) -> Iterator[str]:
@@ -215,11 +249,15 @@ def _generated(tree: Any) -> list[Any]:
     if not isinstance(tree, dict):
         return []
     own = [get(one, "path") for one in get(tree, "git", "directories", default=()) or () if not get(one, "exclude")]
-    return [path.partition("*")[0] for path in own if isinstance(path, str)] + [path for one in tree.values() for path in _generated(one)]
+    return [path.partition("*")[0] for path in own if isinstance(path, str)] + [
+        path for one in tree.values() for path in _generated(one)
+    ]
 
 
 def among(paths: Iterable[str], files: Iterable[str]) -> bool:
     """Tell whether each folder has a file among those that were read."""
     names = [f"/{name}/" for name in files]  # a folder, where its objects were rendered
     wanted = list(paths)
-    return bool(wanted) and all(any(f"/{path}/" in name for name in names) if path else len(names) > 1 for path in wanted)
+    return bool(wanted) and all(
+        any(f"/{path}/" in name for name in names) if path else len(names) > 1 for path in wanted
+    )

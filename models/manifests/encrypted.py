@@ -47,7 +47,10 @@ def taken(obj: Obj) -> Obj:
     """Return an object as it is after decryption, as far as that can be told: without ``sops``, and with values of the type that they had."""
     plain: Obj = _plain({key: value for key, value in obj.items() if key != SOPS})
     if plain.get("kind") == "Secret" and isinstance(plain.get("data"), dict):
-        plain["data"] = {key: base64.b64encode(one.encode()).decode() if is_sealed(one) else one for key, one in plain["data"].items()}
+        plain["data"] = {
+            key: base64.b64encode(one.encode()).decode() if is_sealed(one) else one
+            for key, one in plain["data"].items()
+        }
     return plain
 
 

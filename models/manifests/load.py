@@ -88,7 +88,10 @@ class Loaded(NamedTuple):
 
 
 def load(
-    texts: Iterable[Text], namespace: str = "default", kubernetes: str = "1.34", customs: Mapping[str, bool] = MappingProxyType({})
+    texts: Iterable[Text],
+    namespace: str = "default",
+    kubernetes: str = "1.34",
+    customs: Mapping[str, bool] = MappingProxyType({}),
 ) -> Loaded:
     """Read all objects of the inputs, in order. Never raises for bad input: it becomes notes.
 
@@ -102,7 +105,9 @@ def load(
 
 
 class _Reading:
-    def __init__(self, namespace: str, kubernetes: str, customs: Mapping[str, bool], builds: Sequence[PostBuild]) -> None:
+    def __init__(
+        self, namespace: str, kubernetes: str, customs: Mapping[str, bool], builds: Sequence[PostBuild]
+    ) -> None:
         self._builds = builds
         self._namespace = namespace
         self._kubernetes = kubernetes
@@ -144,7 +149,9 @@ class _Reading:
         if source.skipped:
             self._files[source.name] = None
             if source.unknown:
-                self._note("KC311", "unknown", source.name, 0, source.skipped, "render it elsewhere and give the output")
+                self._note(
+                    "KC311", "unknown", source.name, 0, source.skipped, "render it elsewhere and give the output"
+                )
             else:
                 self._note("KC301", "info", source.name, 0, f"skipped: {source.skipped}")
             return
@@ -159,7 +166,9 @@ class _Reading:
             elif item.fatal:
                 template = item.message.startswith("an unrendered template") or "{{" in item.message
                 if not (template and unrendered):  # of a template's many broken documents one is enough
-                    self._note("KC308" if template else "KC301", "error", source.name, item.line, item.message, item.hint)
+                    self._note(
+                        "KC308" if template else "KC301", "error", source.name, item.line, item.message, item.hint
+                    )
                 unrendered = unrendered or template
             else:
                 self._note("KC307", "warning", source.name, item.line, item.message, item.hint)
@@ -199,7 +208,14 @@ class _Reading:
             return
         if api_version.startswith("kustomize.config.k8s.io/"):
             self._kustomizations.append(file)
-            self._note("KC302", "info", file, line, "skipped: a kustomization, not an object", "give its folder, and it is rendered")
+            self._note(
+                "KC302",
+                "info",
+                file,
+                line,
+                "skipped: a kustomization, not an object",
+                "give its folder, and it is rendered",
+            )
             return
         if api_version.startswith(("skaffold/", "docker-compose")) or (kind == "Config" and "clusters" in value):
             self._note("KC302", "info", file, line, f"skipped: a file of another tool ({api_version} {kind})")
@@ -213,7 +229,14 @@ class _Reading:
             self._note("KC302", "info", file, line, f"skipped: a {kind} without items")
             return
         if not isinstance(items, list):
-            self._note("KC302", "error", file, line, f"items of a {kind} must be a list", "write each object on lines that begin with `- `")
+            self._note(
+                "KC302",
+                "error",
+                file,
+                line,
+                f"items of a {kind} must be a list",
+                "write each object on lines that begin with `- `",
+            )
             return
         nodes = next((v for k, v in node.value if k.value == "items"), node)
         for index, item in enumerate(items):
@@ -223,30 +246,65 @@ class _Reading:
                 hint = "write for example `apiVersion: apps/v1` and `kind: Deployment`, or remove it"
                 self._note("KC302", "error", file, below.start_mark.line + 1, says, hint)
             elif isinstance(item, dict):
-                own = {"apiVersion": value["apiVersion"], "kind": kind.removesuffix("List"), **item} if kind != "List" else item
+                own = (
+                    {"apiVersion": value["apiVersion"], "kind": kind.removesuffix("List"), **item}
+                    if kind != "List"
+                    else item
+                )
                 own = {**own, SOPS: value[SOPS]} if SOPS in value else own
                 self._document(file, own, below, text)
             else:
                 says = f"items[{index}] of a {kind} is no object: kubectl refuses the list"
                 self._note(
-                    "KC302", "error", file, below.start_mark.line + 1, says, "write an object with apiVersion and kind, or remove it"
+                    "KC302",
+                    "error",
+                    file,
+                    below.start_mark.line + 1,
+                    says,
+                    "write an object with apiVersion and kind, or remove it",
                 )
 
     def _no_object(self, file: str, line: int, value: Obj, node: Any) -> None:
         if str(value.get("format")).startswith("kchaos-"):
             return  # reports and replays of earlier runs
         missing = [key for key in ("apiVersion", "kind") if value.get(key) in (None, "")]
-        if "services" in value and "kind" not in value and "apiVersion" not in value and isinstance(value["services"], dict):
+        if (
+            "services" in value
+            and "kind" not in value
+            and "apiVersion" not in value
+            and isinstance(value["services"], dict)
+        ):
             self._note(
-                "KC302", "info", file, line, "skipped: a Docker Compose file, not Kubernetes objects", "convert it with `kompose convert`"
+                "KC302",
+                "info",
+                file,
+                line,
+                "skipped: a Docker Compose file, not Kubernetes objects",
+                "convert it with `kompose convert`",
             )
         elif "resources" in value and len(missing) == 2 and isinstance(value["resources"], list):
             self._kustomizations.append(file)
-            self._note("KC302", "info", file, line, "skipped: a kustomization, not an object", "give its folder, and it is rendered")
+            self._note(
+                "KC302",
+                "info",
+                file,
+                line,
+                "skipped: a kustomization, not an object",
+                "give its folder, and it is rendered",
+            )
         elif len(missing) == 2 and "metadata" not in value and "spec" not in value:
             self._note("KC302", "info", file, line, "skipped: not a Kubernetes object (no apiVersion, no kind)")
-        elif missing == ["kind"] and (file.rpartition("/")[2] == "Chart.yaml" or ("name" in value and "version" in value)):
-            self._note("KC302", "info", file, line, "skipped: the Chart.yaml of a Helm chart", "give its folder, and it is rendered")
+        elif missing == ["kind"] and (
+            file.rpartition("/")[2] == "Chart.yaml" or ("name" in value and "version" in value)
+        ):
+            self._note(
+                "KC302",
+                "info",
+                file,
+                line,
+                "skipped: the Chart.yaml of a Helm chart",
+                "give its folder, and it is rendered",
+            )
         else:
             examples = {"apiVersion": "apiVersion: apps/v1", "kind": "kind: Deployment"}
             if missing:
@@ -255,7 +313,14 @@ class _Reading:
                 missing = [key for key in examples if not isinstance(value[key], str)]
                 says = f"{' and '.join(missing)} must be text"
                 line = line_of(node, missing[0])
-            self._note("KC302", "error", file, line, says, f"write for example `{' and '.join(examples[key] for key in missing)}`")
+            self._note(
+                "KC302",
+                "error",
+                file,
+                line,
+                says,
+                f"write for example `{' and '.join(examples[key] for key in missing)}`",
+            )
 
     # -- objects -------------------------------------------------------------------------------------------------------
 
@@ -287,7 +352,11 @@ class _Reading:
             found += wrong
         for one in found:
             at = line_of(node, one.path)
-            rest = ": kubectl apply refuses the object; kchaos goes on without the field" if one.unknown else f", so {label} can't be read"
+            rest = (
+                ": kubectl apply refuses the object; kchaos goes on without the field"
+                if one.unknown
+                else f", so {label} can't be read"
+            )
             says, hint = one.message, _discreet(one.path, kind, one.hint)
             if not one.unknown and _placeholder_at(text, at):
                 hint = "render the template first"
@@ -301,7 +370,13 @@ class _Reading:
         obj = without_null_items(obj)
         hook = str((get(obj, "metadata", "annotations", default={}) or {}).get("helm.sh/hook") or "")
         if hook and not any(part.strip() in INSTALL_HOOKS for part in hook.split(",")):
-            self._note("KC313", "info", file, line, f"{label} is a helm hook ({hook}) that `helm install` does not run: left out")
+            self._note(
+                "KC313",
+                "info",
+                file,
+                line,
+                f"{label} is a helm hook ({hook}) that `helm install` does not run: left out",
+            )
             return
         if self._space:
             obj = _placed(obj, self._space)
@@ -312,7 +387,9 @@ class _Reading:
         elif meta.get("namespace"):
             obj = drop(obj, "metadata", "namespace")
         if not meta.get("name") and not meta.get("generateName"):
-            self._note("KC302", "error", file, line_of(node, "metadata"), f"{kind} without a name", "write metadata.name")
+            self._note(
+                "KC302", "error", file, line_of(node, "metadata"), f"{kind} without a name", "write metadata.name"
+            )
             return
         self._images(file, obj, node)
         if not text.isascii():
@@ -320,7 +397,11 @@ class _Reading:
         self._add(Manifest(redact(obj), file, line, node, hook))
 
     def _no_metadata(self, file: str, line: int, obj: Obj, node: Any) -> None:
-        says = f"{obj['kind']} without metadata" if obj.get("metadata") is None else f"metadata of a {obj['kind']} must be a mapping"
+        says = (
+            f"{obj['kind']} without metadata"
+            if obj.get("metadata") is None
+            else f"metadata of a {obj['kind']} must be a mapping"
+        )
         at = line if obj.get("metadata") is None else line_of(node, "metadata")
         self._note("KC302", "error", file, at, says, "write metadata: with a name: below it")
 
@@ -330,15 +411,31 @@ class _Reading:
             if found := placeholder(image):
                 says = f"the image {found} is an unrendered template: the API server takes it, and no node can pull it"
                 self._note(
-                    "KC308", "error", file, line_of(node, path), says, "render it first: `helm template`, `envsubst`", self._ident(obj)
+                    "KC308",
+                    "error",
+                    file,
+                    line_of(node, path),
+                    says,
+                    "render it first: `helm template`, `envsubst`",
+                    self._ident(obj),
                 )
 
     def _odd_values(self, file: str, obj: Obj, node: Any, label: str) -> None:
         """Say which values hold a sign that nobody means: the API server takes them."""
         for path, sign in odd_values(obj.get("spec"), "spec"):
             image = path.endswith(".image")
-            says = f"{name_of(sign)} in {path}: {label} gets it as it stands" + (", and no node can pull the image" if image else "")
-            self._note("KC301", "error" if image else "warning", file, line_of(node, path), says, instead_of(sign), self._ident(obj))
+            says = f"{name_of(sign)} in {path}: {label} gets it as it stands" + (
+                ", and no node can pull the image" if image else ""
+            )
+            self._note(
+                "KC301",
+                "error" if image else "warning",
+                file,
+                line_of(node, path),
+                says,
+                instead_of(sign),
+                self._ident(obj),
+            )
 
     def _foreign(self, file: str, line: int, obj: Obj, node: Any) -> None:
         kind, api_version = obj["kind"], obj["apiVersion"]
@@ -360,7 +457,15 @@ class _Reading:
             near = closest(unicodedata.normalize("NFKC", kind).lower(), kinds, cutoff=0.7)
             hint = f"did you mean {kinds[near]}?" if near else "`kubectl api-resources` lists what exists"
         at = line_of(node, "kind" if known is None else "apiVersion")
-        self._note("KC303", "error", file, at, f"{api_version} has no kind {kind}: the API server refuses it", hint, self._ident(obj))
+        self._note(
+            "KC303",
+            "error",
+            file,
+            at,
+            f"{api_version} has no kind {kind}: the API server refuses it",
+            hint,
+            self._ident(obj),
+        )
 
     def _settled(self, one: Manifest) -> Manifest:
         """Return a custom resource with what is known of its pods."""
@@ -371,7 +476,11 @@ class _Reading:
             self._without.setdefault("what it deploys is among these files", []).append(one)
             pods = False
         elif not pods:
-            says = "simulated as the autoscaler that KEDA makes of it" if is_scaled_object(one.obj) else "no pods come of it: not modelled"
+            says = (
+                "simulated as the autoscaler that KEDA makes of it"
+                if is_scaled_object(one.obj)
+                else "no pods come of it: not modelled"
+            )
             self._without.setdefault(says, []).append(one)
         return one._replace(pods=pods)
 
@@ -421,13 +530,20 @@ def _placed(obj: Obj, space: str) -> Obj:
     obj = put(obj, space, "metadata", "name" if obj["kind"] == "Namespace" else "namespace")
     subjects = obj.get("subjects")
     if isinstance(subjects, list):
-        obj = {**obj, "subjects": [{**one, "namespace": space} if get(one, "kind") == "ServiceAccount" else one for one in subjects]}
+        obj = {
+            **obj,
+            "subjects": [
+                {**one, "namespace": space} if get(one, "kind") == "ServiceAccount" else one for one in subjects
+            ],
+        }
     return obj
 
 
 def _images_in(obj: Obj) -> Iterator[tuple[str, str]]:
     """Yield (path, image) of all containers of an object."""
-    base = {"Pod": ("spec",), "CronJob": ("spec", "jobTemplate", "spec", "template", "spec")}.get(obj["kind"], ("spec", "template", "spec"))
+    base = {"Pod": ("spec",), "CronJob": ("spec", "jobTemplate", "spec", "template", "spec")}.get(
+        obj["kind"], ("spec", "template", "spec")
+    )
     for group in ("initContainers", "containers"):
         found = get(obj, *base, group, default=())
         for index, container in enumerate(found if isinstance(found, list) else ()):
@@ -438,7 +554,11 @@ def _images_in(obj: Obj) -> Iterator[tuple[str, str]]:
 
 def _discreet(path: str, kind: str, hint: str) -> str:
     """Return a hint without the value, where that may be a secret."""
-    secret = path.startswith(("data", "stringData")) if kind == "Secret" else re.search(r"\.env\[\d+\]\.value$", path) is not None
+    secret = (
+        path.startswith(("data", "stringData"))
+        if kind == "Secret"
+        else re.search(r"\.env\[\d+\]\.value$", path) is not None
+    )
     return hint.partition(": ")[0] if secret else hint
 
 

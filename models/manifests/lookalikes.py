@@ -50,7 +50,13 @@ def instead_of(sign: str) -> str:
     if sign in NOTHING:
         return "remove it: it has no width, so type the word again"
     return "type " + (
-        "a plain -" if sign in DASHES else 'a plain "' if sign in DOUBLE else "a plain '" if sign in SINGLE else "a colon and a space"
+        "a plain -"
+        if sign in DASHES
+        else 'a plain "'
+        if sign in DOUBLE
+        else "a plain '"
+        if sign in SINGLE
+        else "a colon and a space"
     )
 
 
@@ -68,7 +74,11 @@ def in_row(row: str) -> Sign | None:
         where = f"before `{behind[1]}`"
     else:
         where = (
-            "in the indentation" if not before.strip(" \t-") else f"in `{re.sub(r'^[ -]*', '', before)[-30:]}`" if sign in NOTHING else ""
+            "in the indentation"
+            if not before.strip(" \t-")
+            else f"in `{re.sub(r'^[ -]*', '', before)[-30:]}`"
+            if sign in NOTHING
+            else ""
         )
     return Sign(f"{name_of(sign)} {where}".rstrip(), instead_of(sign))
 

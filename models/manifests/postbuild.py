@@ -46,7 +46,9 @@ def post_builds(texts: Iterable[tuple[str, bytes]]) -> list[PostBuild]:
         return []
     wanted = {str(get(one, "name")) for each in found for one in _sources(each)}
     named = (
-        [one for _, data in texts if b"ConfigMap" in data for one in _documents(data) if one.get("kind") == "ConfigMap"] if wanted else []
+        [one for _, data in texts if b"ConfigMap" in data for one in _documents(data) if one.get("kind") == "ConfigMap"]
+        if wanted
+        else []
     )
     maps = {str(get(one, "metadata", "name")): _map(one.get("data")) for one in named}
     builds = [PostBuild(tuple(folders(one)), _values(one, maps)) for one in found]

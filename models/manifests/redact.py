@@ -47,7 +47,8 @@ def redact(obj: Obj) -> Obj:
         return out
     if obj.get("kind") == "ConfigMap" and isinstance(obj.get("data"), dict):
         data = {
-            key: hashed(value) if isinstance(value, str) and _SECRET_NAME.search(str(key)) else value for key, value in obj["data"].items()
+            key: hashed(value) if isinstance(value, str) and _SECRET_NAME.search(str(key)) else value
+            for key, value in obj["data"].items()
         }
         obj = {**obj, "data": data}
     found: Obj = _env(obj)

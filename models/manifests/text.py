@@ -10,9 +10,12 @@ import re
 from typing import NamedTuple
 
 _MARKS = (
-    (codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"),  # before those that they begin with
-    (codecs.BOM_UTF16_LE, "utf-16"), (codecs.BOM_UTF16_BE, "utf-16"),
-)  # fmt: skip
+    (codecs.BOM_UTF8, "utf-8"),
+    (codecs.BOM_UTF32_LE, "utf-32"),
+    (codecs.BOM_UTF32_BE, "utf-32"),  # before those that they begin with
+    (codecs.BOM_UTF16_LE, "utf-16"),
+    (codecs.BOM_UTF16_BE, "utf-16"),
+)
 _ZEROS: dict[tuple[int, ...], str] = {
     (0, 1, 1, 1): "utf-32-le",
     (1, 1, 1, 0): "utf-32-be",
@@ -29,7 +32,8 @@ _MESSAGE = re.compile(
 )
 """A line that helm, kubectl and their like write beside the manifests."""
 _STRAY_LINE = re.compile(
-    r"^(?:(?:WARNING|Warning): \S.*|\w+\.go:\d+: .*|[IWEF]\d{4} \d\d:\d\d:\d\d.*|Error from server.*|level=\w+ .*|time=\".*)$", re.MULTILINE
+    r"^(?:(?:WARNING|Warning): \S.*|\w+\.go:\d+: .*|[IWEF]\d{4} \d\d:\d\d:\d\d.*|Error from server.*|level=\w+ .*|time=\".*)$",
+    re.MULTILINE,
 )
 """What these tools write to standard error, wherever it falls between the lines of the output; no object has such a key."""
 _BEGIN = re.compile(r"^(?:---|apiVersion|kind|metadata|items|[\"']?apiVersion|[{\[%])", re.MULTILINE)
@@ -127,7 +131,9 @@ def _release(text: str) -> tuple[str, Remark] | None:
     out = blank(out, manifest.start(), manifest.end())
     if "NOTES" in heads and heads["NOTES"].start() > manifest.start():
         out = blank(out, heads["NOTES"].start(), len(out))
-    return out, Remark(line, "info", "the output of `helm install --dry-run`: what stands below HOOKS and MANIFEST is read")
+    return out, Remark(
+        line, "info", "the output of `helm install --dry-run`: what stands below HOOKS and MANIFEST is read"
+    )
 
 
 def _fences(text: str) -> tuple[str, Remark] | None:
@@ -157,7 +163,11 @@ def _messages(text: str) -> tuple[str, Remark] | None:
     begin = _BEGIN.search(text)
     if begin is None or begin.start() == 0:
         return None
-    above = [(number, row) for number, row in enumerate(text[: begin.start()].split("\n"), 1) if row.strip() and row.lstrip()[0] != "#"]
+    above = [
+        (number, row)
+        for number, row in enumerate(text[: begin.start()].split("\n"), 1)
+        if row.strip() and row.lstrip()[0] != "#"
+    ]
     lines, told = [number for number, _ in above], [_MESSAGE.match(row) is not None for _, row in above]
     if not (any(told) if begin[0] == "---" else told and all(told)):
         return None

@@ -32,7 +32,9 @@ _INT = re.compile(r"[-+]?(0[bB][01_]+|0[xX][0-9a-fA-F_]+|0[oO][0-7_]+|0[0-7_]*|[
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?$")
 _PATH = re.compile(r'\["[^"]*"\]|\[\d+\]|[^.\[\]]+')
 _LONG_LEAD = re.compile(f"^[-? ]{{{MAX_DEPTH}}}", re.MULTILINE)
-_SURROGATES = re.compile(r"\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})|\\u[dD][89a-fA-F][0-9a-fA-F]{2}|\\.")
+_SURROGATES = re.compile(
+    r"\\u([dD][89abAB][0-9a-fA-F]{2})\\u([dD][c-fC-F][0-9a-fA-F]{2})|\\u[dD][89a-fA-F][0-9a-fA-F]{2}|\\."
+)
 _MARK = re.compile(r"^(?:---|\.\.\.)(?=\s|$)", re.MULTILINE)
 _NO_CONTENT = re.compile(r"(?:[ \t]*(?:[#%][^\r\n]*)?\r?\n)*")
 _STANDARD = "tag:yaml.org,2002:"
@@ -103,7 +105,9 @@ def _without(text: str, read: int, place: int) -> str:
     """Return a text without what was read and without the broken document; empty if nothing follows."""
     marks = [found.span() for found in _MARK.finditer(text, read)]
     begin = behind = read
-    while marks and (marks[0][0] <= place or (not place and _NO_CONTENT.fullmatch(text, behind, marks[0][0]))):  # the document's own
+    while marks and (
+        marks[0][0] <= place or (not place and _NO_CONTENT.fullmatch(text, behind, marks[0][0]))
+    ):  # the document's own
         begin = marks[0][0] if place else read
         behind = marks.pop(0)[1]
     end = marks[0][0] if marks else len(text)
@@ -126,9 +130,14 @@ def _read(text: str) -> Iterator[Document | Problem | _Broken]:
             if value is not None:
                 yield Document(value, node.start_mark.line + 1, node)
     except _Refused as refused:
-        yield _Broken(refused.problem if not refused.key else _template(text, refused.problem.line) or refused.problem, refused.place)
+        yield _Broken(
+            refused.problem if not refused.key else _template(text, refused.problem.line) or refused.problem,
+            refused.place,
+        )
     except yaml.reader.ReaderError as error:
-        place = max(0, text.find(chr(error.character))) if isinstance(error.character, int) else 0  # its position counts bytes
+        place = (
+            max(0, text.find(chr(error.character))) if isinstance(error.character, int) else 0
+        )  # its position counts bytes
         says = "a control character", "remove it, or write it as an escape between double quotes"
         yield _Broken(Problem(text.count("\n", 0, place) + 1, *says), place)
     except yaml.YAMLError as error:
@@ -259,7 +268,11 @@ class _Builder:
             value, size = self._mapping(node)
         self._open.discard(ident)
         if size > MAX_NODES:
-            raise _Refused(line, f"aliases blow this up to more than {MAX_NODES:,} values", "write the values out, or drop the aliases")
+            raise _Refused(
+                line,
+                f"aliases blow this up to more than {MAX_NODES:,} values",
+                "write the values out, or drop the aliases",
+            )
         self._done[ident] = (value, size)
         return value, size
 
@@ -270,14 +283,20 @@ class _Builder:
         for key_node, value_node in node.value:
             line = key_node.start_mark.line + 1
             if not isinstance(key_node, yaml.ScalarNode):
-                raise _Refused(line, "a mapping or list as a key", "write a plain key; a text with { or [ needs quotes", key=True)
+                raise _Refused(
+                    line, "a mapping or list as a key", "write a plain key; a text with { or [ needs quotes", key=True
+                )
             if key_node.tag == _STANDARD + "merge":
                 sources = value_node.value if isinstance(value_node, yaml.SequenceNode) else [value_node]
                 for source in reversed(sources):
                     below, count = self._build(source)
                     size += count
                     if not isinstance(below, dict):
-                        raise _Refused(line, "`<<` takes a mapping, or a list of mappings", "write an alias of a mapping: `<<: *name`")
+                        raise _Refused(
+                            line,
+                            "`<<` takes a mapping, or a list of mappings",
+                            "write an alias of a mapping: `<<: *name`",
+                        )
                     self._override({key: out[key] for key in lines}, below, line)
                     out.update(below)
                 continue
@@ -321,7 +340,11 @@ def scalar(node: Any) -> Any:
     if node.style or tag not in _KNOWN:
         return text  # quoted, a block, or an unknown tag
     value = plain(text)
-    if tag == _STANDARD + "str" and not isinstance(value, str) and node.end_mark.index - node.start_mark.index > len(text):
+    if (
+        tag == _STANDARD + "str"
+        and not isinstance(value, str)
+        and node.end_mark.index - node.start_mark.index > len(text)
+    ):
         return text  # an explicit !!str
     return value
 
@@ -368,7 +391,9 @@ def _template(text: str, line: int) -> Problem | None:
         return None
     shown = found[0] if found[0].endswith("}}") else found[0].rstrip("\"'`") + "…"
     return Problem(
-        line, f"an unrendered template: {shown[:80]}", "render it first: give the chart's folder, or the output of `helm template`"
+        line,
+        f"an unrendered template: {shown[:80]}",
+        "render it first: give the chart's folder, or the output of `helm template`",
     )
 
 
@@ -415,7 +440,9 @@ def _explain(error: yaml.YAMLError, text: str) -> Problem:
             return Problem(line, "a ] or } where none is open", "remove it, or write what opens it")
         where = "" if begin == line else f", before line {line}"
         return Problem(
-            begin, f"a {what} that is not closed, or a comma that is missing", f"write {'}' if what == '{' else ']'} at its end{where}"
+            begin,
+            f"a {what} that is not closed, or a comma that is missing",
+            f"write {'}' if what == '{' else ']'} at its end{where}",
         )
     if opened is not None and "quoted scalar" in context:
         return Problem(
@@ -426,7 +453,11 @@ def _explain(error: yaml.YAMLError, text: str) -> Problem:
     if "undefined alias" in said:
         return Problem(line, f"`*` begins an alias, and nothing has that name before it{at}", "put the value in quotes")
     if "cannot start any token" in said:
-        return Problem(line, f"a value begins with a character that it can't begin with, such as @, ` or %{at}", "put the value in quotes")
+        return Problem(
+            line,
+            f"a value begins with a character that it can't begin with, such as @, ` or %{at}",
+            "put the value in quotes",
+        )
     if "expected whitespace or line break" in said:
         return Problem(line, f"`!` begins a tag, which is not what is meant{at}", "put the value in quotes")
     if "mapping values are not allowed" in said:
@@ -434,6 +465,9 @@ def _explain(error: yaml.YAMLError, text: str) -> Problem:
     if "did not find expected key" in said or "did not find expected '-' indicator" in said or "block" in said:
         return Problem(line, f"the indentation does not fit{at}", "align it with the lines above it")
     if "{{" in text:
-        near = next((n for n in (*range(line, 0, -1), *range(line, len(rows) + 1)) if n <= len(rows) and "{{" in rows[n - 1]), line)
+        near = next(
+            (n for n in (*range(line, 0, -1), *range(line, len(rows) + 1)) if n <= len(rows) and "{{" in rows[n - 1]),
+            line,
+        )
         return _template(text, near) or Problem(near, "unrendered {{ … }} in the file", "render it first with helm")
     return Problem(line, f"not YAML: {said}{at}", "check this line and the one before it")

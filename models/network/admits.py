@@ -42,10 +42,12 @@ def kinds_of(spec: Obj) -> tuple[str, ...]:
 def binding(policies: Iterable[Obj], pod: Subject, direction: str) -> list[Obj]:
     """Return the policies that select a pod for Ingress or Egress."""
     return [
-        one for one in policies
-        if one["metadata"].get("namespace", "") == pod.namespace and direction in kinds_of(one["spec"])
+        one
+        for one in policies
+        if one["metadata"].get("namespace", "") == pod.namespace
+        and direction in kinds_of(one["spec"])
         and compile_selector(one["spec"].get("podSelector") or {})(pod.labels)
-    ]  # fmt: skip
+    ]
 
 
 def fits(rule: Obj, port: Port) -> bool:
@@ -90,10 +92,17 @@ def blocks(policies: list[Obj], client: Subject, server: Subject, ports: Iterabl
     wanted = list(ports)
     for direction, side, bound, other in sides:
         mine = binding(policies, bound, direction)
-        through = [port for port in wanted if not mine or any(
-            fits(rule, port) and (not rule.get(side) or any(may_be(peer, other, bound.namespace, spaces) for peer in rule[side]))
-            for one in mine for rule in one["spec"].get(direction.lower()) or ()
-        )]  # fmt: skip
+        through = [
+            port
+            for port in wanted
+            if not mine
+            or any(
+                fits(rule, port)
+                and (not rule.get(side) or any(may_be(peer, other, bound.namespace, spaces) for peer in rule[side]))
+                for one in mine
+                for rule in one["spec"].get(direction.lower()) or ()
+            )
+        ]
         if through:
             wanted = through  # the same port must be let out
         else:
@@ -125,7 +134,9 @@ def looks_up(policies: Iterable[Obj], client: Subject, spaces: Spaces = MappingP
     bound = binding(policies, client, "Egress")
     for one in bound:
         for rule in one["spec"].get("egress") or ():
-            if for_dns(rule) and (not rule.get("to") or any(_may_serve_dns(peer, client, spaces) for peer in rule["to"])):
+            if for_dns(rule) and (
+                not rule.get("to") or any(_may_serve_dns(peer, client, spaces) for peer in rule["to"])
+            ):
                 return []
     return bound
 
@@ -141,7 +152,9 @@ def _may_serve_dns(peer: Obj, client: Subject, spaces: Spaces) -> bool:
     if "namespaceSelector" not in peer:
         return client.namespace == DNS_SPACE
     name = str((peer["namespaceSelector"].get("matchLabels") or {}).get(NAME, DNS_SPACE))
-    return missing(peer["namespaceSelector"], spaces) is None and (name == DNS_SPACE or "dns" in name)  # OpenShift: openshift-dns
+    return missing(peer["namespaceSelector"], spaces) is None and (
+        name == DNS_SPACE or "dns" in name
+    )  # OpenShift: openshift-dns
 
 
 def missing(selector: Obj, spaces: Spaces) -> tuple[str, str] | None:
@@ -150,7 +163,11 @@ def missing(selector: Obj, spaces: Spaces) -> tuple[str, str] | None:
     People write a namespace's name so (``name: kube-system``, as old tutorials do), or a label of its pods.
     """
     wanted = [(key, [value]) for key, value in (selector.get("matchLabels") or {}).items()]
-    wanted += [(one["key"], one.get("values") or []) for one in selector.get("matchExpressions") or () if one["operator"] == "In"]
+    wanted += [
+        (one["key"], one.get("values") or [])
+        for one in selector.get("matchExpressions") or ()
+        if one["operator"] == "In"
+    ]
     for key, values in wanted:
         theirs = [labels.get(key) for labels in spaces.values()]
         if key == NAME or not values or any(value in theirs for value in values):
@@ -198,6 +215,7 @@ def named_ports(spec: Obj, ports: Iterable[tuple[str, int]]) -> list[Port]:
     """Return ports with the names that containers give them."""
     names = {
         ((one.get("protocol") or "TCP").upper(), one.get("containerPort")): str(one.get("name") or "")
-        for container in spec.get("containers") or () for one in container.get("ports") or ()
-    }  # fmt: skip
+        for container in spec.get("containers") or ()
+        for one in container.get("ports") or ()
+    }
     return [Port(protocol.upper(), number, names.get((protocol.upper(), number), "")) for protocol, number in ports]

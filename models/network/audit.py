@@ -40,7 +40,11 @@ def audit(network: NodeNetwork, store: Store, tables: Mapping[str, Mapping[str, 
 def _whole(network: NodeNetwork, store: Store, tables: Mapping[str, Mapping[str, Table]]) -> Fabric:
     """Return the network with Service rules, and with those pods that are there."""
     base = network.fabric()
-    pods = [pod for pod in store.table("pods").values() if (pod.get("status") or {}).get("podIP") and not pod["spec"].get("hostNetwork")]
+    pods = [
+        pod
+        for pod in store.table("pods").values()
+        if (pod.get("status") or {}).get("podIP") and not pod["spec"].get("hostNetwork")
+    ]
     bound = compile_policies(store.table("networkpolicies").values(), pods, store.table("namespaces").values())
     nodes = {}
     for name, node in base.nodes.items():
@@ -64,10 +68,20 @@ def _ring(network: NodeNetwork, fabric: Fabric) -> Marks:
         peer = next(iter(target.ports))
         bare = fabric._replace(nodes={key: one._replace(policies={}) for key, one in fabric.nodes.items()})
         found = probe(bare, client, "tcp", f"{text_of(peer)}:1")[0]
-        yield "packet", {
-            "path": "pod", "client": client.name, "address": text_of(address), "node": name, "to": text_of(peer), "target": target.name,
-            "verdict": found.verdict, "source": found.source, "reason": found.reason,
-        }  # fmt: skip
+        yield (
+            "packet",
+            {
+                "path": "pod",
+                "client": client.name,
+                "address": text_of(address),
+                "node": name,
+                "to": text_of(peer),
+                "target": target.name,
+                "verdict": found.verdict,
+                "source": found.source,
+                "reason": found.reason,
+            },
+        )
 
 
 def _node_ports(store: Store, fabric: Fabric) -> Marks:
@@ -79,13 +93,23 @@ def _node_ports(store: Store, fabric: Fabric) -> Marks:
             if not port.node_port:
                 continue
             for name, node in bare.nodes.items():
-                found = probe(bare, Client("outside", USER.name), port.protocol, f"{text_of(node.address)}:{port.node_port}")
+                found = probe(
+                    bare, Client("outside", USER.name), port.protocol, f"{text_of(node.address)}:{port.node_port}"
+                )
                 by = sorted({one.by for one in found if one.verdict == "answered"})
-                yield "packet", {
-                    "path": "node port", "service": key, "node": name, "local": port.external_local, "by": by,
-                    "nodes": sorted({homes.get(one, "") for one in by}), "sources": sorted({one.source for one in found if one.source}),
-                    "address": text_of(USER.address),
-                }  # fmt: skip
+                yield (
+                    "packet",
+                    {
+                        "path": "node port",
+                        "service": key,
+                        "node": name,
+                        "local": port.external_local,
+                        "by": by,
+                        "nodes": sorted({homes.get(one, "") for one in by}),
+                        "sources": sorted({one.source for one in found if one.source}),
+                        "address": text_of(USER.address),
+                    },
+                )
 
 
 def _policies(store: Store, fabric: Fabric) -> Marks:
@@ -100,11 +124,21 @@ def _policies(store: Store, fabric: Fabric) -> Marks:
                 continue
             for port in ports or [{"containerPort": 1}]:
                 proto = port.get("protocol", "TCP")
-                found = probe(fabric, Client("pod", client, home, source), proto, f"{text_of(at)}:{port['containerPort']}")[0]
-                yield "packet", {
-                    "path": "policy", "client": client, "to": pod, "protocol": proto, "port": int(port["containerPort"]),
-                    "forbidden": "NetworkPolicy" in found.reason, "verdict": found.verdict,
-                }  # fmt: skip
+                found = probe(
+                    fabric, Client("pod", client, home, source), proto, f"{text_of(at)}:{port['containerPort']}"
+                )[0]
+                yield (
+                    "packet",
+                    {
+                        "path": "policy",
+                        "client": client,
+                        "to": pod,
+                        "protocol": proto,
+                        "port": int(port["containerPort"]),
+                        "forbidden": "NetworkPolicy" in found.reason,
+                        "verdict": found.verdict,
+                    },
+                )
 
 
 def _names(store: Store) -> Marks:

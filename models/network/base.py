@@ -26,12 +26,20 @@ def _filter(mark: str, localhost: bool) -> Table:
     forward = comment("kubernetes forwarding rules")
     known = Match("ctstate", False, "RELATED,ESTABLISHED")
     local = Rule(
-        "DROP", src=net("127.0.0.0/8"), not_src=True, dst=net("127.0.0.0/8"),
+        "DROP",
+        src=net("127.0.0.0/8"),
+        not_src=True,
+        dst=net("127.0.0.0/8"),
         matches=(comment("block incoming localnet connections"), Match("ctstate", True, "RELATED,ESTABLISHED,DNAT")),
-    )  # fmt: skip
+    )
     invalid = (Match("ctstate", False, "INVALID"), Match("nfacct", False, "ct_state_invalid_dropped_pkts"))
     chains: dict[str, Chain] = {
-        "INPUT": (block, wall, Rule("KUBE-NODEPORTS", matches=(comment("kubernetes health check service ports"),)), external),
+        "INPUT": (
+            block,
+            wall,
+            Rule("KUBE-NODEPORTS", matches=(comment("kubernetes health check service ports"),)),
+            external,
+        ),
         "FORWARD": (wall, Rule("KUBE-FORWARD", matches=(forward,)), services, external),
         "OUTPUT": (block, wall, services),
         "KUBE-EXTERNAL-SERVICES": (),
@@ -41,8 +49,11 @@ def _filter(mark: str, localhost: bool) -> Table:
             Rule(ACCEPT, matches=(forward, Match("mark", False, f"{mark}/{mark}"))),
             Rule(ACCEPT, matches=(comment("kubernetes forwarding conntrack rule"), known)),
         ),
-        "KUBE-NODEPORTS": (), "KUBE-PROXY-CANARY": (), "KUBE-PROXY-FIREWALL": (), "KUBE-SERVICES": (),
-    }  # fmt: skip
+        "KUBE-NODEPORTS": (),
+        "KUBE-PROXY-CANARY": (),
+        "KUBE-PROXY-FIREWALL": (),
+        "KUBE-SERVICES": (),
+    }
     return Table(chains, {"INPUT": ACCEPT, "FORWARD": ACCEPT, "OUTPUT": ACCEPT})
 
 
@@ -50,7 +61,9 @@ def frame(mark: str = "0x4000", localhost: bool = True) -> dict[str, Table]:
     """Return the tables of a node without any Service."""
     portals = (Rule("KUBE-SERVICES", matches=(_PORTALS,)),)
     nat: dict[str, Chain] = {
-        "PREROUTING": portals, "INPUT": (), "OUTPUT": portals,
+        "PREROUTING": portals,
+        "INPUT": (),
+        "OUTPUT": portals,
         "POSTROUTING": (Rule("KUBE-POSTROUTING", matches=(comment("kubernetes postrouting rules"),)),),
         MARK_MASQ: (Rule("MARK", f"{mark}/{mark}"),),
         "KUBE-NODEPORTS": (),
@@ -59,8 +72,9 @@ def frame(mark: str = "0x4000", localhost: bool = True) -> dict[str, Table]:
             Rule("MARK", f"{mark}/0x0"),
             Rule("MASQUERADE", "--random-fully", matches=(comment("kubernetes service traffic requiring SNAT"),)),
         ),
-        "KUBE-PROXY-CANARY": (), "KUBE-SERVICES": (),
-    }  # fmt: skip
+        "KUBE-PROXY-CANARY": (),
+        "KUBE-SERVICES": (),
+    }
     hooks = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
     mangle: dict[str, Chain] = {**dict.fromkeys(hooks, ()), "KUBE-PROXY-CANARY": ()}
     return {
@@ -82,5 +96,9 @@ def with_masquerade(tables: dict[str, Table], network: str, subnet: str, mark: s
         Rule("MASQUERADE", "--random-fully", src=pods, not_src=True, dst=pods),
     )
     nat = tables["nat"]
-    chains = {**nat.chains, "FLANNEL-POSTRTG": chain, "POSTROUTING": (*nat.chains["POSTROUTING"], Rule("FLANNEL-POSTRTG"))}
+    chains = {
+        **nat.chains,
+        "FLANNEL-POSTRTG": chain,
+        "POSTROUTING": (*nat.chains["POSTROUTING"], Rule("FLANNEL-POSTRTG")),
+    }
     return {**tables, "nat": Table(chains, nat.policy)}

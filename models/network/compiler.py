@@ -17,7 +17,15 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.network.addresses import net, number
 from kchaos.models.network.base import FILTER, MARK_MASQ, NODE_PORTS_NOTE, frame
 from kchaos.models.network.rules import Chain, Match, Rule, Table, comment, dport, random
-from kchaos.models.network.services import SERVICE, Categories, Endpoint, ServicePort, categorize, endpoints_of, service_ports
+from kchaos.models.network.services import (
+    SERVICE,
+    Categories,
+    Endpoint,
+    ServicePort,
+    categorize,
+    endpoints_of,
+    service_ports,
+)
 
 UNREACHABLE = "icmp-port-unreachable"
 LAST = "KUBE-SERVICES, last"
@@ -87,7 +95,9 @@ def fragment(port: ServicePort, categories: Categories, options: Options) -> Fra
     chains: dict[str, Chain] = {}
     kind = ("DROP", "", "has no local endpoints") if categories.any else ("REJECT", UNREACHABLE, "has no endpoints")
 
-    def at(table: str, chain: str, address: str, number: int, text: str, target: str, option: str = "", *more: Match) -> None:
+    def at(
+        table: str, chain: str, address: str, number: int, text: str, target: str, option: str = "", *more: Match
+    ) -> None:
         where = net(_host(address)) if address else None
         matches = (comment(f"{port.label} {text}".strip()), *more, dport(port.protocol, number))
         shared.append((table, chain, Rule(target, option, dst=where, proto=port.protocol, matches=matches)))
@@ -117,9 +127,16 @@ def fragment(port: ServicePort, categories: Categories, options: Options) -> Fra
         if categories.any:
             if options.localhost_node_ports and options.family == 4:
                 rule = Rule(
-                    names["EXT"], "", dst=net("127.0.0.0/8"), proto=port.protocol,
-                    matches=(comment(port.label), dport(port.protocol, port.node_port), Match("nfacct", False, "localhost_nps_accepted_pkts")),
-                )  # fmt: skip
+                    names["EXT"],
+                    "",
+                    dst=net("127.0.0.0/8"),
+                    proto=port.protocol,
+                    matches=(
+                        comment(port.label),
+                        dport(port.protocol, port.node_port),
+                        Match("nfacct", False, "localhost_nps_accepted_pkts"),
+                    ),
+                )
                 shared.append(("nat", "KUBE-NODEPORTS", rule))
             at("nat", "KUBE-NODEPORTS", "", port.node_port, "", names["EXT"])
         if not outer:
@@ -128,10 +145,25 @@ def fragment(port: ServicePort, categories: Categories, options: Options) -> Fra
                 table, chain, rule = shared[-1]
                 shared[-1] = (table, chain, rule._replace(dst=net("127.0.0.0/8"), not_dst=True))
     if port.health_port:
-        shared.append((FILTER, "KUBE-NODEPORTS", Rule(
-            "ACCEPT", "", proto="tcp", matches=(comment(f"{port.namespace}/{port.name} health check node port" if not port.port_name
-            else f"{port.label} health check node port"), dport("tcp", port.health_port)),
-        )))  # fmt: skip
+        shared.append(
+            (
+                FILTER,
+                "KUBE-NODEPORTS",
+                Rule(
+                    "ACCEPT",
+                    "",
+                    proto="tcp",
+                    matches=(
+                        comment(
+                            f"{port.namespace}/{port.name} health check node port"
+                            if not port.port_name
+                            else f"{port.label} health check node port"
+                        ),
+                        dport("tcp", port.health_port),
+                    ),
+                ),
+            )
+        )
     if options.mode == "nftables":
         shared.append((FILTER, LAST, Rule("REJECT", UNREACHABLE, dst=net(_host(port.cluster_ip)))))
     if categories.any:
@@ -140,7 +172,12 @@ def fragment(port: ServicePort, categories: Categories, options: Options) -> Fra
 
 
 def _own_chains(
-    port: ServicePort, categories: Categories, options: Options, names: Mapping[str, str], chains: dict[str, Chain], walled: bool
+    port: ServicePort,
+    categories: Categories,
+    options: Options,
+    names: Mapping[str, str],
+    chains: dict[str, Chain],
+    walled: bool,
 ) -> None:
     inner = categories.local if port.internal_local else categories.cluster
     outer = categories.local if port.external_local else categories.cluster
@@ -162,7 +199,12 @@ def _own_chains(
         remember = (Match("recent-set", False, chain),) if port.affinity_s else ()
         chains[chain] = (
             Rule(MARK_MASQ, src=net(_host(endpoint.address)), matches=(comment(port.label),)),
-            Rule("DNAT", endpoint.key, proto=port.protocol, matches=(comment(port.label), *remember, Match("dport", False, port.protocol))),
+            Rule(
+                "DNAT",
+                endpoint.key,
+                proto=port.protocol,
+                matches=(comment(port.label), *remember, Match("dport", False, port.protocol)),
+            ),
         )
 
 
@@ -198,7 +240,10 @@ def _spread(port: ServicePort, endpoints: tuple[Endpoint, ...]) -> list[Rule]:
     out: list[Rule] = []
     notes = [(comment(f"{port.label} -> {one.key}"), chain_name("SEP", port, one)) for one in endpoints]
     if port.affinity_s:
-        out.extend(Rule(chain, matches=(note, Match("recent-check", False, chain, str(port.affinity_s)))) for note, chain in notes)
+        out.extend(
+            Rule(chain, matches=(note, Match("recent-check", False, chain, str(port.affinity_s))))
+            for note, chain in notes
+        )
     left = len(endpoints)
     for note, chain in notes:
         out.append(Rule(chain, matches=(note, random(1 / left)) if left > 1 else (note,)))
@@ -240,7 +285,8 @@ def assemble(parts: Iterable[Fragment], options: Options) -> dict[str, Table]:
     to_node_ports = [Rule("KUBE-NODEPORTS", matches=local, **home)]
     if options.node_port_addresses:
         to_node_ports = [
-            Rule("KUBE-NODEPORTS", dst=net(_host(one)), matches=(comment(NODE_PORTS_NOTE),)) for one in options.node_port_addresses
+            Rule("KUBE-NODEPORTS", dst=net(_host(one)), matches=(comment(NODE_PORTS_NOTE),))
+            for one in options.node_port_addresses
         ]
     if options.mode == "nftables":
         to_node_ports = [one._replace(dst=net("127.0.0.0/8"), not_dst=True) for one in to_node_ports]

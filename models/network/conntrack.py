@@ -26,7 +26,9 @@ class Flow(NamedTuple):
     reply_sport: int
 
 
-def stale(flow: Flow, ports: Iterable[tuple[ServicePort, tuple[Endpoint, ...]]], node_addresses: frozenset[str]) -> bool:
+def stale(
+    flow: Flow, ports: Iterable[tuple[ServicePort, tuple[Endpoint, ...]]], node_addresses: frozenset[str]
+) -> bool:
     """Tell whether a flow is deleted."""
     if flow.proto != "udp":
         return False
@@ -43,7 +45,9 @@ def stale(flow: Flow, ports: Iterable[tuple[ServicePort, tuple[Endpoint, ...]]],
 
 
 def after_sync(
-    flows: Iterable[Flow], ports: Iterable[tuple[ServicePort, tuple[Endpoint, ...]]], node_addresses: frozenset[str] = frozenset()
+    flows: Iterable[Flow],
+    ports: Iterable[tuple[ServicePort, tuple[Endpoint, ...]]],
+    node_addresses: frozenset[str] = frozenset(),
 ) -> list[Flow]:
     """Return the flows that are left."""
     known = list(ports)

@@ -95,7 +95,11 @@ class _Lookup:
             records = [self._soa()]
         elif kind == "CNAME":
             found = self._find(lower)
-            records = None if found is None else [self._record(name, kind, _dot(one.host)) for one in found if _sort(one.host) == kind][:1]
+            records = (
+                None
+                if found is None
+                else [self._record(name, kind, _dot(one.host)) for one in found if _sort(one.host) == kind][:1]
+            )
         elif kind == "PTR":
             records = self._reverse(name)
         elif kind in ("SRV", "MX"):
@@ -116,7 +120,9 @@ class _Lookup:
 
     def _soa(self) -> Record:
         ttl = self._server.ttl
-        return Record(self._zone, ttl, "SOA", f"ns.dns.{self._zone} hostmaster.{self._zone} SERIAL 7200 1800 86400 {ttl}")
+        return Record(
+            self._zone, ttl, "SOA", f"ns.dns.{self._zone} hostmaster.{self._zone} SERIAL 7200 1800 86400 {ttl}"
+        )
 
     # -- A, AAAA -------------------------------------------------------------------------------------------------------
 
@@ -200,7 +206,11 @@ class _Lookup:
         if self._server.ignore_empty and not service.headless and not service.external_name and not service.addresses:
             return None
         if service.external_name:
-            return None if endpoint or port or _sort(service.external_name) != "CNAME" else [_Found(service.external_name, 0, name)]
+            return (
+                None
+                if endpoint or port or _sort(service.external_name) != "CNAME"
+                else [_Found(service.external_name, 0, name)]
+            )
         out: list[_Found] = []
         if service.headless or endpoint:
             for one in service.addresses:
@@ -234,8 +244,10 @@ class _Lookup:
                 return [self._record(name, "PTR", f"{service.name}.{service.namespace}.svc.{primary}")]
         out = {
             self._record(name, "PTR", f"{self._host_of(one)}.{service.name}.{service.namespace}.svc.{primary}"): None
-            for service in shown for one in service.addresses if one.address == address
-        }  # fmt: skip
+            for service in shown
+            for one in service.addresses
+            if one.address == address
+        }
         return list(out) or None
 
 
@@ -253,9 +265,17 @@ def _sort(host: str) -> str:
     if ":" in host:
         groups = host.split(":")
         plain = all(len(one) <= 4 and all(c in "0123456789abcdef" for c in one.lower()) for one in groups)
-        return "AAAA" if plain and (len(groups) == 8 or ("::" in host and len(groups) <= 8 and host.count("::") == 1)) else "CNAME"
+        return (
+            "AAAA"
+            if plain and (len(groups) == 8 or ("::" in host and len(groups) <= 8 and host.count("::") == 1))
+            else "CNAME"
+        )
     parts = host.split(".")
-    return "A" if len(parts) == 4 and all(one.isdigit() and int(one) < 256 and str(int(one)) == one for one in parts) else "CNAME"
+    return (
+        "A"
+        if len(parts) == 4 and all(one.isdigit() and int(one) < 256 and str(int(one)) == one for one in parts)
+        else "CNAME"
+    )
 
 
 def _reversed(name: str) -> str:

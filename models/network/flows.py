@@ -29,7 +29,9 @@ class Held(NamedTuple):
 Flows = Mapping[Backend, Held]
 
 
-def follow(before: Flows, spread: Sequence[tuple[float, Backend]], stays: Callable[[Backend, Held], Held | None]) -> dict[Backend, Held]:
+def follow(
+    before: Flows, spread: Sequence[tuple[float, Backend]], stays: Callable[[Backend, Held], Held | None]
+) -> dict[Backend, Held]:
     """Return the flows after a change: those that stay, and the others begun anew by the rules (nowhere, if those lead nowhere)."""
     out: dict[Backend, Held] = {}
     for backend, held in before.items():
@@ -46,7 +48,11 @@ def follow(before: Flows, spread: Sequence[tuple[float, Backend]], stays: Callab
 
 def udp(before: Flows, entry: Entry) -> dict[Backend, Held]:
     """Follow a node's rules: conntrack loses the entries of endpoints that serve no more, if any serves."""
-    return follow(before, entry.spread, lambda backend, held: held if not entry.serving or backend.address in entry.serving else None)
+    return follow(
+        before,
+        entry.spread,
+        lambda backend, held: held if not entry.serving or backend.address in entry.serving else None,
+    )
 
 
 def tcp(before: Flows, entry: Entry, why: Why, now_s: float) -> dict[Backend, Held]:

@@ -138,7 +138,9 @@ def arrive(trip: Trip, name: str, interface: str) -> Iterator[Arrival]:
         else:
             stopped = _filtered(one, node, "FORWARD", changed, mark, interface)
             if stopped is not None:
-                yield stopped._replace(track=(*one.track, Entry(name, before, one.packet))) if state == "NEW" else stopped
+                yield (
+                    stopped._replace(track=(*one.track, Entry(name, before, one.packet))) if state == "NEW" else stopped
+                )
             elif state == "NEW" and trip.port and trip.port != one.packet.dst and not _may_leave(trip, one, node):
                 yield one.end("drop", name, "forbidden by a NetworkPolicy (egress)")
             else:
@@ -185,9 +187,11 @@ def _to_port(trip: Trip, node: NodeTables) -> Iterator[Arrival]:
         yield trip.end("drop", node.name, f"no pod has {text_of(packet.dst)} on {node.name}")
     elif trip.port == packet.dst and not found.hairpin:
         yield trip.end("drop", node.name, "hairpin mode is off on the bridge port")
-    elif not trip.answer and not node.is_local(packet.src) and not lets_in(
-        node.policies.get(packet.dst), packet.proto, packet.src, packet.dst, packet.dport
-    ):  # fmt: skip
+    elif (
+        not trip.answer
+        and not node.is_local(packet.src)
+        and not lets_in(node.policies.get(packet.dst), packet.proto, packet.src, packet.dst, packet.dport)
+    ):
         yield trip.end("drop", node.name, "forbidden by a NetworkPolicy (ingress)")
     else:
         yield trip.end("pod", found.pod)
@@ -232,7 +236,11 @@ def _tunnel(trip: Trip, node: NodeTables, device: str, hop: int) -> Iterator[Arr
     elif not why and peer.drops_overlay:
         why = f"overlay packets are lost at {target}"
     elif not why and (peer.mac != mac or device in peer.down):
-        why = f"the FDB of {node.name} sends to {target}, which is not the owner" if peer.mac != mac else f"{device} of {target} is down"
+        why = (
+            f"the FDB of {node.name} sends to {target}, which is not the owner"
+            if peer.mac != mac
+            else f"{device} of {target} is down"
+        )
     if why:
         yield trip.end("drop", node.name, why)
     else:

@@ -33,7 +33,9 @@ class Turn(NamedTuple):
     current: int = 0
 
 
-def choose(scheduler: str, servers: Sequence[Server], turn: Turn = Turn(), client: str = "0.0.0.0") -> tuple[int | None, Turn]:  # noqa: B008
+def choose(
+    scheduler: str, servers: Sequence[Server], turn: Turn = Turn(), client: str = "0.0.0.0"
+) -> tuple[int | None, Turn]:  # noqa: B008
     """Return the index of the next server, and what to remember; None if none may be used (all of weight 0)."""
     usable = [i for i, one in enumerate(servers) if one.weight > 0]
     if not usable:

@@ -39,7 +39,10 @@ def fitted(name: str, answer: Answer, size: int, edns: bool = False) -> Sent:
     """Return a reply to a question for ``name`` in at most ``size`` bytes."""
     sections = (answer.answer, answer.authority, answer.additional)
     own = OPT if edns else 0
-    if HEADER + QUESTION + _length(name) + own + sum(_record(one, 0, None) for section in sections for one in section) <= size:
+    if (
+        HEADER + QUESTION + _length(name) + own + sum(_record(one, 0, None) for section in sections for one in section)
+        <= size
+    ):
         return Sent(answer, False)
     left = size - own
     seen: dict[str, None] = {}

@@ -27,7 +27,11 @@ class Names:
     """The kept answers, by headless Service (namespace/name)."""
 
     def __init__(
-        self, store: Store, now: Callable[[], float], later: Callable[[float, Callable[[], None]], None], changed: Callable[[], None]
+        self,
+        store: Store,
+        now: Callable[[], float],
+        later: Callable[[float, Callable[[], None]], None],
+        changed: Callable[[], None],
     ) -> None:
         self._store = store
         self._now = now
@@ -82,7 +86,9 @@ class Names:
         server = Server(ttl=ceil(self._keep_s[service]))
 
         def question(name: str, kind: str) -> Answer:
-            return ask(server, zone, name, kind, lambda name, kind: Answer("NXDOMAIN"))  # nobody outside has such a name
+            return ask(
+                server, zone, name, kind, lambda name, kind: Answer("NXDOMAIN")
+            )  # nobody outside has such a name
 
         answer = resolve(name, "A", search_of(space), question).answer
         self._answered[service] = (self._now(), lifetime_s(answer))

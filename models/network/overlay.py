@@ -54,9 +54,12 @@ def new_lease(node: str, index: int) -> Lease:
 def leased(node: Obj, lease: Lease) -> Obj:
     """Return a Node that holds a lease."""
     notes = {
-        **(node["metadata"].get("annotations") or {}), PUBLIC_IP: lease.public_ip, BACKEND: "vxlan",
-        BACKEND_DATA: json.dumps({"VNI": 1, "VtepMAC": lease.mac}), MANAGED: "true",
-    }  # fmt: skip
+        **(node["metadata"].get("annotations") or {}),
+        PUBLIC_IP: lease.public_ip,
+        BACKEND: "vxlan",
+        BACKEND_DATA: json.dumps({"VNI": 1, "VtepMAC": lease.mac}),
+        MANAGED: "true",
+    }
     spec = {**node["spec"], "podCIDR": lease.subnet, "podCIDRs": [lease.subnet]}
     return {**node, "metadata": {**node["metadata"], "annotations": notes}, "spec": spec}
 
@@ -139,7 +142,11 @@ def wrong(have: Peers, want: Peers, leases: Iterable[Lease]) -> list[str]:
             or have.fdb.get(one.mac) != want.fdb[one.mac]
         ):
             out[one.node] = None
-    if set(have.routes) - set(want.routes) or set(have.neighbours) - set(want.neighbours) or set(have.fdb) - set(want.fdb):
+    if (
+        set(have.routes) - set(want.routes)
+        or set(have.neighbours) - set(want.neighbours)
+        or set(have.fdb) - set(want.fdb)
+    ):
         out["gone"] = None
     return list(out)
 

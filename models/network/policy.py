@@ -86,7 +86,9 @@ def _peers(
     blocks: list[Block] = []
     for peer in wanted:
         if "ipBlock" in peer:
-            blocks.append(Block(net(peer["ipBlock"]["cidr"]), tuple(net(one) for one in peer["ipBlock"].get("except") or ())))
+            blocks.append(
+                Block(net(peer["ipBlock"]["cidr"]), tuple(net(one) for one in peer["ipBlock"].get("except") or ()))
+            )
             continue
         in_space = compile_selector(peer["namespaceSelector"]) if "namespaceSelector" in peer else None
         fits = compile_selector(peer.get("podSelector") or {})
@@ -118,15 +120,28 @@ def _allow(rule: Obj, side: str, space: str, pods: list[Subject], spaces: Mappin
 def compile_policies(policies: Iterable[Obj], pods: Iterable[Obj], namespaces: Iterable[Obj]) -> dict[int, PodPolicy]:
     """Return what binds each pod that any policy selects, by address."""
     subjects = [one for one in (subject_of(pod) for pod in pods) if one is not None]
-    spaces = {one["metadata"]["name"]: {"kubernetes.io/metadata.name": one["metadata"]["name"], **(one["metadata"].get("labels") or {})}
-              for one in namespaces}  # fmt: skip
+    spaces = {
+        one["metadata"]["name"]: {
+            "kubernetes.io/metadata.name": one["metadata"]["name"],
+            **(one["metadata"].get("labels") or {}),
+        }
+        for one in namespaces
+    }
     out: dict[int, PodPolicy] = {}
     for policy in policies:
         spec, space = policy["spec"], policy["metadata"]["namespace"]
         kinds = spec.get("policyTypes") or (["Ingress", "Egress"] if "egress" in spec else ["Ingress"])
         selects = compile_selector(spec.get("podSelector") or {})
-        enter = tuple(_allow(rule, "from", space, subjects, spaces) for rule in spec.get("ingress") or ()) if "Ingress" in kinds else None
-        leave = tuple(_allow(rule, "to", space, subjects, spaces) for rule in spec.get("egress") or ()) if "Egress" in kinds else None
+        enter = (
+            tuple(_allow(rule, "from", space, subjects, spaces) for rule in spec.get("ingress") or ())
+            if "Ingress" in kinds
+            else None
+        )
+        leave = (
+            tuple(_allow(rule, "to", space, subjects, spaces) for rule in spec.get("egress") or ())
+            if "Egress" in kinds
+            else None
+        )
         for pod in subjects:
             if pod.namespace != space or not selects(pod.labels):
                 continue

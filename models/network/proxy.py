@@ -75,7 +75,9 @@ def ways(port: ServicePort, categories: Categories, options: Options) -> tuple[t
 
 
 def _backend(endpoint: Endpoint, use: tuple[tuple[ServicePort, Categories], ...]) -> Backend:
-    ports = [(port.protocol, one.port) for port, found in use for one in found.reachable if one.address == endpoint.address]
+    ports = [
+        (port.protocol, one.port) for port, found in use for one in found.reachable if one.address == endpoint.address
+    ]
     return Backend(endpoint.pod, endpoint.node, endpoint.address, tuple(ports))
 
 
@@ -107,7 +109,9 @@ class Proxy:
         identity = component("kube-proxy")
         client = Client(rt, servers, first_server)
         self._slices = Informer(rt, client, "endpointslices", identity)
-        self._slices.add_index("service", lambda one: (f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}",))
+        self._slices.add_index(
+            "service", lambda one: (f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}",)
+        )
         self._services = Informer(rt, client, "services", identity)
         self._due = False
         self._dirty: dict[str, None] = {}
@@ -139,7 +143,12 @@ class Proxy:
     def _slice_changed(self, old: Obj | None, new: Obj | None) -> None:
         one = new if new is not None else old
         assert one is not None
-        if old is None or new is None or old.get("endpoints") != new.get("endpoints") or old.get("ports") != new.get("ports"):
+        if (
+            old is None
+            or new is None
+            or old.get("endpoints") != new.get("endpoints")
+            or old.get("ports") != new.get("ports")
+        ):
             self._sync_due(f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}")
 
     def _sync_due(self, service: str) -> None:
@@ -166,5 +175,7 @@ class Proxy:
             if known is None or known.use != use or known.serving != serving:
                 found, why = ways(*use[0], ANY)
                 behind = {one.address: _backend(one, use) for one in use[0][1].reachable}
-                self.rules[key] = Entry(use, tuple((weight, behind[address]) for weight, address in found), why, serving)
+                self.rules[key] = Entry(
+                    use, tuple((weight, behind[address]) for weight, address in found), why, serving
+                )
         self._changed()

@@ -56,7 +56,10 @@ def addresses_of(slices: Iterable[Obj]) -> tuple[Address, ...]:
     """Return the ready endpoints of some EndpointSlices."""
     addresses: list[Address] = []
     for one in slices:
-        ports = tuple((port.get("name") or "", port.get("protocol", "TCP"), port.get("port") or -1) for port in one.get("ports") or ())
+        ports = tuple(
+            (port.get("name") or "", port.get("protocol", "TCP"), port.get("port") or -1)
+            for port in one.get("ports") or ()
+        )
         for endpoint in one.get("endpoints") or ():
             if (endpoint.get("conditions") or {}).get("ready") is False:
                 continue
@@ -73,8 +76,12 @@ def service_of(service: Obj, slices: Iterable[Obj]) -> Service:
     spec, meta = service["spec"], service["metadata"]
     external = spec.get("externalName", "") if spec.get("type") == "ExternalName" else ""
     own = tuple(one for one in spec.get("clusterIPs") or [spec.get("clusterIP") or "None"] if one not in ("None", ""))
-    ports = tuple((port.get("name") or "", port.get("protocol", "TCP"), port["port"]) for port in spec.get("ports") or ())
-    return Service(meta["namespace"], meta["name"], () if external else own, ports or NO_PORT, addresses_of(slices), external)
+    ports = tuple(
+        (port.get("name") or "", port.get("protocol", "TCP"), port["port"]) for port in spec.get("ports") or ()
+    )
+    return Service(
+        meta["namespace"], meta["name"], () if external else own, ports or NO_PORT, addresses_of(slices), external
+    )
 
 
 def zone_of(objects: Iterable[Obj], namespaces: Iterable[str], name_servers: Iterable[str] = ()) -> Zone:
@@ -88,7 +95,11 @@ def zone_of(objects: Iterable[Obj], namespaces: Iterable[str], name_servers: Ite
         elif one["kind"] == "EndpointSlice":
             name = (one["metadata"].get("labels") or {}).get(SERVICE, "")
             behind.setdefault(f"{one['metadata']['namespace']}/{name}", []).append(one)
-        elif one["kind"] == "Pod" and (one.get("status") or {}).get("podIP") and one["status"].get("phase") not in ("Succeeded", "Failed"):
+        elif (
+            one["kind"] == "Pod"
+            and (one.get("status") or {}).get("podIP")
+            and one["status"].get("phase") not in ("Succeeded", "Failed")
+        ):
             pods.add((one["metadata"]["namespace"], one["status"]["podIP"]))
     table: dict[str, Service] = {}
     for service in services:

@@ -58,7 +58,9 @@ def lifetime_s(answer: Answer) -> float:
     return float(min(found)) if found else 0.0
 
 
-def resolve(name: str, kind: str, search: tuple[str, ...], ask: Ask, now_s: float = 0.0, cache: Cache | None = None) -> Resolved:
+def resolve(
+    name: str, kind: str, search: tuple[str, ...], ask: Ask, now_s: float = 0.0, cache: Cache | None = None
+) -> Resolved:
     """Look a name up: the first candidate with records wins; one that exists without them is remembered as the answer if none has."""
     kept = dict(cache or {})
     asked: list[str] = []

@@ -186,4 +186,7 @@ def read_tables(saved: Mapping[str, Mapping[str, Mapping[str, object]]]) -> dict
 
 def written(tables: Mapping[str, Table]) -> dict[str, dict[str, list[str]]]:
     """Return ``{table: {chain: [line, ...]}}``."""
-    return {table: {chain: [rule.render() for rule in rules] for chain, rules in one.chains.items()} for table, one in tables.items()}
+    return {
+        table: {chain: [rule.render() for rule in rules] for chain, rules in one.chains.items()}
+        for table, one in tables.items()
+    }

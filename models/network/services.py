@@ -109,16 +109,27 @@ def service_ports(service: Obj, family: int = 4) -> list[ServicePort]:
     balancer = spec.get("type") == "LoadBalancer"
     return [
         ServicePort(
-            meta["namespace"], meta["name"], port.get("name", ""), port.get("protocol", "TCP").lower(), own[0], port["port"],
+            meta["namespace"],
+            meta["name"],
+            port.get("name", ""),
+            port.get("protocol", "TCP").lower(),
+            own[0],
+            port["port"],
             port.get("nodePort", 0) if spec.get("type") in ("NodePort", "LoadBalancer") else 0,
             _of_family(spec.get("externalIPs") or (), family),
             _of_family(balanced, family) if balancer else (),
-            tuple(one for one in (text.strip() for text in spec.get("loadBalancerSourceRanges") or ()) if (":" in one) == (family == 6)),
-            spec.get("internalTrafficPolicy") == "Local", spec.get("externalTrafficPolicy") == "Local", affinity,
+            tuple(
+                one
+                for one in (text.strip() for text in spec.get("loadBalancerSourceRanges") or ())
+                if (":" in one) == (family == 6)
+            ),
+            spec.get("internalTrafficPolicy") == "Local",
+            spec.get("externalTrafficPolicy") == "Local",
+            affinity,
             int(spec.get("healthCheckNodePort") or 0),
         )
         for port in spec.get("ports") or ()
-    ]  # fmt: skip
+    ]
 
 
 def headless_port(service: Obj) -> ServicePort | None:
@@ -127,10 +138,14 @@ def headless_port(service: Obj) -> ServicePort | None:
     if spec.get("clusterIP") != "None" or not spec.get("ports"):
         return None
     port, meta = spec["ports"][0], service["metadata"]
-    return ServicePort(meta["namespace"], meta["name"], port.get("name", ""), port.get("protocol", "TCP").lower(), "", port["port"])
+    return ServicePort(
+        meta["namespace"], meta["name"], port.get("name", ""), port.get("protocol", "TCP").lower(), "", port["port"]
+    )
 
 
-def endpoints_of(slices: Iterable[Obj], port_name: str, protocol: str, family: int = 4, node: str = "") -> tuple[Endpoint, ...]:
+def endpoints_of(
+    slices: Iterable[Obj], port_name: str, protocol: str, family: int = 4, node: str = ""
+) -> tuple[Endpoint, ...]:
     """Return the endpoints behind a port name, in byte order of ``ip:port``.
 
     An address in several slices counts as the first, by the slices' names, says; on its own node as the last (endpointslicecache.go).
@@ -143,7 +158,9 @@ def endpoints_of(slices: Iterable[Obj], port_name: str, protocol: str, family: i
         numbers = [
             port["port"]
             for port in one.get("ports") or ()
-            if (port.get("name") or "") == port_name and port.get("protocol", "TCP").lower() == protocol and port.get("port")
+            if (port.get("name") or "") == port_name
+            and port.get("protocol", "TCP").lower() == protocol
+            and port.get("port")
         ]
         for endpoint in one.get("endpoints") or ():
             conditions = endpoint.get("conditions") or {}
@@ -151,11 +168,18 @@ def endpoints_of(slices: Iterable[Obj], port_name: str, protocol: str, family: i
             target = endpoint.get("targetRef") or {}
             for number in numbers:
                 made = Endpoint(
-                    endpoint["addresses"][0], number, endpoint.get("nodeName") or "", conditions.get("ready") is not False,
-                    conditions.get("serving") is not False, bool(conditions.get("terminating")),
-                    f"{one['metadata']['namespace']}/{target['name']}" if target.get("kind", "Pod") == "Pod" and "name" in target else "",
-                    tuple(hint["name"] for hint in hints.get("forZones") or ()), tuple(hint["name"] for hint in hints.get("forNodes") or ()),
-                )  # fmt: skip
+                    endpoint["addresses"][0],
+                    number,
+                    endpoint.get("nodeName") or "",
+                    conditions.get("ready") is not False,
+                    conditions.get("serving") is not False,
+                    bool(conditions.get("terminating")),
+                    f"{one['metadata']['namespace']}/{target['name']}"
+                    if target.get("kind", "Pod") == "Pod" and "name" in target
+                    else "",
+                    tuple(hint["name"] for hint in hints.get("forZones") or ()),
+                    tuple(hint["name"] for hint in hints.get("forNodes") or ()),
+                )
                 if made.key not in found or (node and made.node == node):
                     found[made.key] = made
     return tuple(found[key] for key in sorted(found))
@@ -177,9 +201,10 @@ def categorize(port: ServicePort, endpoints: tuple[Endpoint, ...], node: str, zo
     if port.uses_cluster:
         mode = _topology(endpoints, node, zone) if zone or any(one.nodes for one in endpoints) else ""
         cluster = tuple(
-            one for one in endpoints
+            one
+            for one in endpoints
             if one.ready and (mode != "node" or node in one.nodes) and (mode != "zone" or zone in one.zones)
-        ) or tuple(one for one in endpoints if one.serving and one.terminating)  # fmt: skip
+        ) or tuple(one for one in endpoints if one.serving and one.terminating)
     if not port.uses_local:
         return Categories(cluster, (), cluster, bool(cluster))
     near = [one for one in endpoints if one.node == node and node]

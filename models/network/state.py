@@ -49,9 +49,14 @@ class NodeNetwork:
     """Overlay tables of all nodes. ``reachable``: can a node's agent follow the store? ``cuts``: the directions between hosts that are cut."""
 
     def __init__(
-        self, store: Store, reachable: Callable[[str], bool], later: Later, changed: Callable[[], None], mark: Mark,
+        self,
+        store: Store,
+        reachable: Callable[[str], bool],
+        later: Later,
+        changed: Callable[[], None],
+        mark: Mark,
         cuts: Callable[[], Iterable[tuple[str, str]]] = tuple,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._reachable = reachable
         self._later = later
         self._changed = changed

@@ -120,7 +120,10 @@ class Traffic:
         """Close the intervals whose fate is another from now on."""
         now = self._now()
         tables = self._rules()
-        concerned = {**self._touched(), **dict.fromkeys(self._names.entries)}  # names are kept while what they say changes
+        concerned = {
+            **self._touched(),
+            **dict.fromkeys(self._names.entries),
+        }  # names are kept while what they say changes
         if self.rules_changed:
             self.rules_changed = False
             concerned |= self._compare(tables)
@@ -157,7 +160,11 @@ class Traffic:
         for service in self.services:
             entries = [table.get(service) for table in tables.values()]
             before = self._entries.get(service)
-            if not others and before is not None and all(one is other for one, other in zip(entries, before, strict=True)):
+            if (
+                not others
+                and before is not None
+                and all(one is other for one, other in zip(entries, before, strict=True))
+            ):
                 continue
             self._entries[service] = entries
             found[service] = None
@@ -227,7 +234,9 @@ class Traffic:
             flows = tcp(before, entry, lambda backend: self._check(backend, node), now)
             end_s = next_s(flows)
             self._due = {due: None for due in self._due if due > now + SOON_S}
-            if end_s is not None and end_s not in self._due:  # each end once: every look at many flows would ask again otherwise
+            if (
+                end_s is not None and end_s not in self._due
+            ):  # each end once: every look at many flows would ask again otherwise
                 self._due[end_s] = None
                 self._later(max(SOON_S, end_s - now))
         self._flows[service, node] = flows
@@ -236,5 +245,7 @@ class Traffic:
     def _forget(self, service: str, tables: Mapping[str, Rules]) -> None:
         """Clients on a node without power are gone with their connections; so are those of a Service that is gone."""
         named = service in self._names.entries
-        for key in [key for key in self._flows if key[0] == service and not named and service not in tables.get(key[1], ())]:
+        for key in [
+            key for key in self._flows if key[0] == service and not named and service not in tables.get(key[1], ())
+        ]:
             del self._flows[key]

@@ -56,7 +56,14 @@ def source_of(fabric: Fabric, client: Client, destination: int) -> int:
 
 
 def probe(
-    fabric: Fabric, client: Client, proto: str, to: str, via: str = "", now_s: float = 0.0, hits: Hits | None = None, answers: bool = True
+    fabric: Fabric,
+    client: Client,
+    proto: str,
+    to: str,
+    via: str = "",
+    now_s: float = 0.0,
+    hits: Hits | None = None,
+    answers: bool = True,
 ) -> tuple[Verdict, ...]:
     """Return all possible results of one connection to ``address:port``, most likely first.
 
@@ -107,7 +114,14 @@ def _from_outside(trip: Trip, name: str, via: str) -> list[Arrival]:
 
 
 def _judge(
-    fabric: Fabric, client: Client, asked: Packet, arrival: Arrival, via: str, now_s: float, hits: Hits | None, answers: bool
+    fabric: Fabric,
+    client: Client,
+    asked: Packet,
+    arrival: Arrival,
+    via: str,
+    now_s: float,
+    hits: Hits | None,
+    answers: bool,
 ) -> Verdict:
     kind, packet, weight = arrival.kind, arrival.packet, arrival.weight
     if kind == "drop":
@@ -118,7 +132,13 @@ def _judge(
         if client.kind == "pod" and arrival.machine != client.node:
             return Verdict(weight, "timeout", reason=arrival.reason)
         return Verdict(weight, "unreachable", reason=arrival.reason)
-    refusal = arrival.reason if kind == "reject" else "" if _listens(fabric, arrival) else f"{arrival.machine} does not listen"
+    refusal = (
+        arrival.reason
+        if kind == "reject"
+        else ""
+        if _listens(fabric, arrival)
+        else f"{arrival.machine} does not listen"
+    )
     if answers:
         why = _way_back(fabric, client, asked, arrival, now_s, hits)
         if why:
@@ -140,7 +160,11 @@ def _listens(fabric: Fabric, arrival: Arrival) -> bool:
 def _home(fabric: Fabric, name: str, track: tuple[Entry, ...], address: int) -> str:
     """Return the node on whose bridge a pod's address is."""
     return next(
-        (one.name for one in fabric.nodes.values() if one.subnet.has(address) and address in one.ports and one.ports[address].pod == name),
+        (
+            one.name
+            for one in fabric.nodes.values()
+            if one.subnet.has(address) and address in one.ports and one.ports[address].pod == name
+        ),
         "",
     )
 

@@ -60,7 +60,9 @@ class _Caller:
 class PodCalls:
     """All calls of the pods of one node. ``token_of`` gives a pod its token when it starts, as the kubelet does."""
 
-    def __init__(self, rt: Runtime, servers: tuple[str, ...], first: int, token_of: TokenOf, stored: Stored, mark: Mark) -> None:
+    def __init__(
+        self, rt: Runtime, servers: tuple[str, ...], first: int, token_of: TokenOf, stored: Stored, mark: Mark
+    ) -> None:
         self._rt = rt
         self._client = Client(rt, servers, first)
         self._token_of = token_of
@@ -74,7 +76,9 @@ class PodCalls:
         """A container of a pod runs; ``adopted``: it has done so for long, and its needed calls were answered unless it was held."""
         if machine.uid in self._callers:
             return
-        caller = self._callers[machine.uid] = _Caller(machine, self._token_of(machine.pod), held, adopted and not machine.held)
+        caller = self._callers[machine.uid] = _Caller(
+            machine, self._token_of(machine.pod), held, adopted and not machine.held
+        )
         held(machine, caller.waits)
         for index in range(len(caller.calls)):
             self._rt.call_soon(self._send, caller, index)
@@ -105,7 +109,10 @@ class PodCalls:
         space = call.space(caller.token.namespace)
         options: Obj = {} if call.verb in READS else {"dry_run": True}
         name = call.name
-        if name and call.verb in ("list", "deletecollection"):  # narrowed to one by a field selector, which roles may allow
+        if name and call.verb in (
+            "list",
+            "deletecollection",
+        ):  # narrowed to one by a field selector, which roles may allow
             options["field_selector"], name = f"metadata.name={name}", ""
         body = None
         if call.verb in ("create", "update"):
@@ -140,9 +147,15 @@ class PodCalls:
         turn = caller.opened[index]
         fields = f"metadata.name={call.name}" if call.name else ""
         caller.close[index] = self._client.watch(
-            call.resource, 0, lambda _: self._opened(caller, index, turn), lambda status: self._ended(caller, index, status),
-            call.space(caller.token.namespace), "", fields, credential=caller.token,
-        )  # fmt: skip
+            call.resource,
+            0,
+            lambda _: self._opened(caller, index, turn),
+            lambda status: self._ended(caller, index, status),
+            call.space(caller.token.namespace),
+            "",
+            fields,
+            credential=caller.token,
+        )
         self._rt.call_later(WATCH_OPEN_S, self._opened, caller, index, turn, background=True)
 
     def _opened(self, caller: _Caller, index: int, turn: int) -> None:
@@ -170,10 +183,20 @@ class PodCalls:
         if state != (caller.state[index] or "answered"):
             told = {"message": error.message[:300]} if error is not None and state != "answered" else {}
             self._mark(
-                "call", pod=caller.machine.key, uid=caller.machine.uid, call=index, account=f"{caller.token.namespace}/{caller.token.name}",
-                verb=call.verb, group=call.group, resource=call.resource + (f"/{call.subresource}" if call.subresource else ""),
-                namespace=call.space(caller.token.namespace), name=call.name, needed=call.needed, state=state, **told,
-            )  # fmt: skip
+                "call",
+                pod=caller.machine.key,
+                uid=caller.machine.uid,
+                call=index,
+                account=f"{caller.token.namespace}/{caller.token.name}",
+                verb=call.verb,
+                group=call.group,
+                resource=call.resource + (f"/{call.subresource}" if call.subresource else ""),
+                namespace=call.space(caller.token.namespace),
+                name=call.name,
+                needed=call.needed,
+                state=state,
+                **told,
+            )
         caller.state[index] = state
         if call.needed:
             caller.held(caller.machine, caller.waits)

@@ -54,7 +54,13 @@ def ranked(pods: Iterable[Obj], written: Mapping[str, int]) -> list[Obj]:
     def rank(pod: Obj) -> tuple[Any, ...]:
         meta = pod["metadata"]
         use = written.get(meta["uid"], WRITTEN)
-        return (use <= requested(pod), int(pod["spec"].get("priority") or 0), -use, meta.get("namespace", ""), meta["name"])
+        return (
+            use <= requested(pod),
+            int(pod["spec"].get("priority") or 0),
+            -use,
+            meta.get("namespace", ""),
+            meta["name"],
+        )
 
     return sorted((pod for pod in pods if not critical(pod)), key=rank)
 
@@ -72,9 +78,14 @@ class Eviction:
     """
 
     def __init__(
-        self, rt: Runtime, size: int, running: Callable[[], list[Obj]], evict: Callable[[Obj, End], None],
-        tell: Callable[[str, str, str], None], reclaim: Callable[[], None],
-    ) -> None:  # fmt: skip
+        self,
+        rt: Runtime,
+        size: int,
+        running: Callable[[], list[Obj]],
+        evict: Callable[[Obj, End], None],
+        tell: Callable[[str, str, str], None],
+        reclaim: Callable[[], None],
+    ) -> None:
         self._rt = rt
         self._size = size
         self._running, self._evict, self._tell, self._reclaim = running, evict, tell, reclaim

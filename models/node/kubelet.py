@@ -169,16 +169,25 @@ class Kubelet:
             self.client.call(Request("get", "leases", LEASES, self.node, identity=self.identity), self._lease_read)
             return
         body = {**self._lease, "spec": {**self._lease["spec"], "renewTime": stamp}}
-        self.client.call(Request("update", "leases", LEASES, self.node, body=body, identity=self.identity), self._renewed)
+        self.client.call(
+            Request("update", "leases", LEASES, self.node, body=body, identity=self.identity), self._renewed
+        )
 
     def _lease_read(self, lease: Obj | None, error: ApiError | None) -> None:
         stamp = micro(self.rt.wall())
         spec = {"holderIdentity": self.node, "leaseDurationSeconds": LEASE_S, "renewTime": stamp}
         if lease is not None:
             body = {**lease, "spec": spec}
-            self.client.call(Request("update", "leases", LEASES, self.node, body=body, identity=self.identity), self._renewed)
+            self.client.call(
+                Request("update", "leases", LEASES, self.node, body=body, identity=self.identity), self._renewed
+            )
         elif error is not None and error.reason == "NotFound":
-            made = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": self.node}, "spec": spec}
+            made = {
+                "apiVersion": "coordination.k8s.io/v1",
+                "kind": "Lease",
+                "metadata": {"name": self.node},
+                "spec": spec,
+            }
             self.client.call(Request("create", "leases", LEASES, body=made, identity=self.identity), self._renewed)
 
     def _renewed(self, lease: Obj | None, error: ApiError | None) -> None:
@@ -207,7 +216,12 @@ class Kubelet:
             self._first_seen(new)
             return
         machine.pod = new
-        if machine.ended_by is not None and machine.finished and terminating(new) and (old is None or not terminating(old)):
+        if (
+            machine.ended_by is not None
+            and machine.finished
+            and terminating(new)
+            and (old is None or not terminating(old))
+        ):
             self._gone(machine)  # deleted before its end was reported
         elif terminating(new) and (not machine.stopping or grace_s(new) < machine.grace_s):
             self.runtime.stop(machine)
@@ -218,7 +232,9 @@ class Kubelet:
         key = uid(pod)
         other = self._by_key.get(key_of(pod))
         self.static.keep(pod)
-        if other in self.machines and self.static.has(key_of(pod)):  # a mirror pod that was made again: its containers run on
+        if other in self.machines and self.static.has(
+            key_of(pod)
+        ):  # a mirror pod that was made again: its containers run on
             machine = self.machines[key] = self.machines.pop(other)
             machine.pod, machine.uid, self._by_key[machine.key] = pod, key, key
             self._changed(machine)
@@ -240,7 +256,9 @@ class Kubelet:
         if ended(pod):
             machine.finished = True
             return
-        if machine.found_dead:  # the node lost power: what ran is gone, which the API learns before any of it starts again
+        if (
+            machine.found_dead
+        ):  # the node lost power: what ran is gone, which the API learns before any of it starts again
             machine.admitted = machine.over
             self._changed(machine)
             if machine.over:
@@ -262,7 +280,11 @@ class Kubelet:
 
     def _admit(self, machine: PodMachine) -> None:
         self._addresses += 1
-        machine.ip = f"{self._subnet}.{1 + self._addresses % 253}" if self._addresses < 254 else f"{self._subnet}.{self._addresses}"
+        machine.ip = (
+            f"{self._subnet}.{1 + self._addresses % 253}"
+            if self._addresses < 254
+            else f"{self._subnet}.{self._addresses}"
+        )
         machine.admitted = True
         self.runtime.begin(machine)
         self._limit(machine)
@@ -347,7 +369,9 @@ class Kubelet:
                 break
             except ApiError as error:
                 current = self._pods.get(machine.key)
-                if error.reason == "NotFound" or (error.reason == "Conflict" and (current is None or uid(current) != machine.uid)):
+                if error.reason == "NotFound" or (
+                    error.reason == "Conflict" and (current is None or uid(current) != machine.uid)
+                ):
                     break  # it is gone, or another pod has its name
                 await self.rt.sleep(5.0)
         self._forget(machine)
@@ -387,7 +411,9 @@ class Kubelet:
         self._report_now()
 
     def _reclaim(self) -> None:
-        self.runtime.forget_images({c.image: None for one in self.machines.values() if one.running for c in one.containers})
+        self.runtime.forget_images(
+            {c.image: None for one in self.machines.values() if one.running for c in one.containers}
+        )
 
     # -- status --------------------------------------------------------------------------------------------------------
 
@@ -411,7 +437,11 @@ class Kubelet:
         pod = self._pods.get(machine.key)
         current = pod if pod is not None and uid(pod) == machine.uid else machine.pod
         status = self._merged(machine, current)
-        body = {**current, "metadata": {k: v for k, v in current["metadata"].items() if k != "resourceVersion"}, "status": status}
+        body = {
+            **current,
+            "metadata": {k: v for k, v in current["metadata"].items() if k != "resourceVersion"},
+            "status": status,
+        }
         body["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"]
         return Request("update", "pods", namespace(current), name(current), "status", body, identity=self.identity)
 

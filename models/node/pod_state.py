@@ -58,7 +58,10 @@ class Container:
         self.restarts = int(before.get("restartCount") or 0)
         if state.get("running"):
             began = state["running"].get("startedAt")
-            self.found, self.last = {"exitCode": 255, "reason": "Unknown", "startedAt": began, "finishedAt": began}, last
+            self.found, self.last = (
+                {"exitCode": 255, "reason": "Unknown", "startedAt": began, "finishedAt": began},
+                last,
+            )
         elif state.get("terminated"):
             self.found, self.last = state["terminated"], last
         else:
@@ -107,7 +110,10 @@ class PodMachine:
         ]
         containers += [Container(c["name"], c.get("image") or "") for c in spec["containers"]]
         # after a reboot the old containers are found dead, and start again if the restart policy lets them (computePodActions)
-        statuses = [*get(pod, "status", "initContainerStatuses", default=()), *get(pod, "status", "containerStatuses", default=())]
+        statuses = [
+            *get(pod, "status", "initContainerStatuses", default=()),
+            *get(pod, "status", "containerStatuses", default=()),
+        ]
         known = {one["name"]: one for one in statuses}
         policy = spec.get("restartPolicy", "Always")
         for one in containers:
@@ -152,7 +158,9 @@ class PodMachine:
         """Tell whether the pod would answer a request now: who is asked runs, has started up and still accepts, and nothing holds the pod."""
         asked = self.asked(ports)
         able = bool(asked) and not self.held
-        return able and all(c.state == "running" and c.serves_from_s <= now_s + 1e-9 and c.refuses_from_s > now_s + 1e-9 for c in asked)
+        return able and all(
+            c.state == "running" and c.serves_from_s <= now_s + 1e-9 and c.refuses_from_s > now_s + 1e-9 for c in asked
+        )
 
     def asked(self, ports: Collection[tuple[str, int]]) -> list[Container]:
         """Return who answers at these ports (protocol, number): the containers that declare them.
@@ -197,7 +205,9 @@ class PodMachine:
         if self.ended_by is not None and not self.running:
             return "Failed"
         app = self.app
-        failed_init = [c for c in self.containers if c.init and not c.sidecar and c.state == "terminated" and c.exit_code]
+        failed_init = [
+            c for c in self.containers if c.init and not c.sidecar and c.state == "terminated" and c.exit_code
+        ]
         if failed_init and self.policy == "Never":
             return "Failed"
         if not self.initialised() and not any(c.state == "running" or c.has_run for c in app):
@@ -233,7 +243,9 @@ class PodMachine:
             "conditions": [
                 self._condition("PodReadyToStartContainers", self.running or not done, {}, epoch_s),
                 self._condition("Initialized", initialised, {"reason": "ContainersNotInitialized"}, epoch_s),
-                self._condition("Ready", ready, off if not containers_ready else {"reason": "ReadinessGatesNotReady"}, epoch_s),
+                self._condition(
+                    "Ready", ready, off if not containers_ready else {"reason": "ReadinessGatesNotReady"}, epoch_s
+                ),
                 self._condition("ContainersReady", containers_ready, off, epoch_s),
             ],
             "hostIP": host_ip,
@@ -272,18 +284,28 @@ class PodMachine:
             state = {"waiting": {"reason": c.reason}}
             last = c.found or last
         out: Obj = {
-            "name": c.name, "image": c.image, "ready": c.ready, "started": c.started, "restartCount": c.restarts, "state": state,
-        }  # fmt: skip
+            "name": c.name,
+            "image": c.image,
+            "ready": c.ready,
+            "started": c.started,
+            "restartCount": c.restarts,
+            "state": state,
+        }
         if last is not None:
             out["lastState"] = {"terminated": last}
         return out
 
 
 def _ended(c: Container, epoch_s: float) -> Obj:
-    reason = c.reason if c.reason in ("OOMKilled", "Completed", "Error") else ("Completed" if c.exit_code == 0 else "Error")
+    reason = (
+        c.reason if c.reason in ("OOMKilled", "Completed", "Error") else ("Completed" if c.exit_code == 0 else "Error")
+    )
     return {
-        "exitCode": c.exit_code, "reason": reason, "startedAt": stamp(epoch_s + c.begun_s), "finishedAt": stamp(epoch_s + c.ended_s),
-    }  # fmt: skip
+        "exitCode": c.exit_code,
+        "reason": reason,
+        "startedAt": stamp(epoch_s + c.begun_s),
+        "finishedAt": stamp(epoch_s + c.ended_s),
+    }
 
 
 def ended_state(c: Container, epoch_s: float) -> Obj:

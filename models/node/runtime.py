@@ -92,7 +92,9 @@ class ContainerRuntime:
     def begin(self, machine: PodMachine) -> None:
         """Start a pod: its images, its init containers, then its containers."""
         machine.started_s = self._rt.now()
-        self._mark("pod", pod=machine.key, uid=machine.uid, node=self._node, event="started", owner=owner_kind(machine.pod))
+        self._mark(
+            "pod", pod=machine.key, uid=machine.uid, node=self._node, event="started", owner=owner_kind(machine.pod)
+        )
         self.go_on(machine)
 
     def go_on(self, machine: PodMachine) -> None:
@@ -111,7 +113,9 @@ class ContainerRuntime:
     def _pull(self, machine: PodMachine, c: Container) -> None:
         if c.reason == "Pulling":
             return
-        if any(matches(machine.pod) for matches in self.bad_images) or (c.image not in self._images and not self._rt.disk.free_share()):
+        if any(matches(machine.pod) for matches in self.bad_images) or (
+            c.image not in self._images and not self._rt.disk.free_share()
+        ):
             self._count("failed_pulls")
             wait = min(self._constants.crash_backoff_max_s, max(10.0, c.pull_backoff_s * 2))
             c.pull_backoff_s = wait
@@ -196,7 +200,10 @@ class ContainerRuntime:
             probe = machine.spec_of(c).get("readinessProbe")
             if not probe or c.state != "running" or c.serves_from_s > now:
                 continue
-            period, first = float(probe.get("periodSeconds") or 10), c.begun_s + float(probe.get("initialDelaySeconds") or 0)
+            period, first = (
+                float(probe.get("periodSeconds") or 10),
+                c.begun_s + float(probe.get("initialDelaySeconds") or 0),
+            )
             next_s = first + max(0.0, -(-(now - first) // period)) * period
             times = int(probe.get("failureThreshold") or 3) if held else int(probe.get("successThreshold") or 1)
             self._at(next_s + (times - 1) * period, self._probed, machine, c, c.epoch, machine.held_turn, not held)
@@ -252,7 +259,12 @@ class ContainerRuntime:
             self.go_on(machine)
 
     def _set_ready(self, machine: PodMachine, c: Container, epoch: int, ready: bool) -> None:
-        if c.epoch != epoch or c.state != "running" or c.ready == ready or (ready and (machine.held or c.refuses_from_s <= self._rt.now())):
+        if (
+            c.epoch != epoch
+            or c.state != "running"
+            or c.ready == ready
+            or (ready and (machine.held or c.refuses_from_s <= self._rt.now()))
+        ):
             return
         c.ready = ready
         self._changed(machine)
@@ -313,7 +325,9 @@ class ContainerRuntime:
         now = self._rt.now()
         ran = now - c.begun_s
         c.state, c.ended_s, c.exit_code, c.ready, c.started = "terminated", now, code, False, False
-        self._mark("container", pod=machine.key, uid=machine.uid, node=self._node, container=c.name, event="exited", code=code)
+        self._mark(
+            "container", pod=machine.key, uid=machine.uid, node=self._node, container=c.name, event="exited", code=code
+        )
         self._changed(machine)
         self._truth(machine.key)
         if self._calls is not None:
@@ -328,7 +342,14 @@ class ContainerRuntime:
             if c.init and code == 0:
                 self.go_on(machine)
             elif machine.phase() in ("Succeeded", "Failed"):
-                self._mark("pod", pod=machine.key, uid=machine.uid, node=self._node, event="stopped", owner=owner_kind(machine.pod))
+                self._mark(
+                    "pod",
+                    pod=machine.key,
+                    uid=machine.uid,
+                    node=self._node,
+                    event="stopped",
+                    owner=owner_kind(machine.pod),
+                )
             return
         if ran >= self._constants.crash_backoff_reset_s:
             c.backoff_s = 0.0
@@ -380,14 +401,18 @@ class ContainerRuntime:
         kill = max(begin + left, term + (2.0 if hook and grace > 0 else 0.0))
         end = min(term + machine.assumptions.exit_after_s, kill) if grace > 0 else begin
         code = 137
-        if end < kill or machine.assumptions.exit_after_s <= kill - term:  # a server ends in order; SIGTERM breaks off what has work to do
+        if (
+            end < kill or machine.assumptions.exit_after_s <= kill - term
+        ):  # a server ends in order; SIGTERM breaks off what has work to do
             code = 0 if machine.policy == "Always" else SIGTERMED
         self._at(term, self._sigterm, machine, c, c.epoch, grace, 0.0 < hook <= left)
         self._at(end, self._stopped, machine, c, c.epoch, code, grace)
         return end
 
     def _mark_stop(self, machine: PodMachine, c: Container, event: str, grace: float) -> None:
-        self._mark("container", pod=machine.key, uid=machine.uid, node=self._node, container=c.name, event=event, grace_s=grace)
+        self._mark(
+            "container", pod=machine.key, uid=machine.uid, node=self._node, container=c.name, event=event, grace_s=grace
+        )
 
     def _sigterm(self, machine: PodMachine, c: Container, epoch: int, grace: float, hooked: bool) -> None:
         if c.epoch != epoch or c.state != "running":
@@ -411,5 +436,7 @@ class ContainerRuntime:
     def _maybe_gone(self, machine: PodMachine) -> None:
         if not machine.running and not machine.finished:
             machine.finished = True
-            self._mark("pod", pod=machine.key, uid=machine.uid, node=self._node, event="stopped", owner=owner_kind(machine.pod))
+            self._mark(
+                "pod", pod=machine.key, uid=machine.uid, node=self._node, event="stopped", owner=owner_kind(machine.pod)
+            )
             self._gone(machine)

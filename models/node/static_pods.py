@@ -39,7 +39,9 @@ def is_static(obj: Obj) -> bool:
         return source != "api"
     if MIRROR in notes_of(obj) or (owner is not None and owner.get("kind") == "Node"):
         return True
-    return owner is None and obj["metadata"].get("namespace") == "kube-system" and get(obj, "spec", "hostNetwork") is True
+    return (
+        owner is None and obj["metadata"].get("namespace") == "kube-system" and get(obj, "spec", "hostNetwork") is True
+    )
 
 
 def is_mirror(pod: Obj | None) -> bool:
@@ -55,13 +57,24 @@ def mirror(obj: Obj, nodes: Mapping[str, Obj]) -> Obj:
     meta, spec = obj["metadata"], obj.get("spec") or {}
     stays = {"operator": "Exists", "effect": "NoExecute"}
     others = [one for one in spec.get("tolerations") or () if one != stays]
-    owner = {"apiVersion": "v1", "kind": "Node", "name": home, "uid": nodes[home]["metadata"]["uid"], "controller": True}
+    owner = {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "name": home,
+        "uid": nodes[home]["metadata"]["uid"],
+        "controller": True,
+    }
     kept = {key: meta[key] for key in ("name", "namespace", "labels") if key in meta}
     return {
-        "apiVersion": "v1", "kind": "Pod",
-        "metadata": {**kept, "annotations": {MIRROR: "file", SOURCE: "file", **notes_of(obj)}, "ownerReferences": [owner]},
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {
+            **kept,
+            "annotations": {MIRROR: "file", SOURCE: "file", **notes_of(obj)},
+            "ownerReferences": [owner],
+        },
         "spec": {**spec, "nodeName": home, "tolerations": [*others, stays]},
-    }  # fmt: skip
+    }
 
 
 class StaticPods:
@@ -114,7 +127,9 @@ class StaticPods:
             current = await self._api.get("pods", namespace(pod), name(pod))
             if not terminating(current):
                 return False
-            await self._api.delete("pods", namespace(pod), name(pod), uid=current["metadata"]["uid"], grace_period_seconds=0)
+            await self._api.delete(
+                "pods", namespace(pod), name(pod), uid=current["metadata"]["uid"], grace_period_seconds=0
+            )
         except ApiError as error:
             if error.reason != "NotFound":
                 await self._rt.sleep(AGAIN_S, background=True)

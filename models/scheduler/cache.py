@@ -205,7 +205,11 @@ class Cache:
             found = []
             for service in self.informers.of("services").items.values():
                 selector = service["spec"].get("selector")
-                if service["metadata"].get("namespace", "") == info.namespace and selector and from_map(selector)(info.labels):
+                if (
+                    service["metadata"].get("namespace", "") == info.namespace
+                    and selector
+                    and from_map(selector)(info.labels)
+                ):
                     found.append({"matchLabels": selector})
             self._services[info.label_key] = found
         out: list[Obj | None] = list(found)

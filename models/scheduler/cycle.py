@@ -124,7 +124,9 @@ class Cycle:
         else:
             soft = default_constraints(cache.default_selectors(info))
         if soft:
-            spread = soft_scores(soft, cache.domains(table, soft, bool(info.spread)), cache.matches, info.namespace, chosen, table)
+            spread = soft_scores(
+                soft, cache.domains(table, soft, bool(info.spread)), cache.matches, info.namespace, chosen, table
+            )
             total = [t + 2 * s for t, s in zip(total, spread, strict=True)]
         groups = cache.groups(info)
         if info.affinity or groups:

@@ -178,7 +178,9 @@ class Engine:
         nominated = self._nominated_to(cycle) if self._nominated else {}
         total = len(cache.order)
         if cycle.names is not None:
-            named = [cache.nodes[one] for one in cycle.names if one in cache.nodes and cache.nodes[one].node is not None]
+            named = [
+                cache.nodes[one] for one in cycle.names if one in cache.nodes and cache.nodes[one].node is not None
+            ]
             chosen = []
             for node in named:
                 refusal = cycle.refused_with(node, nominated.get(node.name, ()))
@@ -194,7 +196,9 @@ class Engine:
             refused = table.refused
             chosen = [i for i in order if refused[i] is None][:wanted]
             if not chosen:
-                refusals.update((node.name, one) for node, one in zip(table.nodes, refused, strict=True) if one is not None)
+                refusals.update(
+                    (node.name, one) for node, one in zip(table.nodes, refused, strict=True) if one is not None
+                )
         else:
             chosen = []
             for i in order:
@@ -266,7 +270,13 @@ class Engine:
 
 def _alike(info: PodInfo) -> Alike:
     """Return what two pods must have in common to fit the same nodes and be refused in the same words."""
-    return (info.shape.key, info.label_key, encode([info.affinity, info.spread]), info.priority, info.pod["spec"].get("preemptionPolicy"))
+    return (
+        info.shape.key,
+        info.label_key,
+        encode([info.affinity, info.spread]),
+        info.priority,
+        info.pod["spec"].get("preemptionPolicy"),
+    )
 
 
 def report(total: int, refusals: Iterable[Refusal], absent: str) -> str:

@@ -78,15 +78,22 @@ def affinity_scores(terms: Terms, groups: list[Group], matches: Matches, chosen:
     for kind, key, weight in terms:
         if kind in (PREFERRED_AFFINITY, PREFERRED_ANTI):
             topology = term(key).topology
-            parts.append((topology, matches.meant([key]).by_value(topology), weight if kind == PREFERRED_AFFINITY else -weight))
+            parts.append(
+                (topology, matches.meant([key]).by_value(topology), weight if kind == PREFERRED_AFFINITY else -weight)
+            )
     for group in groups:
         if group.kind != REQUIRED_ANTI:
             topology = group.term.topology
-            parts.append((topology, group.by_value(topology), -group.weight if group.kind == PREFERRED_ANTI else group.weight))
+            parts.append(
+                (topology, group.by_value(topology), -group.weight if group.kind == PREFERRED_ANTI else group.weight)
+            )
     raw = [0] * len(chosen)
     for topology, counts, factor in parts:
         if counts:
-            raw = [score + factor * counts.get(node.labels.get(topology, ""), 0) for score, node in zip(raw, chosen, strict=True)]
+            raw = [
+                score + factor * counts.get(node.labels.get(topology, ""), 0)
+                for score, node in zip(raw, chosen, strict=True)
+            ]
     low, high = min(raw), max(raw)
     if high == low:
         return None

@@ -77,7 +77,9 @@ def term_key(one: Obj, space: str, tags: Mapping[str, str]) -> bytes:
     spaces = one.get("namespaceSelector")
     if not namespaces and spaces is None:
         namespaces = [space]
-    selector = merged_selector(one.get("labelSelector"), tags, one.get("matchLabelKeys") or [], one.get("mismatchLabelKeys") or [])
+    selector = merged_selector(
+        one.get("labelSelector"), tags, one.get("matchLabelKeys") or [], one.get("mismatchLabelKeys") or []
+    )
     return encode([namespaces, spaces, selector, one["topologyKey"]])
 
 
@@ -224,7 +226,9 @@ class Matches:
 
     # -- counters ------------------------------------------------------------------------------------------------------
 
-    def _counter(self, key: bytes, make: Callable[[], Callable[[str, Mapping[str, str]], bool]], alive: bool) -> Counter:
+    def _counter(
+        self, key: bytes, make: Callable[[], Callable[[str, Mapping[str, str]], bool]], alive: bool
+    ) -> Counter:
         found = self._counters.get(key)
         if found is None:
             if len(self._counters) >= LIMIT:

@@ -60,7 +60,9 @@ def tolerates(tolerations: Iterable[Obj], taint: Obj) -> bool:
 
 def taints_tolerated(shape: Shape, node: NodeInfo) -> bool:
     """Tell whether all taints that keep pods away are tolerated (TaintToleration Filter)."""
-    return all(tolerates(shape.tolerations, taint) for taint in node.taints if taint["effect"] in ("NoSchedule", "NoExecute"))
+    return all(
+        tolerates(shape.tolerations, taint) for taint in node.taints if taint["effect"] in ("NoSchedule", "NoExecute")
+    )
 
 
 def soft_taints(shape: Shape, node: NodeInfo) -> int:
@@ -76,7 +78,9 @@ def soft_taints(shape: Shape, node: NodeInfo) -> int:
 
 def _term(term: Obj) -> NodeTest:
     """Return one nodeSelectorTerm; one without any requirement matches no node."""
-    tests = [requirement(e["key"], e["operator"], tuple(e.get("values") or ())) for e in term.get("matchExpressions") or ()]
+    tests = [
+        requirement(e["key"], e["operator"], tuple(e.get("values") or ())) for e in term.get("matchExpressions") or ()
+    ]
     fields = [requirement(e["key"], e["operator"], tuple(e.get("values") or ())) for e in term.get("matchFields") or ()]
     if not tests and not fields:
         return lambda tags, node: False

@@ -15,7 +15,20 @@ REGION = "topology.kubernetes.io/region"
 class NodeInfo:
     """A node, what its pods request, and which host ports they hold. ``node`` is None while only its pods are known."""
 
-    __slots__ = ("allocatable", "cpu", "index", "labels", "max_pods", "memory", "name", "node", "pods", "ports", "requested", "taints")
+    __slots__ = (
+        "allocatable",
+        "cpu",
+        "index",
+        "labels",
+        "max_pods",
+        "memory",
+        "name",
+        "node",
+        "pods",
+        "ports",
+        "requested",
+        "taints",
+    )
 
     def __init__(self, node_name: str) -> None:
         self.name = node_name

@@ -62,9 +62,18 @@ class NodeTable:
     """One row a node, in the order of ``nodes``: refusal or None, resource score, raw taint and affinity scores."""
 
     __slots__ = (
-        "_by_node", "affinity_varies", "base", "nodes", "object_version", "position", "preferred", "refused", "taints", "taints_vary",
+        "_by_node",
+        "affinity_varies",
+        "base",
+        "nodes",
+        "object_version",
+        "position",
+        "preferred",
+        "refused",
+        "taints",
+        "taints_vary",
         "tests",
-    )  # fmt: skip
+    )
 
     def __init__(self, shape: Shape, nodes: list[NodeInfo], position: int) -> None:
         self.tests = ShapeTests(shape)

@@ -89,9 +89,20 @@ class PodInfo:
     """One pod: its shape, and what tells it from others of its template."""
 
     __slots__ = (
-        "affinity", "claims", "label_key", "labels", "namespace", "pod", "priority", "shape", "spread", "started", "terminating", "terms",
+        "affinity",
+        "claims",
+        "label_key",
+        "labels",
+        "namespace",
+        "pod",
+        "priority",
+        "shape",
+        "spread",
+        "started",
+        "terminating",
+        "terms",
         "uid",
-    )  # fmt: skip
+    )
 
     def __init__(self, pod: Obj, shape: Shape) -> None:
         spec = pod["spec"]
@@ -121,10 +132,17 @@ def shape_reader() -> Callable[[Obj], Shape]:
         affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
         parts = [
             [(c.get("resources") or {}).get("requests") for c in spec["containers"]],
-            [[c.get("restartPolicy"), (c.get("resources") or {}).get("requests")] for c in spec.get("initContainers") or ()],
-            host_ports(spec), get(spec, "resources", "requests"), spec.get("overhead"),
-            spec.get("tolerations"), spec.get("nodeSelector"), affinity,
-        ]  # fmt: skip
+            [
+                [c.get("restartPolicy"), (c.get("resources") or {}).get("requests")]
+                for c in spec.get("initContainers") or ()
+            ],
+            host_ports(spec),
+            get(spec, "resources", "requests"),
+            spec.get("overhead"),
+            spec.get("tolerations"),
+            spec.get("nodeSelector"),
+            affinity,
+        ]
         key = encode(parts)
         found = known.get(key)
         if found is None:
@@ -133,10 +151,15 @@ def shape_reader() -> Callable[[Obj], Shape]:
             padded = requests_of(spec, {"cpu": DEFAULT_CPU, "memory": DEFAULT_MEMORY})
             required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
             found = known[key] = Shape(
-                key, requests_of(spec, {}), padded["cpu"], padded["memory"], host_ports(spec), spec.get("tolerations") or [],
+                key,
+                requests_of(spec, {}),
+                padded["cpu"],
+                padded["memory"],
+                host_ports(spec),
+                spec.get("tolerations") or [],
                 {"nodeSelector": spec.get("nodeSelector"), "required": required},
                 affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or [],
-            )  # fmt: skip
+            )
         return found
 
     return read

@@ -50,7 +50,9 @@ def by_importance(pods: list[PodInfo]) -> list[PodInfo]:
 
     A pod that has not started counts as started now, asked anew at each comparison, so that such pods end up in reverse order.
     """
-    ranked = sorted(enumerate(pods), key=lambda at: (-at[1].priority, at[1].started, -at[0] if at[1].started == LATE else at[0]))
+    ranked = sorted(
+        enumerate(pods), key=lambda at: (-at[1].priority, at[1].started, -at[0] if at[1].started == LATE else at[0])
+    )
     return [one for _, one in ranked]
 
 
@@ -76,7 +78,9 @@ def split_by_budget(pods: Iterable[PodInfo], budgets: Iterable[Obj]) -> tuple[li
     return breaking, others
 
 
-def victims_on(cycle: Cycle, cache: Cache, node: NodeInfo, budgets: list[Obj], nominated: Nominated) -> Candidate | Refusal:
+def victims_on(
+    cycle: Cycle, cache: Cache, node: NodeInfo, budgets: list[Obj], nominated: Nominated
+) -> Candidate | Refusal:
     """Return the fewest and least important pods to evict from a node, or why none will do (SelectVictimsOnNode)."""
     info = cycle.info
     lower = [one for one in node.pods.values() if one.priority < info.priority]
@@ -148,7 +152,12 @@ def _first_start(candidate: Candidate) -> str:
 
 
 def search(
-    cycle: Cycle, cache: Cache, refusals: Mapping[str, Refusal], budgets: list[Obj], nominated: Nominated, rng: random.Random
+    cycle: Cycle,
+    cache: Cache,
+    refusals: Mapping[str, Refusal],
+    budgets: list[Obj],
+    nominated: Nominated,
+    rng: random.Random,
 ) -> tuple[Candidate | None, dict[str, Refusal]]:
     """Return the best candidate among the nodes where evicting could help, and why the others are none."""
     possible = [node for node in cache.order if node.name in refusals and not refusals[node.name].final]

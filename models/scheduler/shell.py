@@ -128,7 +128,11 @@ class Scheduler:
             self._drop(key)
             self._assumed.pop(key, None)
             self.engine.set_pod(new)
-            if old is None or old["spec"].get("nodeName") is None or get(old, "metadata", "labels") != get(new, "metadata", "labels"):
+            if (
+                old is None
+                or old["spec"].get("nodeName") is None
+                or get(old, "metadata", "labels") != get(new, "metadata", "labels")
+            ):
                 self._move_affine()
             return
         if terminating(new):
@@ -141,7 +145,9 @@ class Scheduler:
         if new["spec"].get("schedulingGates"):
             return
         if key in self._unschedulable:
-            if old is not None and (old["spec"] != new["spec"] or get(old, "metadata", "labels") != get(new, "metadata", "labels")):
+            if old is not None and (
+                old["spec"] != new["spec"] or get(old, "metadata", "labels") != get(new, "metadata", "labels")
+            ):
                 self._requeue(key, new)
             return
         self._push(new)
@@ -190,7 +196,9 @@ class Scheduler:
             return
         for key in list(self._unschedulable):
             pod = self._pod_by_uid(key)
-            if pod is not None and (get(pod, "spec", "affinity", "podAffinity") or get(pod, "spec", "topologySpreadConstraints")):
+            if pod is not None and (
+                get(pod, "spec", "affinity", "podAffinity") or get(pod, "spec", "topologySpreadConstraints")
+            ):
                 self._requeue(key, pod)
 
     def _requeue(self, key: str, pod: Obj | None) -> None:
@@ -219,7 +227,11 @@ class Scheduler:
     def _pod_by_uid(self, key: str) -> Obj | None:
         found = self.engine.pending.get(key)
         pod = self.informers.of("pods").get(found) if found is not None else None
-        return pod if pod is not None and uid(pod) == key and not pod["spec"].get("nodeName") and not terminating(pod) else None
+        return (
+            pod
+            if pod is not None and uid(pod) == key and not pod["spec"].get("nodeName") and not terminating(pod)
+            else None
+        )
 
     # -- one decision ------------------------------------------------------------------------------------------------
 
@@ -326,7 +338,11 @@ class Scheduler:
         }
         status: Obj = {}
         old = next((c for c in get(pod, "status", "conditions", default=()) if c["type"] == "PodScheduled"), None)
-        if old is None or (old["status"], old.get("reason"), old.get("message")) != ("False", decision.reason, decision.message):
+        if old is None or (old["status"], old.get("reason"), old.get("message")) != (
+            "False",
+            decision.reason,
+            decision.message,
+        ):
             status["conditions"] = [{**condition, "lastTransitionTime": now}]
         if decision.nominated is not None and get(pod, "status", "nominatedNodeName") != decision.nominated:
             status["nominatedNodeName"] = decision.nominated
@@ -346,9 +362,13 @@ class Scheduler:
     async def _evict(self, victim: Obj, pod: Obj, now: str) -> None:
         text = f"{self.IDENT}: preempting to accommodate a higher priority pod"
         condition = {
-            "type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler", "message": text,
-            "lastProbeTime": None, "lastTransitionTime": now,
-        }  # fmt: skip
+            "type": "DisruptionTarget",
+            "status": "True",
+            "reason": "PreemptionByScheduler",
+            "message": text,
+            "lastProbeTime": None,
+            "lastTransitionTime": now,
+        }
         try:
             if not is_true(victim, "DisruptionTarget"):
                 body = {"status": {"conditions": [condition]}}
@@ -358,7 +378,11 @@ class Scheduler:
             if error.reason != "NotFound":
                 raise
         self._events(
-            "kube-scheduler", victim, "Normal", "Preempted", f"Preempted by pod {uid(pod)} on node {victim['spec'].get('nodeName')}"
+            "kube-scheduler",
+            victim,
+            "Normal",
+            "Preempted",
+            f"Preempted by pod {uid(pod)} on node {victim['spec'].get('nodeName')}",
         )
 
     IDENT = "default-scheduler"

@@ -48,11 +48,15 @@ def constraints_of(info: PodInfo, when: str) -> list[Constraint]:
         selector = merged_selector(one.get("labelSelector"), info.labels, one.get("matchLabelKeys") or [], [])
         out.append(
             Constraint(
-                one["topologyKey"], int(one["maxSkew"]), int(one.get("minDomains") or 1), [selector],
-                one.get("nodeAffinityPolicy", "Honor") == "Honor", one.get("nodeTaintsPolicy", "Ignore") == "Honor",
+                one["topologyKey"],
+                int(one["maxSkew"]),
+                int(one.get("minDomains") or 1),
+                [selector],
+                one.get("nodeAffinityPolicy", "Honor") == "Honor",
+                one.get("nodeTaintsPolicy", "Ignore") == "Honor",
                 int(compile_selector(selector)(info.labels)),
             )
-        )  # fmt: skip
+        )
     return out
 
 

@@ -32,7 +32,9 @@ NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity"
 BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind"
 NO_VOLUME = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
 ZONE_CONFLICT = Refusal(("node(s) had no available volume zone",), True)
-IN_USE = Refusal(("node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode",), False)
+IN_USE = Refusal(
+    ("node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode",), False
+)
 _BETA = {ZONE: "failure-domain.beta.kubernetes.io/zone", REGION: "failure-domain.beta.kubernetes.io/region"}
 
 Assumed = dict[str, tuple[str, str]]
@@ -60,7 +62,9 @@ def topology_allowed(storage_class: Obj, tags: Mapping[str, str]) -> bool:
 class VolumeCheck:
     """The claims of one pod in one decision."""
 
-    def __init__(self, info: PodInfo, informers: Informers, volumes: Assumed, claims: Assumed, users: Mapping[str, int]) -> None:
+    def __init__(
+        self, info: PodInfo, informers: Informers, volumes: Assumed, claims: Assumed, users: Mapping[str, int]
+    ) -> None:
         self._pvs = informers.of("persistentvolumes")
         self._classes = informers.of("storageclasses")
         self._volumes, self._claims = volumes, claims
@@ -74,7 +78,11 @@ class VolumeCheck:
 
     def _read(self, info: PodInfo, informers: Informers, users: Mapping[str, int]) -> str:
         stored = informers.of("persistentvolumeclaims")
-        made = {f"{info.namespace}/{name(info.pod)}-{v['name']}" for v in info.pod["spec"].get("volumes") or () if "ephemeral" in v}
+        made = {
+            f"{info.namespace}/{name(info.pod)}-{v['name']}"
+            for v in info.pod["spec"].get("volumes") or ()
+            if "ephemeral" in v
+        }
         immediate = False
         found: list[Obj] = []
         for key in info.claims:
@@ -135,7 +143,9 @@ class VolumeCheck:
         provision: list[Obj] = []
         taken: dict[str, None] = {}
         for claim in self._waiting:
-            chosen = notes_of(claim).get(SELECTED_NODE) or self._claims.get(f"{namespace(claim)}/{name(claim)}", ("", ""))[0]
+            chosen = (
+                notes_of(claim).get(SELECTED_NODE) or self._claims.get(f"{namespace(claim)}/{name(claim)}", ("", ""))[0]
+            )
             if chosen:
                 if chosen != node.name:
                     return None
@@ -164,7 +174,12 @@ class VolumeCheck:
         key = f"{namespace(claim)}/{name(claim)}"
         best: Obj | None = None
         for volume in self._pvs.items.values():
-            if class_of(volume) != kind or name(volume) in taken or terminating(volume) or compare(size_of(volume), size) < 0:
+            if (
+                class_of(volume) != kind
+                or name(volume) in taken
+                or terminating(volume)
+                or compare(size_of(volume), size) < 0
+            ):
                 continue
             if (volume["spec"].get("volumeMode") or "Filesystem") != (claim["spec"].get("volumeMode") or "Filesystem"):
                 continue
@@ -190,7 +205,11 @@ class VolumeCheck:
             if volume is not None:
                 out.append(VolumeAction(key, "persistentvolumes", bound_volume(volume, claim)))
             else:
-                out.append(VolumeAction(key, "persistentvolumeclaims", put(claim, node, "metadata", "annotations", SELECTED_NODE)))
+                out.append(
+                    VolumeAction(
+                        key, "persistentvolumeclaims", put(claim, node, "metadata", "annotations", SELECTED_NODE)
+                    )
+                )
         return tuple(out)
 
     def assume(self, info: PodInfo, node: str) -> None:

@@ -15,9 +15,13 @@ from kchaos.models.api.resources import BY_PLURAL
 
 AUTHORIZATION, AUTHENTICATION = "authorization.k8s.io", "authentication.k8s.io"
 VIRTUAL: Mapping[str, str] = {
-    "selfsubjectaccessreviews": AUTHORIZATION, "subjectaccessreviews": AUTHORIZATION, "localsubjectaccessreviews": AUTHORIZATION,
-    "selfsubjectrulesreviews": AUTHORIZATION, "selfsubjectreviews": AUTHENTICATION, "tokenreviews": AUTHENTICATION,
-}  # fmt: skip
+    "selfsubjectaccessreviews": AUTHORIZATION,
+    "subjectaccessreviews": AUTHORIZATION,
+    "localsubjectaccessreviews": AUTHORIZATION,
+    "selfsubjectrulesreviews": AUTHORIZATION,
+    "selfsubjectreviews": AUTHENTICATION,
+    "tokenreviews": AUTHENTICATION,
+}
 """Kinds that are asked and never stored, and their groups."""
 _NAME = re.compile(r"metadata\.name==?([^,=]+)")
 
@@ -64,7 +68,15 @@ def attributes_of(identity: Identity, request: Request, custom: Mapping[str, str
         found = _NAME.search(fields)
         name = found.group(1) if found is not None else ""
     return Attributes(
-        identity, verb, group_of(request.resource, custom), request.resource, request.subresource, namespace, name, "", fields
+        identity,
+        verb,
+        group_of(request.resource, custom),
+        request.resource,
+        request.subresource,
+        namespace,
+        name,
+        "",
+        fields,
     )
 
 
@@ -72,7 +84,9 @@ def refusal(asked: Attributes, reason: str = "") -> ApiError:
     """Return 403 in the server's words."""
     more = f": {reason}" if reason else ""
     if asked.path:
-        return ApiError("Forbidden", f'forbidden: User "{asked.identity.user}" cannot {asked.verb} path "{asked.path}"{more}', {})
+        return ApiError(
+            "Forbidden", f'forbidden: User "{asked.identity.user}" cannot {asked.verb} path "{asked.path}"{more}', {}
+        )
     scope = f'in the namespace "{asked.namespace}"' if asked.namespace else "at the cluster scope"
     text = f'User "{asked.identity.user}" cannot {asked.verb} resource "{asked.combined}" in API group "{asked.group}" {scope}{more}'
     what = qualified(asked.group, asked.resource) + (f' "{asked.name}"' if asked.name else "")

@@ -125,14 +125,20 @@ def of_bootstrap(token: str, now_s: float, tables: Tables) -> Identity:
     """Return who a bootstrap token names, by its Secret ``kube-system/bootstrap-token-ID``. Raises 401."""
     ident, _, secret = token.partition(".")
     found = tables("secrets").get(f"kube-system/bootstrap-token-{ident}")
-    if found is None or found.get("type") != "bootstrap.kubernetes.io/token" or found["metadata"].get("deletionTimestamp"):
+    if (
+        found is None
+        or found.get("type") != "bootstrap.kubernetes.io/token"
+        or found["metadata"].get("deletionTimestamp")
+    ):
         raise unauthorized()
     data: Mapping[str, str] = found.get("stringData") or {}
     fits = bool(secret) and data.get("token-secret") == secret and data.get("token-id") == ident
     expired = bool(data.get("expiration")) and parse(data["expiration"]) <= now_s
     if not fits or expired or data.get("usage-bootstrap-authentication") != "true":
         raise unauthorized()
-    groups = tuple(one for one in (data.get("auth-extra-groups") or "").split(",") if one.startswith(BOOTSTRAP_GROUP + ":"))
+    groups = tuple(
+        one for one in (data.get("auth-extra-groups") or "").split(",") if one.startswith(BOOTSTRAP_GROUP + ":")
+    )
     user = f"system:bootstrap:{ident}"
     return with_groups(Identity(user, (BOOTSTRAP_GROUP, *groups), user))
 
@@ -140,7 +146,9 @@ def of_bootstrap(token: str, now_s: float, tables: Tables) -> Identity:
 class Authenticator:
     """The union of all: the first that knows the kind of credential answers."""
 
-    def __init__(self, tables: Tables, static: Mapping[str, Identity] | None = None, authorities: Sequence[str] = (CLUSTER_CA,)) -> None:
+    def __init__(
+        self, tables: Tables, static: Mapping[str, Identity] | None = None, authorities: Sequence[str] = (CLUSTER_CA,)
+    ) -> None:
         self.tables = tables
         self.static = dict(static or {})
         self.authorities = tuple(authorities)

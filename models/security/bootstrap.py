@@ -23,7 +23,11 @@ _ADD_ONS: dict[str, list[Obj]] = {
     "csi-provisioner": [
         {"apiGroups": [""], "resources": ["persistentvolumes"], "verbs": [*_RULES, "create", "patch", "delete"]},
         {"apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": [*_RULES, "update"]},
-        {"apiGroups": ["storage.k8s.io"], "resources": ["storageclasses", "csinodes", "volumeattachments"], "verbs": [*_RULES]},
+        {
+            "apiGroups": ["storage.k8s.io"],
+            "resources": ["storageclasses", "csinodes", "volumeattachments"],
+            "verbs": [*_RULES],
+        },
         {"apiGroups": [""], "resources": ["events"], "verbs": ["list", "watch", "create", "update", "patch"]},
         {"apiGroups": [""], "resources": ["nodes"], "verbs": [*_RULES]},
     ],
@@ -33,7 +37,7 @@ _ADD_ONS: dict[str, list[Obj]] = {
         {"apiGroups": ["storage.k8s.io"], "resources": ["volumeattachments"], "verbs": [*_RULES, "update", "patch"]},
         {"apiGroups": ["storage.k8s.io"], "resources": ["volumeattachments/status"], "verbs": ["update", "patch"]},
     ],
-}  # fmt: skip
+}
 """https://github.com/kubernetes-csi: deploy/kubernetes/rbac.yaml of external-provisioner and external-attacher."""
 
 
@@ -85,7 +89,9 @@ def bootstrap_objects() -> tuple[tuple[str, Obj], ...]:
     """Return (resource, object) for each role and binding, roles first."""
     data = json.loads(resources.files(__package__).joinpath("bootstrap.json").read_text(encoding="utf-8"))
     out: list[tuple[str, Obj]] = [("clusterroles", role) for role in _cluster_roles(data["clusterRoles"])]
-    out += [("clusterroles", _object("ClusterRole", f"{name}-runner", "", rules=rules)) for name, rules in _ADD_ONS.items()]
+    out += [
+        ("clusterroles", _object("ClusterRole", f"{name}-runner", "", rules=rules)) for name, rules in _ADD_ONS.items()
+    ]
     bindings = [(name, name, subjects) for name, subjects in data["clusterRoleBindings"].items()]
     bindings += [(f"{name}-role", f"{name}-runner", [("ServiceAccount", name)]) for name in _ADD_ONS]
     for name, role, subjects in bindings:

@@ -22,7 +22,9 @@ def limits_of(tables: Tables, namespace: str) -> list[Obj]:
     if not table:
         return []
     prefix = namespace + "/"
-    return [one for key, obj in sorted(table.items()) if key.startswith(prefix) for one in obj["spec"].get("limits") or ()]
+    return [
+        one for key, obj in sorted(table.items()) if key.startswith(prefix) for one in obj["spec"].get("limits") or ()
+    ]
 
 
 def _merged(container: Obj, limits: list[Obj], what: str, notes: list[str]) -> Obj:
@@ -55,8 +57,15 @@ def with_defaults(tables: Tables, resource: Resource, namespace: str, obj: Obj) 
     if not notes:
         return obj
     meta = obj["metadata"]
-    return {**put(obj, {**(meta.get("annotations") or {}), NOTE: f"LimitRanger plugin set: {'; '.join(notes)}"},
-                  "metadata", "annotations"), "spec": spec}  # fmt: skip
+    return {
+        **put(
+            obj,
+            {**(meta.get("annotations") or {}), NOTE: f"LimitRanger plugin set: {'; '.join(notes)}"},
+            "metadata",
+            "annotations",
+        ),
+        "spec": spec,
+    }
 
 
 def violations(limit: Obj, requests: Obj, bounds: Obj) -> Iterator[str]:
@@ -98,7 +107,9 @@ def _claim(limit: Obj, claim: Obj) -> Iterator[str]:
             yield f"maximum {name} usage per PersistentVolumeClaim is {most}, but request is {asked.get(name, '0')}"
 
 
-def check(tables: Tables, resource: Resource, namespace: str, obj: Obj, sums: Callable[[Obj, str], dict[str, int]]) -> None:
+def check(
+    tables: Tables, resource: Resource, namespace: str, obj: Obj, sums: Callable[[Obj, str], dict[str, int]]
+) -> None:
     """Refuse a new pod or claim outside the bounds of its namespace; ``sums`` adds up a pod's requests or limits. Raises 403."""
     if resource.plural not in ("pods", "persistentvolumeclaims"):
         return
@@ -112,7 +123,9 @@ def check(tables: Tables, resource: Resource, namespace: str, obj: Obj, sums: Ca
                 amounts = one.get("resources") or {}
                 wrong += violations(limit, amounts.get("requests") or {}, amounts.get("limits") or {})
         elif limit["type"] == "Pod":
-            requests, bounds = ({n: canonical(a) for n, a in sums(obj["spec"], side).items()} for side in ("requests", "limits"))
+            requests, bounds = (
+                {n: canonical(a) for n, a in sums(obj["spec"], side).items()} for side in ("requests", "limits")
+            )
             wrong += violations(limit, requests, bounds)
     if wrong:
         text = wrong[0] if len(wrong) == 1 else f"[{', '.join(wrong)}]"

@@ -29,7 +29,11 @@ def references(pod: Obj) -> Iterator[tuple[str, str]]:
     spec = pod["spec"]
     for secret in spec.get("imagePullSecrets") or ():
         yield "secrets", secret.get("name", "")
-    for container in (*(spec.get("initContainers") or ()), *spec.get("containers", ()), *(spec.get("ephemeralContainers") or ())):
+    for container in (
+        *(spec.get("initContainers") or ()),
+        *spec.get("containers", ()),
+        *(spec.get("ephemeralContainers") or ()),
+    ):
         for source in container.get("envFrom") or ():
             yield "configmaps", get(source, "configMapRef", "name", default="")
             yield "secrets", get(source, "secretRef", "name", default="")
@@ -43,7 +47,10 @@ def references(pod: Obj) -> Iterator[tuple[str, str]]:
         if volume.get("ephemeral") is not None:
             yield "persistentvolumeclaims", f"{pod['metadata']['name']}-{volume['name']}"
         for kind in ("csi", "cephfs", "flexVolume", "iscsi", "rbd", "scaleIO", "storageos"):
-            yield "secrets", get(volume, kind, "secretRef", "name") or get(volume, kind, "nodePublishSecretRef", "name", default="")
+            yield (
+                "secrets",
+                get(volume, kind, "secretRef", "name") or get(volume, kind, "nodePublishSecretRef", "name", default=""),
+            )
         for source in get(volume, "projected", "sources", default=()):
             yield "secrets", get(source, "secret", "name", default="")
             yield "configmaps", get(source, "configMap", "name", default="")
@@ -101,11 +108,17 @@ class NodeAuthorizer:
         if role is not self._role:
             self._role = role
             self._rules = rules_of(role) if role is not None else ()
-        return any(allows(rule, asked.verb, asked.group, asked.resource, asked.subresource, asked.name) for rule in self._rules)
+        return any(
+            allows(rule, asked.verb, asked.group, asked.resource, asked.subresource, asked.name) for rule in self._rules
+        )
 
     def _get(self, node: str, asked: Attributes, verbs: tuple[str, ...]) -> str:
         if asked.verb not in verbs or asked.subresource:
-            return f"can only read resources of this type: {', '.join(verbs)}" if asked.subresource else "can only read namespaced object"
+            return (
+                f"can only read resources of this type: {', '.join(verbs)}"
+                if asked.subresource
+                else "can only read namespaced object"
+            )
         if not asked.name:
             return "No Object name found"
         if not self.related(node, asked.resource, asked.namespace, asked.name):
@@ -125,7 +138,9 @@ class NodeAuthorizer:
             if resource == "persistentvolumeclaims" and sub == "status":
                 why = "" if self.related(node, resource, asked.namespace, asked.name) else "no relationship found"
             else:
-                why = self._get(node, asked, ("get",) if resource == "persistentvolumeclaims" else ("get", "list", "watch"))
+                why = self._get(
+                    node, asked, ("get",) if resource == "persistentvolumeclaims" else ("get", "list", "watch")
+                )
         elif (asked.group, resource) in (("", "persistentvolumes"), ("storage.k8s.io", "volumeattachments")):
             why = self._get(node, asked, ("get",))
         elif asked.group == "" and resource == "serviceaccounts":

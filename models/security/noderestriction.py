@@ -14,11 +14,21 @@ from kchaos.models.security.rbac import Tables
 
 MIRROR = "kubernetes.io/config.mirror"
 _OWN_NAMESPACES = ("kubelet.kubernetes.io", "node.kubernetes.io")
-_OWN_LABELS = frozenset({
-    "kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology.kubernetes.io/region", "kubernetes.io/os", "kubernetes.io/arch",
-    "failure-domain.beta.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/region", "node.kubernetes.io/instance-type",
-    "beta.kubernetes.io/instance-type", "beta.kubernetes.io/os", "beta.kubernetes.io/arch",
-})  # fmt: skip
+_OWN_LABELS = frozenset(
+    {
+        "kubernetes.io/hostname",
+        "topology.kubernetes.io/zone",
+        "topology.kubernetes.io/region",
+        "kubernetes.io/os",
+        "kubernetes.io/arch",
+        "failure-domain.beta.kubernetes.io/zone",
+        "failure-domain.beta.kubernetes.io/region",
+        "node.kubernetes.io/instance-type",
+        "beta.kubernetes.io/instance-type",
+        "beta.kubernetes.io/os",
+        "beta.kubernetes.io/arch",
+    }
+)
 
 
 def _within(space: str, suffix: str) -> bool:
@@ -97,7 +107,9 @@ def _node(node: str, request: Request, operation: str, new: Obj | None, old: Obj
     return ""
 
 
-def check(tables: Tables, request: Request, resource: Resource, operation: str, new: Obj | None, old: Obj | None) -> None:
+def check(
+    tables: Tables, request: Request, resource: Resource, operation: str, new: Obj | None, old: Obj | None
+) -> None:
     """Refuse what a node may not write; ``operation`` is CREATE, UPDATE or DELETE. Raises 403."""
     node = node_of(request.identity)
     if not node:

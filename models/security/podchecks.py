@@ -12,18 +12,59 @@ from kchaos.models.api.tree import Obj, get
 
 Found = tuple[str, str] | None
 """Forbidden reason and detail, None if all is well."""
-_CAPABILITIES = frozenset({
-    "AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "SETFCAP", "SETGID", "SETPCAP",
-    "SETUID", "SYS_CHROOT",
-})  # fmt: skip
+_CAPABILITIES = frozenset(
+    {
+        "AUDIT_WRITE",
+        "CHOWN",
+        "DAC_OVERRIDE",
+        "FOWNER",
+        "FSETID",
+        "KILL",
+        "MKNOD",
+        "NET_BIND_SERVICE",
+        "SETFCAP",
+        "SETGID",
+        "SETPCAP",
+        "SETUID",
+        "SYS_CHROOT",
+    }
+)
 _SYSCTLS: tuple[tuple[int, tuple[str, ...]], ...] = (
-    (0, ("kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.tcp_syncookies", "net.ipv4.ping_group_range",
-         "net.ipv4.ip_unprivileged_port_start")),
+    (
+        0,
+        (
+            "kernel.shm_rmid_forced",
+            "net.ipv4.ip_local_port_range",
+            "net.ipv4.tcp_syncookies",
+            "net.ipv4.ping_group_range",
+            "net.ipv4.ip_unprivileged_port_start",
+        ),
+    ),
     (27, ("net.ipv4.ip_local_reserved_ports",)),
-    (29, ("net.ipv4.tcp_keepalive_time", "net.ipv4.tcp_fin_timeout", "net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes")),
+    (
+        29,
+        (
+            "net.ipv4.tcp_keepalive_time",
+            "net.ipv4.tcp_fin_timeout",
+            "net.ipv4.tcp_keepalive_intvl",
+            "net.ipv4.tcp_keepalive_probes",
+        ),
+    ),
     (32, ("net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem")),
-)  # fmt: skip
-_VOLUMES = frozenset({"configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "image", "persistentVolumeClaim", "projected", "secret"})
+)
+_VOLUMES = frozenset(
+    {
+        "configMap",
+        "csi",
+        "downwardAPI",
+        "emptyDir",
+        "ephemeral",
+        "image",
+        "persistentVolumeClaim",
+        "projected",
+        "secret",
+    }
+)
 
 
 def containers(spec: Obj) -> list[Obj]:
@@ -61,7 +102,10 @@ def _host_path(pod: Obj, minor: int) -> Found:
 
 
 def _host_ports(pod: Obj, minor: int) -> Found:
-    ports = {one["name"]: [p["hostPort"] for p in one.get("ports") or () if p.get("hostPort")] for one in containers(pod["spec"])}
+    ports = {
+        one["name"]: [p["hostPort"] for p in one.get("ports") or () if p.get("hostPort")]
+        for one in containers(pod["spec"])
+    }
     names = [name for name, used in ports.items() if used]
     if not names:
         return None
@@ -91,11 +135,20 @@ def _capabilities(pod: Obj, minor: int) -> Found:
     if not names:
         return None
     values = sorted(set().union(*bad.values()))
-    return "non-default capabilities", f"{_who(names)} must not include {_quote(values)} in securityContext.capabilities.add"
+    return (
+        "non-default capabilities",
+        f"{_who(names)} must not include {_quote(values)} in securityContext.capabilities.add",
+    )
 
 
 def _selinux(pod: Obj, minor: int) -> Found:
-    allowed = {"", "container_t", "container_init_t", "container_kvm_t", *(("container_engine_t",) if minor >= 31 else ())}
+    allowed = {
+        "",
+        "container_t",
+        "container_init_t",
+        "container_kvm_t",
+        *(("container_engine_t",) if minor >= 31 else ()),
+    }
 
     def options(one: Obj) -> Obj:
         found: Obj = get(one, "securityContext", "seLinuxOptions", default={})
@@ -130,7 +183,10 @@ def _seccomp_set(spec: Obj, fine: Callable[[object], bool]) -> Found:
     if not names and not on_pod:
         return None
     values = sorted({str(_seccomp(one)) for one in (spec, *containers(spec)) if not fine(_seccomp(one))})
-    return "seccompProfile", f"{_who(names, on_pod)} must not set securityContext.seccompProfile.type to {_quote(values)}"
+    return (
+        "seccompProfile",
+        f"{_who(names, on_pod)} must not set securityContext.seccompProfile.type to {_quote(values)}",
+    )
 
 
 def _seccomp_restricted(pod: Obj, minor: int) -> Found:
@@ -145,7 +201,13 @@ def _seccomp_restricted(pod: Obj, minor: int) -> Found:
 
 def _sysctls(pod: Obj, minor: int) -> Found:
     allowed = {name for since, names in _SYSCTLS if minor >= since for name in names}
-    names = sorted({one["name"] for one in get(pod, "spec", "securityContext", "sysctls", default=()) if one["name"] not in allowed})
+    names = sorted(
+        {
+            one["name"]
+            for one in get(pod, "spec", "securityContext", "sysctls", default=())
+            if one["name"] not in allowed
+        }
+    )
     return ("forbidden sysctls", ", ".join(names)) if names else None
 
 
@@ -173,9 +235,10 @@ def _apparmor(pod: Obj, minor: int) -> Found:
     if names or on_pod:
         told.append(f'{_who(names, on_pod)} must not set securityContext.appArmorProfile.type to "Unconfined"')
     told += [
-        f'{key}="{value}"' for key, value in sorted(notes.items())
+        f'{key}="{value}"'
+        for key, value in sorted(notes.items())
         if key.startswith(prefix) and value not in ("", "runtime/default") and not value.startswith("localhost/")
-    ]  # fmt: skip
+    ]
     return (f"forbidden AppArmor profile{'s' if len(told) > 1 else ''}", ", ".join(told)) if told else None
 
 
@@ -193,7 +256,10 @@ def _host_probes(pod: Obj, minor: int) -> Found:
         return None
     values = sorted({host for one in containers(spec) for host in hosts(one)})
     verb = "uses" if len(names) == 1 else "use"
-    return "probe or lifecycle host", f"{_who(names)} {verb} probe or lifecycle host{'s' if len(values) > 1 else ''} {_quote(values)}"
+    return (
+        "probe or lifecycle host",
+        f"{_who(names)} {verb} probe or lifecycle host{'s' if len(values) > 1 else ''} {_quote(values)}",
+    )
 
 
 # -- restricted ------------------------------------------------------------------------------------------------------------
@@ -238,7 +304,10 @@ def _volume_types(pod: Obj, minor: int) -> Found:
 
 def _non_root(pod: Obj, minor: int) -> Found:
     spec, reason = pod["spec"], "runAsNonRoot != true"
-    names, on_pod = _bad(spec, lambda one: _context(one, "runAsNonRoot") is False), _context(spec, "runAsNonRoot") is False
+    names, on_pod = (
+        _bad(spec, lambda one: _context(one, "runAsNonRoot") is False),
+        _context(spec, "runAsNonRoot") is False,
+    )
     if on_pod and not names:
         on_pod = any(_context(one, "runAsNonRoot") is None for one in containers(spec))
     if names or on_pod:
@@ -265,14 +334,24 @@ class Check(NamedTuple):
 
 
 BASELINE = (
-    Check("appArmorProfile", 0, _apparmor), Check("capabilities_baseline", 0, _capabilities),
-    Check("hostNamespaces", 0, _host_namespaces), Check("hostPathVolumes", 0, _host_path), Check("hostPorts", 0, _host_ports),
-    Check("hostProbesAndHostLifecycle", 34, _host_probes), Check("privileged", 0, _privileged), Check("procMount", 0, _proc_mount),
-    Check("seLinuxOptions", 0, _selinux), Check("seccompProfile_baseline", 19, _seccomp_baseline), Check("sysctls", 0, _sysctls),
+    Check("appArmorProfile", 0, _apparmor),
+    Check("capabilities_baseline", 0, _capabilities),
+    Check("hostNamespaces", 0, _host_namespaces),
+    Check("hostPathVolumes", 0, _host_path),
+    Check("hostPorts", 0, _host_ports),
+    Check("hostProbesAndHostLifecycle", 34, _host_probes),
+    Check("privileged", 0, _privileged),
+    Check("procMount", 0, _proc_mount),
+    Check("seLinuxOptions", 0, _selinux),
+    Check("seccompProfile_baseline", 19, _seccomp_baseline),
+    Check("sysctls", 0, _sysctls),
     Check("windowsHostProcess", 0, _host_process),
-)  # fmt: skip
+)
 RESTRICTED = (
-    Check("allowPrivilegeEscalation", 8, _escalation), Check("capabilities_restricted", 22, _unrestricted, "capabilities_baseline"),
-    Check("restrictedVolumes", 0, _volume_types, "hostPathVolumes"), Check("runAsNonRoot", 0, _non_root),
-    Check("runAsUser", 23, _as_root), Check("seccompProfile_restricted", 19, _seccomp_restricted, "seccompProfile_baseline"),
-)  # fmt: skip
+    Check("allowPrivilegeEscalation", 8, _escalation),
+    Check("capabilities_restricted", 22, _unrestricted, "capabilities_baseline"),
+    Check("restrictedVolumes", 0, _volume_types, "hostPathVolumes"),
+    Check("runAsNonRoot", 0, _non_root),
+    Check("runAsUser", 23, _as_root),
+    Check("seccompProfile_restricted", 19, _seccomp_restricted, "seccompProfile_baseline"),
+)

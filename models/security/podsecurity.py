@@ -19,10 +19,15 @@ LEVELS = ("privileged", "baseline", "restricted")
 LATEST = 34
 _VERSION = re.compile(r"v1\.(0|[1-9]\d*)")
 _TEMPLATES = {
-    "deployments": ("spec", "template"), "replicasets": ("spec", "template"), "daemonsets": ("spec", "template"),
-    "statefulsets": ("spec", "template"), "jobs": ("spec", "template"), "replicationcontrollers": ("spec", "template"),
-    "cronjobs": ("spec", "jobTemplate", "spec", "template"), "podtemplates": ("template",),
-}  # fmt: skip
+    "deployments": ("spec", "template"),
+    "replicasets": ("spec", "template"),
+    "daemonsets": ("spec", "template"),
+    "statefulsets": ("spec", "template"),
+    "jobs": ("spec", "template"),
+    "replicationcontrollers": ("spec", "template"),
+    "cronjobs": ("spec", "jobTemplate", "spec", "template"),
+    "podtemplates": ("template",),
+}
 
 
 class Level(NamedTuple):
@@ -65,7 +70,9 @@ def evaluate(pod: Obj, level: Level) -> list[tuple[str, str]]:
 
 def told(level: Level, found: list[tuple[str, str]]) -> str:
     """Return ``PodSecurity "restricted:latest": reason (detail), ...``."""
-    return f'PodSecurity "{level}": ' + ", ".join(f"{reason} ({detail})" if detail else reason for reason, detail in found)
+    return f'PodSecurity "{level}": ' + ", ".join(
+        f"{reason} ({detail})" if detail else reason for reason, detail in found
+    )
 
 
 def _significant(new: Obj, old: Obj) -> bool:
@@ -119,12 +126,18 @@ def check_namespace(tables: Tables, obj: Obj, old: Obj | None) -> list[str]:
     before = (old["metadata"].get("labels") or {}) if old is not None else {}
     if wrong and (old is None or wrong != label_errors(before)):
         causes = [
-            {"reason": "FieldValueInvalid", "message": f'Invalid value: "{value}": {why}', "field": f"metadata.labels[{key}]"}
+            {
+                "reason": "FieldValueInvalid",
+                "message": f'Invalid value: "{value}": {why}',
+                "field": f"metadata.labels[{key}]",
+            }
             for key, value, why in wrong
         ]
         lines = [f"{one['field']}: {one['message']}" for one in causes]
         text = lines[0] if len(lines) == 1 else f"[{', '.join(lines)}]"
-        raise ApiError("Invalid", f'Namespace "{name}" is invalid: {text}', {"name": name, "kind": "Namespace", "causes": causes})
+        raise ApiError(
+            "Invalid", f'Namespace "{name}" is invalid: {text}', {"name": name, "kind": "Namespace", "causes": causes}
+        )
     new, was = level_of(labels, "enforce"), level_of(before, "enforce")
     if old is None or new == was or new.name == "privileged":
         return []
@@ -136,4 +149,8 @@ def check_namespace(tables: Tables, obj: Obj, old: Obj | None) -> list[str]:
     for reasons, pods in missed.items():
         others = f" (and {len(pods) - 1} other pod{'s' if len(pods) > 2 else ''})" if len(pods) > 1 else ""
         lines.append(f"{pods[0]}{others}: {reasons}")
-    return [f'existing pods in namespace "{name}" violate the new PodSecurity enforce level "{new}"', *sorted(lines)] if lines else []
+    return (
+        [f'existing pods in namespace "{name}" violate the new PodSecurity enforce level "{new}"', *sorted(lines)]
+        if lines
+        else []
+    )

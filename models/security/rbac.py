@@ -140,7 +140,9 @@ class Rbac:
             for _, binding in sorted(mine.items()):
                 space = binding.obj["metadata"].get("namespace", "")
                 (spaces.setdefault(space, []) if space else cluster).append(self._grant(binding))
-            held = self._held[who] = Holdings(tuple(cluster), {space: tuple(grants) for space, grants in spaces.items()})
+            held = self._held[who] = Holdings(
+                tuple(cluster), {space: tuple(grants) for space, grants in spaces.items()}
+            )
         return held
 
     # -- answering -----------------------------------------------------------------------------------------------------
@@ -162,7 +164,9 @@ class Rbac:
             return False, ""
         return False, "RBAC: " + (next(iter(errors)) if len(errors) == 1 else f"[{', '.join(errors)}]")
 
-    def allowed(self, identity: Identity, verb: str, group: str, resource: str, subresource: str, namespace: str, name: str) -> bool:
+    def allowed(
+        self, identity: Identity, verb: str, group: str, resource: str, subresource: str, namespace: str, name: str
+    ) -> bool:
         """Tell, from memory if asked before, whether it is allowed. False: look closer, for the words of the refusal."""
         key = (identity.user, identity.groups, verb, group, resource, subresource, namespace)
         if key in self._allowed or (*key, name) in self._allowed:

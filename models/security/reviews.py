@@ -19,10 +19,13 @@ from kchaos.models.security.rules import Rule
 
 KINDS = frozenset(VIRTUAL)
 _NAMES = {
-    "selfsubjectaccessreviews": "SelfSubjectAccessReview", "subjectaccessreviews": "SubjectAccessReview",
-    "localsubjectaccessreviews": "LocalSubjectAccessReview", "selfsubjectrulesreviews": "SelfSubjectRulesReview",
-    "selfsubjectreviews": "SelfSubjectReview", "tokenreviews": "TokenReview",
-}  # fmt: skip
+    "selfsubjectaccessreviews": "SelfSubjectAccessReview",
+    "subjectaccessreviews": "SubjectAccessReview",
+    "localsubjectaccessreviews": "LocalSubjectAccessReview",
+    "selfsubjectrulesreviews": "SelfSubjectRulesReview",
+    "selfsubjectreviews": "SelfSubjectReview",
+    "tokenreviews": "TokenReview",
+}
 Decide = Callable[[Attributes], tuple[bool, str]]
 
 
@@ -41,16 +44,19 @@ def _invalid(why: str) -> ApiError:
     kind, _, text = rest.partition(": ")
     reason = {"Invalid value": "FieldValueInvalid"}[kind]
     return ApiError(
-        "Invalid", f'.{AUTHORIZATION} "" is invalid: {why}',
+        "Invalid",
+        f'.{AUTHORIZATION} "" is invalid: {why}',
         {"group": AUTHORIZATION, "causes": [{"reason": reason, "message": f"{kind}: {text}", "field": field}]},
-    )  # fmt: skip
+    )
 
 
 def _asked(identity: Identity, spec: Obj) -> Attributes:
     resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
     if resource is not None and path is not None:
         value = json.dumps({"Path": path.get("path", ""), "Verb": path.get("verb", "")}, separators=(",", ":"))
-        raise _invalid(f"spec.nonResourceAttributes: Invalid value: {value}: cannot be specified in combination with resourceAttributes")
+        raise _invalid(
+            f"spec.nonResourceAttributes: Invalid value: {value}: cannot be specified in combination with resourceAttributes"
+        )
     if path is not None:
         return Attributes(identity, path.get("verb", ""), path=path.get("path", "/"))
     if resource is None:
@@ -104,7 +110,9 @@ def _token(authenticator: Authenticator, spec: Obj, now_s: float) -> Obj:
     return {"authenticated": True, "user": user_info(identity), "audiences": list(good)}
 
 
-def review(request: Request, identity: Identity, rbac: Rbac, decide: Decide, authenticator: Authenticator, now_s: float) -> Obj:
+def review(
+    request: Request, identity: Identity, rbac: Rbac, decide: Decide, authenticator: Authenticator, now_s: float
+) -> Obj:
     """Answer one; the request itself has been authorised. Raises ApiError."""
     if request.verb != "create":
         raise ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource")
@@ -125,5 +133,7 @@ def review(request: Request, identity: Identity, rbac: Rbac, decide: Decide, aut
     if not other.user and not other.groups:
         raise _invalid('spec.user: Invalid value: "": at least one of user or group must be specified')
     if plural == "localsubjectaccessreviews" and asked.namespace != request.namespace:
-        raise _invalid(f'spec.resourceAttributes.namespace: Invalid value: "{asked.namespace}": must match metadata.namespace')
+        raise _invalid(
+            f'spec.resourceAttributes.namespace: Invalid value: "{asked.namespace}": must match metadata.namespace'
+        )
     return {**out, "spec": spec, "status": _status(decide, asked)}

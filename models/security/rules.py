@@ -25,9 +25,12 @@ class Rule(NamedTuple):
     def __str__(self) -> str:
         """Return it as the server shows it (rbac/v1 CompactString)."""
         parts = (
-            ("APIGroups", self.groups), ("Resources", self.resources), ("NonResourceURLs", self.urls),
-            ("ResourceNames", self.names), ("Verbs", self.verbs),
-        )  # fmt: skip
+            ("APIGroups", self.groups),
+            ("Resources", self.resources),
+            ("NonResourceURLs", self.urls),
+            ("ResourceNames", self.names),
+            ("Verbs", self.verbs),
+        )
         return "{" + ", ".join(f"{label}:{quoted(values)}" for label, values in parts if values) + "}"
 
 

@@ -105,7 +105,9 @@ class Security:
         if not user.startswith(PREFIX):
             space = request.name if request.resource == "namespaces" and request.name else request.namespace
             group = group_of(request.resource, self.custom)
-            if self.rbac.allowed(identity, verb or request.verb, group, request.resource, request.subresource, space, request.name):
+            if self.rbac.allowed(
+                identity, verb or request.verb, group, request.resource, request.subresource, space, request.name
+            ):
                 return
         asked = attributes_of(identity, request, self.custom, verb)
         allowed, reason = self.decide(asked)
@@ -142,4 +144,9 @@ def make_bootstrap(put: Callable[[str, str, Obj, str], Any]) -> None:
     """Store the default roles and bindings (the post-start hook rbac/bootstrap-roles)."""
     for resource, obj in bootstrap_objects():
         meta = obj["metadata"]
-        put(resource, f"{meta['namespace']}/{meta['name']}" if "namespace" in meta else meta["name"], obj, "kube-apiserver")
+        put(
+            resource,
+            f"{meta['namespace']}/{meta['name']}" if "namespace" in meta else meta["name"],
+            obj,
+            "kube-apiserver",
+        )

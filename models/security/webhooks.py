@@ -160,7 +160,9 @@ class Webhooks:
                 if hook.get("objectSelector") and not compile_selector(hook["objectSelector"])(labels):
                     continue
                 if hook.get("namespaceSelector") and (resource.namespaced or resource.plural == "namespaces"):
-                    space = obj if resource.plural == "namespaces" else self._tables("namespaces").get(request.namespace)
+                    space = (
+                        obj if resource.plural == "namespaces" else self._tables("namespaces").get(request.namespace)
+                    )
                     names = get(space, "metadata", "labels", default={})
                     if not compile_selector(hook["namespaceSelector"])(names):
                         continue
@@ -173,8 +175,11 @@ class Webhooks:
         if known is None or found is None:
             return found if known is None else known
         return replace(
-            known, answers=known.answers or found.answers, up=known.up and found.up, delay_s=max(known.delay_s, found.delay_s)
-        )  # fmt: skip
+            known,
+            answers=known.answers or found.answers,
+            up=known.up and found.up,
+            delay_s=max(known.delay_s, found.delay_s),
+        )
 
     def _backing(self, place: str, table: WebhookTable | None) -> Service | None:
         """Return what the pods behind a place and the user's table make of it, None if neither is there."""
@@ -209,7 +214,9 @@ class Webhooks:
         else:
             url = place
         why = "context deadline exceeded" if known.listens else "dial tcp: connect: connection refused"
-        text = f'failed calling webhook "{spec["name"]}": failed to call webhook: Post "{url}?timeout={seconds}s": {why}'
+        text = (
+            f'failed calling webhook "{spec["name"]}": failed to call webhook: Post "{url}?timeout={seconds}s": {why}'
+        )
         raise ApiError("InternalError", f"Internal error occurred: {text}")
 
     def places(self) -> list[str]:
@@ -227,7 +234,11 @@ class Webhooks:
         resource = BY_PLURAL.get(request.resource)
         if not operation or resource is None:
             return 0.0
-        body = request.body if isinstance(request.body, dict) and isinstance(request.body.get("metadata"), dict) else {"metadata": {}}
+        body = (
+            request.body
+            if isinstance(request.body, dict) and isinstance(request.body.get("metadata"), dict)
+            else {"metadata": {}}
+        )
 
         def waits(kind: str) -> list[float]:
             hooks = self._hooks(kind, resource, request, body, operation)

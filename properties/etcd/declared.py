@@ -30,7 +30,9 @@ class _Durable(EtcdMonitor):
     def judge(self, whole: Whole) -> Judgement:
         collected = whole.collected
         final_s = whole.final_s
-        told = bool(whole.logs) or (final_s is not None and any(final_read(one, final_s) for one in collected.operations))
+        told = bool(whole.logs) or (
+            final_s is not None and any(final_read(one, final_s) for one in collected.operations)
+        )
         self.exercised = told and any(_acknowledged(one) for one in collected.operations)
         return whole.unless_unread(durable(collected.operations, whole.logs, collected.lives, final_s), "log")
 
@@ -63,7 +65,9 @@ class _Atomic(EtcdMonitor):
 class _Agree(EtcdMonitor):
     def judge(self, whole: Whole) -> Judgement:
         hashes = whole.collected.hashes
-        compared = len({(one.revision, one.compact_revision, one.member) for one in hashes}) > len({(one.revision, one.compact_revision) for one in hashes})
+        compared = len({(one.revision, one.compact_revision, one.member) for one in hashes}) > len(
+            {(one.revision, one.compact_revision) for one in hashes}
+        )
         self.exercised = compared or len(whole.logs) > 1
         return whole.unless_unread(members_agree(hashes, whole.logs, whole.collected.lives), "hash")
 
@@ -91,24 +95,86 @@ class _Recovers(EtcdMonitor):
 DOCS = "https://etcd.io/docs/v3.6/"
 GUARANTEES = DOCS + "learning/api_guarantees/"
 PROPERTIES = (
-    declare("KC401", "64", "linearizable", "Changes and linearizable reads take effect one after the other, in the order of revisions and of real time.",
-            GUARANTEES + "#isolation-level-and-consistency-of-replicas", _Linearizable),
-    declare("KC402", "61", "durable", "What was acknowledged is in every member's history, at its revision, with its content, whatever became of the members.",
-            GUARANTEES + "#durability", _Durable),
-    declare("KC403", "64", "serializable-past", "A serializable read returns some past state, whole and as of the revision that it names, never a future one.",
-            GUARANTEES + "#isolation-level-and-consistency-of-replicas", _PastReads),
-    declare("KC404", "65", "watch-ordered", "A watcher is told of events in the order of revisions, each once, and of none before the revision that it asked for.",
-            GUARANTEES + "#watch-apis", _Ordered),
-    declare("KC405", "65", "watch-complete", "A watcher is told of every event from the revision that it asked for to the last that it was told of, as it happened.",
-            GUARANTEES + "#watch-apis", _Complete),
-    declare("KC406", "65", "watch-atomic", "The events of one revision are told together.",
-            GUARANTEES + "#watch-apis", _Atomic),
-    declare("KC407", "67", "members-agree", "Members hold the same history, and the same state at the same revision.",
-            DOCS + "op-guide/data_corruption/", _Agree),
-    declare("KC408", "66", "revisions-never-go-back", "No answer is as of an earlier revision than what was told before it was asked, nor a member of an earlier term.",
-            DOCS + "learning/api/#revisions", _NeverBack),
-    declare("KC409", "", "no-panic", "No member panics, ends with a fatal error, or exits by itself.",
-            DOCS + "op-guide/failures/", _NoPanic),
-    declare("KC410", "", "recovers", "Once all faults are healed every member answers, and all follow one leader.",
-            DOCS + "op-guide/failures/", _Recovers, Guarantee.WITHOUT_FAULTS, liveness=True),
-)  # fmt: skip
+    declare(
+        "KC401",
+        "64",
+        "linearizable",
+        "Changes and linearizable reads take effect one after the other, in the order of revisions and of real time.",
+        GUARANTEES + "#isolation-level-and-consistency-of-replicas",
+        _Linearizable,
+    ),
+    declare(
+        "KC402",
+        "61",
+        "durable",
+        "What was acknowledged is in every member's history, at its revision, with its content, whatever became of the members.",
+        GUARANTEES + "#durability",
+        _Durable,
+    ),
+    declare(
+        "KC403",
+        "64",
+        "serializable-past",
+        "A serializable read returns some past state, whole and as of the revision that it names, never a future one.",
+        GUARANTEES + "#isolation-level-and-consistency-of-replicas",
+        _PastReads,
+    ),
+    declare(
+        "KC404",
+        "65",
+        "watch-ordered",
+        "A watcher is told of events in the order of revisions, each once, and of none before the revision that it asked for.",
+        GUARANTEES + "#watch-apis",
+        _Ordered,
+    ),
+    declare(
+        "KC405",
+        "65",
+        "watch-complete",
+        "A watcher is told of every event from the revision that it asked for to the last that it was told of, as it happened.",
+        GUARANTEES + "#watch-apis",
+        _Complete,
+    ),
+    declare(
+        "KC406",
+        "65",
+        "watch-atomic",
+        "The events of one revision are told together.",
+        GUARANTEES + "#watch-apis",
+        _Atomic,
+    ),
+    declare(
+        "KC407",
+        "67",
+        "members-agree",
+        "Members hold the same history, and the same state at the same revision.",
+        DOCS + "op-guide/data_corruption/",
+        _Agree,
+    ),
+    declare(
+        "KC408",
+        "66",
+        "revisions-never-go-back",
+        "No answer is as of an earlier revision than what was told before it was asked, nor a member of an earlier term.",
+        DOCS + "learning/api/#revisions",
+        _NeverBack,
+    ),
+    declare(
+        "KC409",
+        "",
+        "no-panic",
+        "No member panics, ends with a fatal error, or exits by itself.",
+        DOCS + "op-guide/failures/",
+        _NoPanic,
+    ),
+    declare(
+        "KC410",
+        "",
+        "recovers",
+        "Once all faults are healed every member answers, and all follow one leader.",
+        DOCS + "op-guide/failures/",
+        _Recovers,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+)

@@ -54,7 +54,9 @@ class Whole:
         missing = [one for one in self.collected.unread if one.what == what]
         if found.verdict != "ok" or not missing:
             return found
-        return Judgement("unknown", reason="; ".join(f"{one.member} did not tell its {what}: {one.error}" for one in missing))
+        return Judgement(
+            "unknown", reason="; ".join(f"{one.member} did not tell its {what}: {one.error}" for one in missing)
+        )
 
     @cached_property
     def final_s(self) -> float | None:
@@ -103,7 +105,9 @@ def _violation(one: Anomaly, t: float, about: str, total: int) -> Violation:
         "total": total,
     }
     severity = Severity.WARNING if one.rule == LATE else Severity.ERROR
-    return Violation(severity=severity, t=one.at_s or t, object=about, summary=one.words, root=one.rule, figures=figures)
+    return Violation(
+        severity=severity, t=one.at_s or t, object=about, summary=one.words, root=one.rule, figures=figures
+    )
 
 
 def _collecting(take: Callable[[Mark], None]) -> Callable[[Mark], Iterable[Violation]]:
@@ -113,7 +117,8 @@ def _collecting(take: Callable[[Mark], None]) -> Callable[[Mark], Iterable[Viola
         except (msgspec.ValidationError, KeyError) as error:
             missing = f"no `{error.args[0]}`" if isinstance(error, KeyError) else str(error)
             raise InvalidScenario(
-                f"not a run of etcd: the `{mark.what}` entry at {mark.t} s is not one: {missing}", hint="the file was edited; run it again"
+                f"not a run of etcd: the `{mark.what}` entry at {mark.t} s is not one: {missing}",
+                hint="the file was edited; run it again",
             ) from error
         return ()
 

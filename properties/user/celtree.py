@@ -109,19 +109,36 @@ def _node(data: bytes) -> Node:
     fields = list(_fields(body))
     known = dict(fields)
     if sort == "const":
-        kind = "text" if TEXT in known else "number" if any(one in known for one in NUMBERS) else "bool" if BOOL in known else ""
+        kind = (
+            "text"
+            if TEXT in known
+            else "number"
+            if any(one in known for one in NUMBERS)
+            else "bool"
+            if BOOL in known
+            else ""
+        )
         return Node(sort, _text(known.get(TEXT, b"")), id=ident, type=kind)
     if sort == "name":
         return Node(sort, _text(known.get(1, b"")), id=ident)
     if sort == "select":
         return Node(sort, _text(known.get(2, b"")), (_node(_one(body, 1)),), ident, tests=bool(known.get(3)))
     if sort == "call":
-        below = tuple(_node(value) for number in (1, 3) for found, value in fields if found == number and isinstance(value, bytes))
+        below = tuple(
+            _node(value) for number in (1, 3) for found, value in fields if found == number and isinstance(value, bytes)
+        )
         return Node(sort, _text(known.get(2, b"")), below, ident, has_target=1 in known)
     if sort == "list":
-        return Node(sort, "", tuple(_node(value) for found, value in fields if found == 1 and isinstance(value, bytes)), ident)
+        return Node(
+            sort, "", tuple(_node(value) for found, value in fields if found == 1 and isinstance(value, bytes)), ident
+        )
     if sort == "fold":
         parts = tuple(_node(_one(body, number)) for number in (2, 4, 5, 6, 7))
         return Node(sort, _text(known.get(1, b"")), parts, ident, collects=_text(known.get(3, b"")))
-    entries = [_node(_one(value, number)) for found, value in fields if found == 2 and isinstance(value, bytes) for number in (3, 4)]
+    entries = [
+        _node(_one(value, number))
+        for found, value in fields
+        if found == 2 and isinstance(value, bytes)
+        for number in (3, 4)
+    ]
     return Node(sort, "", tuple(entries), ident)

@@ -68,7 +68,13 @@ class Declared(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
             if self.when
             else ""
         )
-        lasts = f", but for up to {self.for_s:g} s" if self.for_s else f" within {self.within_s:g} s" if self.within_s is not None else ""
+        lasts = (
+            f", but for up to {self.for_s:g} s"
+            if self.for_s
+            else f" within {self.within_s:g} s"
+            if self.within_s is not None
+            else ""
+        )
         return f"{self.form} {_told(self.says)}{when}{lasts}"
 
 
@@ -82,10 +88,16 @@ def property_of(one: Declared) -> Property:
     while len(name) > NAME_AT_MOST and "-" in name:
         name = name.rpartition("-")[0]
     return Property(
-        id=one.id, name=name or one.id.lower(), claim=f"{one.title}: {one.words}", source=one.source or f"{one.file}:{one.line}",
-        guarantee=Guarantee.ALWAYS if one.form != "eventually" or one.when else Guarantee.WITHOUT_FAULTS, liveness=one.form == "eventually",
-        monitor=Judged(one), file=one.file, line=one.line,
-    )  # fmt: skip
+        id=one.id,
+        name=name or one.id.lower(),
+        claim=f"{one.title}: {one.words}",
+        source=one.source or f"{one.file}:{one.line}",
+        guarantee=Guarantee.ALWAYS if one.form != "eventually" or one.when else Guarantee.WITHOUT_FAULTS,
+        liveness=one.form == "eventually",
+        monitor=Judged(one),
+        file=one.file,
+        line=one.line,
+    )
 
 
 class Judged(msgspec.Struct, frozen=True):
@@ -219,9 +231,13 @@ class _Monitor(ABC):
         during = fault_words(self._faults.injected)
         text = f"{declared.title}: {how}, during {during}" + (f" ({met})" if met else "")
         return Violation(
-            t=t, object=self._object, summary=text, severity=Severity.INFO if beyond else declared.severity, root=declared.id,
+            t=t,
+            object=self._object,
+            summary=text,
+            severity=Severity.INFO if beyond else declared.severity,
+            root=declared.id,
             advice=f"{self._faults.most} faults at once are more than is claimed" if beyond else "",
-        )  # fmt: skip
+        )
 
     def _named(self) -> str:
         """Return the workload or Service that the expression names first, as users name objects."""
@@ -244,9 +260,14 @@ class _Monitor(ABC):
         if self._undecided is not None:
             at, why = self._undecided
             yield Violation(
-                t=at, object=self._object, summary=f"{self.declared.title}: can't be told at {self._since(at)}: {why}", severity=Severity.INFO,
-                root=f"{self.declared.id} {UNDECIDED}", advice=_ADVICE[isinstance(self.declared.says, str)], figures={UNDECIDED: True},
-            )  # fmt: skip
+                t=at,
+                object=self._object,
+                summary=f"{self.declared.title}: can't be told at {self._since(at)}: {why}",
+                severity=Severity.INFO,
+                root=f"{self.declared.id} {UNDECIDED}",
+                advice=_ADVICE[isinstance(self.declared.says, str)],
+                figures={UNDECIDED: True},
+            )
 
     def _end(self, t: float) -> Iterable[Violation]:
         """Judge what the end shows."""
@@ -302,7 +323,9 @@ class _Lasting(_Bounded):
 
     def _pass(self, t: float) -> Iterable[Violation]:
         again = self._faults.excepted_until()
-        if self._looked_s < again <= t and not self._told:  # from here on it is claimed again, though nothing has changed
+        if (
+            self._looked_s < again <= t and not self._told
+        ):  # from here on it is claimed again, though nothing has changed
             self._looked_s = again
             yield from self._judge(again)
         yield from super()._pass(t)
@@ -358,7 +381,9 @@ class _Response(_Bounded):
         return ()
 
     def _broken(self, opened: float) -> Violation:
-        return self._breach(opened + self._limit, f"did not come about in the {self._limit:g} s after {self._since(opened)}", self._met)
+        return self._breach(
+            opened + self._limit, f"did not come about in the {self._limit:g} s after {self._since(opened)}", self._met
+        )
 
 
 class _Eventually(_Monitor):

@@ -56,7 +56,8 @@ def compiled(source: str) -> Compiled:
     source = source.rstrip()
     if not source:
         raise InvalidScenario(
-            "the expression is empty", hint='write CEL, such as workloads["shop/web"].ready >= 2; in quotes if it begins with !'
+            "the expression is empty",
+            hint='write CEL, such as workloads["shop/web"].ready >= 2; in quotes if it begins with !',
         )
     try:
         program = _environment().compile(source)
@@ -68,7 +69,9 @@ def compiled(source: str) -> Compiled:
     except Mistake as error:
         raise InvalidScenario(f"{_place(source, error.offset)}{error.message}", hint=error.hint) from error
     if kind not in ("BOOL", "DYN") or reads.gives not in ("", "bool"):
-        gives = {"INT": "a number", "DOUBLE": "a number", "STRING": "text", "LIST": "a list", "MAP": "a map"}.get(kind, f"a {kind.lower()}")
+        gives = {"INT": "a number", "DOUBLE": "a number", "STRING": "text", "LIST": "a list", "MAP": "a map"}.get(
+            kind, f"a {kind.lower()}"
+        )
         gives = _GIVES.get(reads.gives, gives) if kind == "DYN" else gives
         raise InvalidScenario(f"the expression gives {gives}, not true or false", hint="compare it, such as … >= 2")
     return Compiled(source, program, reads)
@@ -87,19 +90,46 @@ def _place(source: str, offset: int | None) -> str:
 
 _ERROR = re.compile(r"ERROR: <input>:(\d+):(\d+): (.*)")
 _INSTEAD = {
-    "and": "&&", "or": "||", "not": "!", "True": "true", "False": "false", "None": "null", "len": "size", "length": "size", "any": "exists",
-    "some": "exists", "every": "all", "count": "filter(…).size()",
-}  # fmt: skip
+    "and": "&&",
+    "or": "||",
+    "not": "!",
+    "True": "true",
+    "False": "false",
+    "None": "null",
+    "len": "size",
+    "length": "size",
+    "any": "exists",
+    "some": "exists",
+    "every": "all",
+    "count": "filter(…).size()",
+}
 """What people write out of habit, and what it is in CEL."""
-_FUNCTIONS = ("size", "exists", "all", "filter", "map", "exists_one", "has", "startsWith", "endsWith", "contains", "matches")
+_FUNCTIONS = (
+    "size",
+    "exists",
+    "all",
+    "filter",
+    "map",
+    "exists_one",
+    "has",
+    "startsWith",
+    "endsWith",
+    "contains",
+    "matches",
+)
 
 
 def _explained(source: str, said: str) -> InvalidScenario:
     """Return what the compiler says in words for people; its first mistake, or the first unknown name."""
-    found = [(int(line), int(column), text.removesuffix(" [INVALID_ARGUMENT]")) for line, column, text in _ERROR.findall(said)]
+    found = [
+        (int(line), int(column), text.removesuffix(" [INVALID_ARGUMENT]"))
+        for line, column, text in _ERROR.findall(said)
+    ]
     if not found:
         first = said.strip().partition("\n")[0].partition(" [")[0].rpartition("ARGUMENT: ")[2]
-        return InvalidScenario(f"the expression can't be used: {first}", hint="write less at once, in more than one property")
+        return InvalidScenario(
+            f"the expression can't be used: {first}", hint="write less at once, in more than one property"
+        )
     unknown = [one for one in found if one[2].startswith("undeclared reference")]
     line, column, text = unknown[-1] if unknown and any(_called(source, one) for one in unknown) else found[0]
     lines = source.split("\n")
@@ -111,12 +141,15 @@ def _explained(source: str, said: str) -> InvalidScenario:
     if "operand of a select operation" in text:
         what = "a list" if "list(" in text else "what stands before the dot"
         return InvalidScenario(
-            f"{where}{what} has no fields", hint="look at its elements: pods.exists(p, p.ready), pods.filter(p, p.ready).size()"
+            f"{where}{what} has no fields",
+            hint="look at its elements: pods.exists(p, p.ready), pods.filter(p, p.ready).size()",
         )
     overload = re.match(r"found no matching overload for '([^']+)' applied to '\(?(.*?)\)?'", text)
     if overload is not None:
         what = overload[1].strip("_").replace("_", "") or overload[1]
-        return InvalidScenario(f"{where}{what} can't be applied to ({overload[2]})", hint="both sides must be of one type")
+        return InvalidScenario(
+            f"{where}{what} can't be applied to ({overload[2]})", hint="both sides must be of one type"
+        )
     if "=>" in source or "->" in source:
         return InvalidScenario(f"{where}not a CEL expression", hint="write the variable first: pods.exists(p, p.ready)")
     if re.search(r"(?<![=<>!])=(?!=)", source):
@@ -138,7 +171,9 @@ def _unknown(where: str, name: str) -> InvalidScenario:
     near = closest(name.partition(".")[0], (*NAMES, *_FUNCTIONS))
     known = f"known: {', '.join(NAMES)}"
     shape = f'{near}["namespace/name"]' if near in MAPS else near
-    return InvalidScenario(f"{where}no variable or function is called {name}", hint=f"did you mean {shape}? {known}" if near else known)
+    return InvalidScenario(
+        f"{where}no variable or function is called {name}", hint=f"did you mean {shape}? {known}" if near else known
+    )
 
 
 @functools.lru_cache(maxsize=256)
@@ -206,7 +241,13 @@ _PATH = re.compile(r"""(?:workloads|endpoints)\[(?:"[^"]*"|'[^']*')\]\.[a-z_]+""
 
 
 def _literal(plain: Any) -> str:
-    return {True: "true", False: "false"}[plain] if isinstance(plain, bool) else f'"{plain}"' if isinstance(plain, str) else str(plain)
+    return (
+        {True: "true", False: "false"}[plain]
+        if isinstance(plain, bool)
+        else f'"{plain}"'
+        if isinstance(plain, str)
+        else str(plain)
+    )
 
 
 def _why(said: str) -> str:

@@ -100,7 +100,9 @@ def module(file: str) -> ModuleType:
         if where and one.__name__ != "__main__" and Path(where).name == path.name and Path(where).resolve() == path:
             return one
     if not path.is_file():
-        raise InvalidScenario("no such file", location=Location(file), hint="run it where the file is, as when the property was declared")
+        raise InvalidScenario(
+            "no such file", location=Location(file), hint="run it where the file is, as when the property was declared"
+        )
     name = f"kchaos_properties_{digest(str(path))[:12]}"
     spec = importlib.util.spec_from_file_location(name, path)
     if spec is None or spec.loader is None:
@@ -115,7 +117,9 @@ def module(file: str) -> ModuleType:
     except BaseException as error:  # also sys.exit, and what test frameworks raise to skip: neither may end a run
         del sys.modules[name]
         where = Location(file, _line(error, path))
-        raise InvalidScenario(f"it can't be run: {_said(error)}", location=where, hint=f"`python {file}` shows more") from error
+        raise InvalidScenario(
+            f"it can't be run: {_said(error)}", location=where, hint=f"`python {file}` shows more"
+        ) from error
     return made
 
 
@@ -145,7 +149,9 @@ class Called:
         self._value: Value = Undecided("not evaluated")
 
     def _seen(self) -> tuple[int, ...]:
-        return tuple(self._state.phase_version if name == "phase" else self._state.tables[name].version for name in self._read)
+        return tuple(
+            self._state.phase_version if name == "phase" else self._state.tables[name].version for name in self._read
+        )
 
     def value(self) -> Value:
         """Return what the function says now."""

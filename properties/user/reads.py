@@ -69,10 +69,11 @@ def reads_of(serialized: bytes) -> Reads:
     tables = {
         name: TableReads(
             tuple(field for field in _FIELDS[name] if field in looker.fields[name]),
-            tuple(looker.keys[name]) if name in MAPS and name not in looker.any_key else None, tuple(looker.keys[name]),
+            tuple(looker.keys[name]) if name in MAPS and name not in looker.any_key else None,
+            tuple(looker.keys[name]),
         )
         for name in looker.fields
-    }  # fmt: skip
+    }
     left = tree.positions.get(tree.root.id) if tree.root.text in _COMPARES else None
     return Reads(tables, looker.phase, gives.sort, left)
 
@@ -84,7 +85,11 @@ for _table, _row in ROWS.items():
     for _field in msgspec.structs.fields(_row):
         _hint = _hints[_field.name]
         _FIELDS[_table][_field.name] = (
-            Type("map", of=STR) if _hint == dict[str, str] else Type("list", of=STR) if _hint == tuple[str, ...] else Type(_hint.__name__)
+            Type("map", of=STR)
+            if _hint == dict[str, str]
+            else Type("list", of=STR)
+            if _hint == tuple[str, ...]
+            else Type(_hint.__name__)
         )
 
 
@@ -144,7 +149,9 @@ class _Looker:
             near = closest(name, known)
             hint = f"did you mean {near}? " if near else ""
             one = table.removesuffix("s") if table != "endpoints" else table
-            raise Mistake(f"{one} has no field {name}", f"{hint}known: {', '.join(known)}", self._positions.get(node.id))
+            raise Mistake(
+                f"{one} has no field {name}", f"{hint}known: {', '.join(known)}", self._positions.get(node.id)
+            )
         self.fields[table][name] = None
         return known[name]
 
@@ -162,7 +169,11 @@ class _Looker:
             found = self._key(value, node.text)
         elif value.sort in ("list", "int", "bool", "str"):
             what = {"list": "a list"}.get(value.sort) or WORDS[value.sort]
-            hint = f"look at its elements: .exists(x, x.{node.text} …), .filter(…).size()" if value.sort == "list" else "take it out"
+            hint = (
+                f"look at its elements: .exists(x, x.{node.text} …), .filter(…).size()"
+                if value.sort == "list"
+                else "take it out"
+            )
             raise Mistake(f"{what} has no field {node.text}", hint, self._positions.get(node.id))
         return BOOL if node.tests else found
 
@@ -193,7 +204,11 @@ class _Looker:
         if node.text == "_?_:_":
             return found[1] if found[1].sort else found[2]
         if node.text == "_+_" and any(one.sort == "list" for one in found):
-            return next(one for one in found if one.sort == "list" and isinstance(one.of, Type)) if _known(found) else found[0]
+            return (
+                next(one for one in found if one.sort == "list" and isinstance(one.of, Type))
+                if _known(found)
+                else found[0]
+            )
         if node.text == "size" or (node.text == "@in" and found[1].sort == "map"):
             if found[-1].table and found[-1].sort == "map":
                 self.any_key[found[-1].table] = None

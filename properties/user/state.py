@@ -22,9 +22,12 @@ from kchaos.properties.common import Obj, workload_of
 ZONE = "topology.kubernetes.io/zone"
 SERVICE = "kubernetes.io/service-name"
 KINDS = {
-    "deployments": "Deployment", "statefulsets": "StatefulSet", "daemonsets": "DaemonSet", "replicationcontrollers": "ReplicationController",
+    "deployments": "Deployment",
+    "statefulsets": "StatefulSet",
+    "daemonsets": "DaemonSet",
+    "replicationcontrollers": "ReplicationController",
     "replicasets": "ReplicaSet",
-}  # fmt: skip
+}
 """Resources that are workloads; a ReplicaSet is one if nothing owns it."""
 
 
@@ -118,15 +121,24 @@ class Fault(msgspec.Struct, frozen=True):
 
 Row = Pod | Workload | Endpoints | Node | Claim | Fault
 ROWS: dict[str, type[msgspec.Struct]] = {
-    "pods": Pod, "workloads": Workload, "endpoints": Endpoints, "nodes": Node, "claims": Claim, "faults": Fault,
-}  # fmt: skip
+    "pods": Pod,
+    "workloads": Workload,
+    "endpoints": Endpoints,
+    "nodes": Node,
+    "claims": Claim,
+    "faults": Fault,
+}
 """The tables, and what their rows are."""
 MAPS = ("workloads", "endpoints")
 """Tables that are looked up by key, ``namespace/name``; the others are lists, sorted by namespace and name."""
 SOURCES: dict[str, tuple[str, ...]] = {
-    "pods": ("pods",), "workloads": ("pods", *KINDS), "endpoints": ("services", "endpointslices"), "nodes": ("nodes",),
-    "claims": ("persistentvolumeclaims",), "faults": (),
-}  # fmt: skip
+    "pods": ("pods",),
+    "workloads": ("pods", *KINDS),
+    "endpoints": ("services", "endpointslices"),
+    "nodes": ("nodes",),
+    "claims": ("persistentvolumeclaims",),
+    "faults": (),
+}
 """Which resources a table is made of."""
 
 
@@ -218,9 +230,13 @@ class State:
         self._services: dict[str, dict[str, Obj]] = {}
         """Service -> its EndpointSlices by key; of one that is not there (yet), too."""
         self._takes: dict[str, Callable[[str, Obj | None], None]] = {
-            "pods": self._pod, "services": self._service, "endpointslices": self._slice, "nodes": self._node, "persistentvolumeclaims": self._claim,
+            "pods": self._pod,
+            "services": self._service,
+            "endpointslices": self._slice,
+            "nodes": self._node,
+            "persistentvolumeclaims": self._claim,
             **{plural: partial(self._workload, kind) for plural, kind in KINDS.items()},
-        }  # fmt: skip
+        }
 
     @classmethod
     def of(cls, context: Context) -> State:
@@ -305,11 +321,22 @@ class State:
                 del members[key]
             self._count(home)
         if "pods" in self.tables:
-            self.tables["pods"].put(key, None if pod is None else Pod(
-                name=pod["metadata"]["name"], namespace=pod["metadata"].get("namespace", ""), workload=(home or "").partition("/")[2],
-                node=pod["spec"].get("nodeName") or "", phase=phase_of(pod), ready=able, terminating=terminating(pod), restarts=restarts(pod),
-                labels=labels(pod),
-            ))  # fmt: skip
+            self.tables["pods"].put(
+                key,
+                None
+                if pod is None
+                else Pod(
+                    name=pod["metadata"]["name"],
+                    namespace=pod["metadata"].get("namespace", ""),
+                    workload=(home or "").partition("/")[2],
+                    node=pod["spec"].get("nodeName") or "",
+                    phase=phase_of(pod),
+                    ready=able,
+                    terminating=terminating(pod),
+                    restarts=restarts(pod),
+                    labels=labels(pod),
+                ),
+            )
 
     def _workload(self, kind: str, key: str, obj: Obj | None) -> None:
         """Take a workload over; a ReplicaSet that another owns is none."""
@@ -331,12 +358,20 @@ class State:
         key, obj = known
         status, daemon = obj.get("status") or {}, obj["kind"] == "DaemonSet"
         desired = status.get("desiredNumberScheduled") or 0 if daemon else get(obj, "spec", "replicas", default=1)
-        self.tables["workloads"].put(key, Workload(
-            kind=obj["kind"], name=obj["metadata"]["name"], namespace=obj["metadata"].get("namespace", ""), desired=int(desired),
-            ready=len(self._ready.get(workload, ())), serving=self._serving.get(workload, 0),
-            available=int(status.get("numberAvailable" if daemon else "availableReplicas") or 0),
-            updated=int(status.get("updatedNumberScheduled" if daemon else "updatedReplicas") or 0), labels=labels(obj),
-        ))  # fmt: skip
+        self.tables["workloads"].put(
+            key,
+            Workload(
+                kind=obj["kind"],
+                name=obj["metadata"]["name"],
+                namespace=obj["metadata"].get("namespace", ""),
+                desired=int(desired),
+                ready=len(self._ready.get(workload, ())),
+                serving=self._serving.get(workload, 0),
+                available=int(status.get("numberAvailable" if daemon else "availableReplicas") or 0),
+                updated=int(status.get("updatedNumberScheduled" if daemon else "updatedReplicas") or 0),
+                labels=labels(obj),
+            ),
+        )
 
     def _service(self, key: str, service: Obj | None) -> None:
         if service is None:
@@ -366,16 +401,33 @@ class State:
         self.tables["endpoints"].put(service, msgspec.structs.replace(before, ready=len(good), pods=names))
 
     def _node(self, key: str, node: Obj | None) -> None:
-        self.tables["nodes"].put(key, None if node is None else Node(
-            name=key, zone=labels(node).get(ZONE, ""), ready=is_true(node, "Ready"), schedulable=not node["spec"].get("unschedulable"),
-            taints=tuple(sorted(one["key"] for one in node["spec"].get("taints") or ())), labels=labels(node),
-        ))  # fmt: skip
+        self.tables["nodes"].put(
+            key,
+            None
+            if node is None
+            else Node(
+                name=key,
+                zone=labels(node).get(ZONE, ""),
+                ready=is_true(node, "Ready"),
+                schedulable=not node["spec"].get("unschedulable"),
+                taints=tuple(sorted(one["key"] for one in node["spec"].get("taints") or ())),
+                labels=labels(node),
+            ),
+        )
 
     def _claim(self, key: str, claim: Obj | None) -> None:
-        self.tables["claims"].put(key, None if claim is None else Claim(
-            name=claim["metadata"]["name"], namespace=claim["metadata"].get("namespace", ""), phase=get(claim, "status", "phase", default="Pending"),
-            volume=claim["spec"].get("volumeName") or "", storage_class=claim["spec"].get("storageClassName") or "",
-        ))  # fmt: skip
+        self.tables["claims"].put(
+            key,
+            None
+            if claim is None
+            else Claim(
+                name=claim["metadata"]["name"],
+                namespace=claim["metadata"].get("namespace", ""),
+                phase=get(claim, "status", "phase", default="Pending"),
+                volume=claim["spec"].get("volumeName") or "",
+                storage_class=claim["spec"].get("storageClassName") or "",
+            ),
+        )
 
 
 MARKS = ("phase", "fault", "members", "corruption")

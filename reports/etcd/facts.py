@@ -14,7 +14,14 @@ MOST_BUCKETS = 240
 WIDTHS_S = (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600)
 POINTS = 300
 """Points of a member's curve."""
-AFTER = {"started": "running", "restarted": "running", "resumed": "running", "killed": "down", "exited": "down", "paused": "paused"}
+AFTER = {
+    "started": "running",
+    "restarted": "running",
+    "resumed": "running",
+    "killed": "down",
+    "exited": "down",
+    "paused": "paused",
+}
 """What a member is after an event of its process."""
 
 
@@ -127,7 +134,9 @@ def facts(run: Run) -> Facts:
         return _facts(by, max((entry.t for entry in run.entries), default=0.0))
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         missing = f"no `{error.args[0]}`" if isinstance(error, KeyError) else str(error)
-        raise InvalidScenario(f"not a run of etcd: {missing} in one of its entries", hint="the file was edited; run it again") from error
+        raise InvalidScenario(
+            f"not a run of etcd: {missing} in one of its entries", hint="the file was edited; run it again"
+        ) from error
 
 
 def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
@@ -137,11 +146,19 @@ def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
     names = sorted({str(mark.data["member"]) for what in ("member", "status", "final") for mark in by[what]})
     lanes = [_lane(name, by, end_s) for name in names]
     return Facts(
-        end_s=end_s, phases=tuple(stretches(phases, end_s)), lanes=tuple(lanes), terms=tuple(_terms(by["status"], names)), width_s=width_s,
-        load=load, kinds=kinds, errors=errors, watchers=_watchers(by), members=tuple(_member(lane, by) for lane in lanes),
+        end_s=end_s,
+        phases=tuple(stretches(phases, end_s)),
+        lanes=tuple(lanes),
+        terms=tuple(_terms(by["status"], names)),
+        width_s=width_s,
+        load=load,
+        kinds=kinds,
+        errors=errors,
+        watchers=_watchers(by),
+        members=tuple(_member(lane, by) for lane in lanes),
         panics=tuple((str(mark.data["member"]), str(mark.data["line"])) for mark in by["panic"]),
         events=tuple((mark.t, str(mark.data["member"]), str(mark.data["event"])) for mark in by["member"]),
-    )  # fmt: skip
+    )
 
 
 def stretches(changes: Iterable[tuple[float, str]], end_s: float) -> list[Stretch]:
@@ -161,7 +178,9 @@ def quantile(values: Sequence[float], share: float) -> float | None:
     return values[max(0, ceil(share * len(values)) - 1)] if values else None
 
 
-def _operations(marks: Sequence[Mark], width_s: float, end_s: float) -> tuple[tuple[Load, ...], tuple[KindRow, ...], tuple[tuple[str, str, int], ...]]:
+def _operations(
+    marks: Sequence[Mark], width_s: float, end_s: float
+) -> tuple[tuple[Load, ...], tuple[KindRow, ...], tuple[tuple[str, str, int], ...]]:
     size = int(end_s / width_s) + 1 if marks else 0
     cells: dict[tuple[int, str], list[float]] = defaultdict(list)  # seconds of those that are ok, by interval and kind
     others: Counter[tuple[int, str, str]] = Counter()
@@ -189,14 +208,28 @@ def _operations(marks: Sequence[Mark], width_s: float, end_s: float) -> tuple[tu
     for values in (*took, *took_kind.values()):
         values.sort()
     load = tuple(
-        Load(n * width_s, len(took[n]), found["failed"], found["unknown"], quantile(took[n], 0.5), quantile(took[n], 0.99))
+        Load(
+            n * width_s,
+            len(took[n]),
+            found["failed"],
+            found["unknown"],
+            quantile(took[n], 0.5),
+            quantile(took[n], 0.99),
+        )
         for n, found in enumerate(counts)
     )
     kinds = tuple(
-        KindRow(kind, len(took_kind[kind]), found["failed"], found["unknown"], quantile(took_kind[kind], 0.5), quantile(took_kind[kind], 0.99),
-                took_kind[kind][-1] if took_kind[kind] else None)
+        KindRow(
+            kind,
+            len(took_kind[kind]),
+            found["failed"],
+            found["unknown"],
+            quantile(took_kind[kind], 0.5),
+            quantile(took_kind[kind], 0.99),
+            took_kind[kind][-1] if took_kind[kind] else None,
+        )
         for kind, found in sorted(of_kind.items())
-    )  # fmt: skip
+    )
     return load, kinds, tuple((outcome, text, number) for (outcome, text), number in errors.most_common())
 
 
@@ -211,9 +244,12 @@ def _lane(name: str, by: dict[str, list[Mark]], end_s: float) -> Lane:
     runs = [one for one in states if one.what == "running"]
     leads = _both([one for one in told if one.what == "leads"], runs)
     return Lane(
-        name, tuple(states), tuple(leads),
-        tuple(one for one in told if one.what == "silent"), tuple(_applied(statuses, end_s)),
-    )  # fmt: skip
+        name,
+        tuple(states),
+        tuple(leads),
+        tuple(one for one in told if one.what == "silent"),
+        tuple(_applied(statuses, end_s)),
+    )
 
 
 def _both(told: Sequence[Stretch], runs: Sequence[Stretch]) -> list[Stretch]:
@@ -290,7 +326,13 @@ def _watchers(by: dict[str, list[Mark]]) -> tuple[WatcherRow, ...]:
     for mark in by["watch-ended"]:
         ended[str(mark.data["watcher"])].append(str(mark.data["reason"]))
     return tuple(
-        row._replace(events=events[name], answers=answers[name], progress=progress[name], last=last.get(name, 0), ended=tuple(ended[name]))
+        row._replace(
+            events=events[name],
+            answers=answers[name],
+            progress=progress[name],
+            last=last.get(name, 0),
+            ended=tuple(ended[name]),
+        )
         for name, row in rows.items()
     )
 
@@ -300,8 +342,14 @@ def _member(lane: Lane, by: dict[str, list[Mark]]) -> MemberRow:
     final: dict[str, Any] = next((mark.data for mark in reversed(by["final"]) if mark.data["member"] == lane.name), {})
     hashed = next((mark.data for mark in reversed(by["hash"]) if mark.data["member"] == lane.name), None)
     return MemberRow(
-        name=lane.name, killed=events["killed"], paused=events["paused"], led_s=sum(one.end - one.start for one in lane.leads),
-        revision=final.get("revision"), term=final.get("raft_term"), leader=str(final.get("leader", "")), reachable=final.get("reachable"),
+        name=lane.name,
+        killed=events["killed"],
+        paused=events["paused"],
+        led_s=sum(one.end - one.start for one in lane.leads),
+        revision=final.get("revision"),
+        term=final.get("raft_term"),
+        leader=str(final.get("leader", "")),
+        reachable=final.get("reachable"),
         hash=f"{hashed['hash']} at revision {hashed['revision']}" if hashed else "",
         panics=sum(1 for mark in by["panic"] if mark.data["member"] == lane.name),
-    )  # fmt: skip
+    )

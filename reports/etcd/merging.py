@@ -31,7 +31,9 @@ class Merged(NamedTuple):
         """Return ``down``; ``down 14 times, paused once, 0.21 s in all`` if it is more than one."""
         if self.times.total() == 1:
             return self.what
-        parts = [f"{what} {times(number)}" for what, number in sorted(self.times.items(), key=lambda one: (-one[1], one[0]))]
+        parts = [
+            f"{what} {times(number)}" for what, number in sorted(self.times.items(), key=lambda one: (-one[1], one[0]))
+        ]
         return f"{', '.join(parts)}, {self.lasted:.2f} s in all"
 
 

@@ -53,11 +53,23 @@ class Told(NamedTuple):
 
 
 GLOSSARY = (
-    ("linearizable", "every call seems to happen at one instant between its begin and its answer, in an order that all clients agree on"),
-    ("serializable read", "a read that any member may answer from its own, perhaps old, state: it need not see the latest, but it must see a state that once was"),
-    ("revision", "etcd's counter of changes: each transaction that changes something takes the next one; an answer's header holds the latest"),
+    (
+        "linearizable",
+        "every call seems to happen at one instant between its begin and its answer, in an order that all clients agree on",
+    ),
+    (
+        "serializable read",
+        "a read that any member may answer from its own, perhaps old, state: it need not see the latest, but it must see a state that once was",
+    ),
+    (
+        "revision",
+        "etcd's counter of changes: each transaction that changes something takes the next one; an answer's header holds the latest",
+    ),
     ("mod_revision", "the revision at which a key was last written"),
-    ("unknown outcome", "no answer came, or one that says nothing: the call may take effect at any time after its begin, once or never"),
+    (
+        "unknown outcome",
+        "no answer came, or one that says nothing: the call may take effect at any time after its begin, once or never",
+    ),
     ("failed", "the call certainly took no effect"),
     ("durable", "what was acknowledged is there for ever after, over crashes and restarts"),
     ("term", "Raft's counter of elections: there is at most one leader in a term"),
@@ -65,7 +77,7 @@ GLOSSARY = (
     ("quorum", "more than half of the members: without it nothing is acknowledged"),
     ("bit", "a fault whose evidence shows that it did something; one that did nothing counts as no test at all"),
     ("witness", "the two to four operations or events that suffice to show that a property was violated"),
-)  # fmt: skip
+)
 """The field's words, as this page uses them."""
 
 
@@ -83,19 +95,33 @@ def html(result: EtcdResult, run: Run) -> str:
 def _page(result: EtcdResult, found: Facts, picture: Overtime, limits: Limits) -> str:
     told_faults, more_faults = listed(result.faults, limits.faults)
     values = {
-        "faults": told_faults, "more_faults": more_faults,
-        "r": result, "facts": found, "picture": picture, "headline": headline(result), "asked": asked(result), "also": also(result), "figures": figures(result),
-        "findings": [_told(result, one, found) for one in result.findings[: limits.findings]], "glossary": GLOSSARY,
+        "faults": told_faults,
+        "more_faults": more_faults,
+        "r": result,
+        "facts": found,
+        "picture": picture,
+        "headline": headline(result),
+        "asked": asked(result),
+        "also": also(result),
+        "figures": figures(result),
+        "findings": [_told(result, one, found) for one in result.findings[: limits.findings]],
+        "glossary": GLOSSARY,
         "standing": {state: named(result, state) for state in ("violated", "unknown", "held", "not exercised")},
-    }  # fmt: skip
+    }
 
     def text(value: object) -> str:
         return shortened(str(value), limits.letters)
 
     helpers = {
-        "limits": limits, "duration": _duration, "count": count, "told": told, "text": text, "frequent": frequent, "frame": (WIDTH, LEFT, RIGHT),
+        "limits": limits,
+        "duration": _duration,
+        "count": count,
+        "told": told,
+        "text": text,
+        "frequent": frequent,
+        "frame": (WIDTH, LEFT, RIGHT),
         "drawn_width": DRAWN,
-    }  # fmt: skip
+    }
     return fill("etcd.html.j2", helpers, values, package=__package__)
 
 
@@ -106,7 +132,9 @@ def listed(faults: Sequence[FaultLine], most: int) -> tuple[list[FaultLine], lis
         by_name[one.name].append(index)
     shown: set[int] = set()
     left = most
-    for number, name in enumerate(sorted(by_name, key=lambda name: len(by_name[name]))):  # the rare first: what they leave is for the others
+    for number, name in enumerate(
+        sorted(by_name, key=lambda name: len(by_name[name]))
+    ):  # the rare first: what they leave is for the others
         part = by_name[name][: left // (len(by_name) - number)]
         shown.update(part)
         left -= len(part)

@@ -63,16 +63,24 @@ def harmless(value: Any) -> Any:
 def _finding(result: EtcdResult, one: EtcdFinding, console: Console) -> None:
     console.print()
     console.print(
-        Text(f"{one.severity.value:7} ", style=STYLE[one.severity.value]).append(f"{one.id} {one.property}: ", style="bold").append(one.summary), soft_wrap=True
-    )  # fmt: skip
-    console.print(Text(f"  claim: {one.claim}" + (f" [{one.source}]" if one.source else ""), style="dim"), soft_wrap=True)
+        Text(f"{one.severity.value:7} ", style=STYLE[one.severity.value])
+        .append(f"{one.id} {one.property}: ", style="bold")
+        .append(one.summary),
+        soft_wrap=True,
+    )
+    console.print(
+        Text(f"  claim: {one.claim}" + (f" [{one.source}]" if one.source else ""), style="dim"), soft_wrap=True
+    )
     for number, witness in enumerate(one.witness[:WITNESSES], start=1):
         console.print(Text(f"  {number}. {witness}"), soft_wrap=True)
     if len(one.witness) > WITNESSES:
         console.print(f"  … {len(one.witness) - WITNESSES} more witnesses", style="dim")
     near = around(result, one)
     if near:
-        says = "; ".join(f"{fault.name} {', '.join(fault.targets)} at {fault.at_s:.1f} s{'' if fault.bit else ' (inert)'}" for fault in near[:LISTED])
+        says = "; ".join(
+            f"{fault.name} {', '.join(fault.targets)} at {fault.at_s:.1f} s{'' if fault.bit else ' (inert)'}"
+            for fault in near[:LISTED]
+        )
         console.print(Text(f"  faults around it: {says}", style="dim"), soft_wrap=True)
     if one.times > 1:
         console.print(f"  seen {one.times:,} times; this is the first", style="dim", highlight=False)
@@ -82,7 +90,11 @@ def _faults(result: EtcdResult, console: Console) -> None:
     console.print()
     for word, style, found in (
         ("Faults that bit", "default", [one for one in result.faults if one.bit]),
-        ("Without effect, so nothing is claimed of them", "yellow", [one for one in result.faults if not one.bit and not one.why]),
+        (
+            "Without effect, so nothing is claimed of them",
+            "yellow",
+            [one for one in result.faults if not one.bit and not one.why],
+        ),
         ("Not injected", "yellow", [one for one in result.faults if one.why]),
     ):
         if not found:
@@ -93,9 +105,18 @@ def _faults(result: EtcdResult, console: Console) -> None:
         console.print(Text(f"{word}: ", style=style).append(says + (f" ({why})" if why else "")), soft_wrap=True)
         told = next((one for one in found if facts(one.evidence)), None)
         if told is not None:
-            console.print(Text(f"  such as {told.name} {', '.join(told.targets)}: {facts(told.evidence)}", style="dim"), soft_wrap=True)
+            console.print(
+                Text(f"  such as {told.name} {', '.join(told.targets)}: {facts(told.evidence)}", style="dim"),
+                soft_wrap=True,
+            )
     if result.coverage.faults_never:
-        console.print(Text(f"Never exercised: {_some(result.coverage.faults_never)} (--faults NAME or a larger --budget does)", style="dim"), soft_wrap=True)
+        console.print(
+            Text(
+                f"Never exercised: {_some(result.coverage.faults_never)} (--faults NAME or a larger --budget does)",
+                style="dim",
+            ),
+            soft_wrap=True,
+        )
 
 
 def _some(names: Iterable[str]) -> str:

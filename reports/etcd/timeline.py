@@ -101,8 +101,15 @@ class _Drawing:
         self._violations()
         caption = " ".join(self._notes)
         return Overtime(
-            self._y + 22, [*self._shades, *self._rects], self._lines, self._paths, self._marks, self._labels, words(self._result, self._facts), caption,
-        )  # fmt: skip
+            self._y + 22,
+            [*self._shades, *self._rects],
+            self._lines,
+            self._paths,
+            self._marks,
+            self._labels,
+            words(self._result, self._facts),
+            caption,
+        )
 
     def _name(self, text: str, middle: float, *notes: str) -> None:
         self._labels.append(Label(LEFT - 8, middle + 4, cut(text, 18), "name", "end"))
@@ -118,7 +125,11 @@ class _Drawing:
         self._name("phase", self._y + 6)
         for one in self._facts.phases:
             x, end = self.x(one.start), self.x(one.end)
-            self._rects.append(Rect(x, self._y, max(1.0, end - x - 1), 13, "phase", f"{one.what}, {one.start:.1f} s to {one.end:.1f} s"))
+            self._rects.append(
+                Rect(
+                    x, self._y, max(1.0, end - x - 1), 13, "phase", f"{one.what}, {one.start:.1f} s to {one.end:.1f} s"
+                )
+            )
             room = int((end - x - 6) / LETTER)
             if room >= len(one.what):
                 self._labels.append(Label(x + 4, self._y + 10.5, one.what, "small", at=x))
@@ -162,7 +173,9 @@ class _Drawing:
                 self._rects.append(Rect(x, self._y + 2, max(3.0, self.x(span.end) - x), BAND - 4, kind, title))
             self._y += BAND
         self._y += 6
-        self._notes.append(f"{len(self._faults):,} faults: those of one name are in one row, as one where they follow each other at once.")
+        self._notes.append(
+            f"{len(self._faults):,} faults: those of one name are in one row, as one where they follow each other at once."
+        )
         if len(names) > MOST_NAMES:
             self._notes.append(f"Left out: {count(len(names) - MOST_NAMES, 'sort')} of them.")
 
@@ -176,7 +189,11 @@ class _Drawing:
         """Return from where to where a fault and its name take room."""
         x = self.x(one.at_s)
         end = max(self.x(_until(one)), x + 3)
-        return (x, max(end, x + _wide(text) + 4 if text else 0.0)) if _room(x) >= _wide(text) else (x - _wide(text) - 4, end)
+        return (
+            (x, max(end, x + _wide(text) + 4 if text else 0.0))
+            if _room(x) >= _wide(text)
+            else (x - _wide(text) - 4, end)
+        )
 
     @staticmethod
     def _packed(extents: Iterable[tuple[float, float]]) -> list[int]:
@@ -193,18 +210,30 @@ class _Drawing:
         self._name(lane.name, self._y + 13, "applied index")
         y = self._y + 5
         away = columns((one for one in lane.states if one.what != "running"), self._grain_s)
-        ran = [Merged(one.start, one.end, Counter([one.what]), one.end - one.start) for one in between(away, 0.0, self._facts.end_s)]
+        ran = [
+            Merged(one.start, one.end, Counter([one.what]), one.end - one.start)
+            for one in between(away, 0.0, self._facts.end_s)
+        ]
         for drawn in (*ran, *columns(lane.leads, self._grain_s), *away):  # away last: over what it is merged with
             height = HEIGHTS.get(drawn.what, BAR)
-            bar = self._bar(drawn.start, drawn.end, y + (BAR - height) / 2, height, drawn.what, f"{lane.name} {_says(drawn)}")
+            bar = self._bar(
+                drawn.start, drawn.end, y + (BAR - height) / 2, height, drawn.what, f"{lane.name} {_says(drawn)}"
+            )
             if height < BAR and bar.width < BRIEF:  # a restart takes a moment: a thin bar of a pixel would not be seen
                 bar = bar._replace(y=y - 1, width=max(bar.width, BRIEF / 2), height=BAR + 2)
             self._rects.append(bar)
         for drawn in columns(lane.silent, self._grain_s):
-            self._rects.append(self._bar(drawn.start, drawn.end, y + BAR + 1, 3, "silent", f"{lane.name} {_says(drawn)}"))
+            self._rects.append(
+                self._bar(drawn.start, drawn.end, y + BAR + 1, 3, "silent", f"{lane.name} {_says(drawn)}")
+            )
         bottom = self._y + LANE - 5
         for piece in lane.applied:
-            self._curve([*((t, float(value)) for t, value in piece)], lambda value: bottom - APPLIED * value / max(1, highest), bottom, "applied")
+            self._curve(
+                [*((t, float(value)) for t, value in piece)],
+                lambda value: bottom - APPLIED * value / max(1, highest),
+                bottom,
+                "applied",
+            )
         hit = [one for one in self._faults if one.bit and (lane.name in one.targets or "cluster" in one.targets)]
         self._shades += self._shaded(hit, self._y, LANE)
         self._y += LANE
@@ -216,9 +245,13 @@ class _Drawing:
 
     def _bar(self, start: float, end: float, y: float, height: float, kind: str, title: str) -> Rect:
         lasts = f", {start:.2f} s to {end:.2f} s" if title else ""
-        return Rect(self.x(start), y, max(1.0, self.x(end) - self.x(start)), height, kind, f"{title}{lasts}" if title else "")
+        return Rect(
+            self.x(start), y, max(1.0, self.x(end) - self.x(start)), height, kind, f"{title}{lasts}" if title else ""
+        )
 
-    def _curve(self, points: Points, height: Callable[[float], float], bottom: float, kind: str, until: float | None = None) -> None:
+    def _curve(
+        self, points: Points, height: Callable[[float], float], bottom: float, kind: str, until: float | None = None
+    ) -> None:
         """Draw steps: a value holds until the next; None: nothing is known there."""
         line, area, start = "", "", ""
         for index, (t, value) in enumerate(points):
@@ -270,7 +303,9 @@ class _Drawing:
         unknown: Points = [(one.t, one.unknown / width) for one in self._facts.load]
         failed: Points = [(one.t, one.failed / width) for one in self._facts.load]
         most = max([1.0, *(value or 0.0 for _, value in (*unknown, *failed))])
-        bottom = self._frame("unknown, failed", LOST, ("operations/s",), ((0.0, "0"), (most, f"{most:.4g}")), lambda v: v / most)
+        bottom = self._frame(
+            "unknown, failed", LOST, ("operations/s",), ((0.0, "0"), (most, f"{most:.4g}")), lambda v: v / most
+        )
         for points, kind in ((unknown, "lost"), (failed, "failed")):
             self._curve(points, lambda value: bottom - (LOST - 16) * value / most, bottom, kind, self._facts.end_s)
 
@@ -279,7 +314,14 @@ class _Drawing:
         bottom = self._frame(name, height, (note,), ((0.0, "0"), (most, f"{most:,.0f}")), lambda v: v / most)
         self._curve(points, lambda value: bottom - (height - 16) * value / most, bottom, kind, self._facts.end_s)
 
-    def _frame(self, name: str, height: int, notes: Sequence[str], grid: Iterable[tuple[float, str]], share: Callable[[float], float]) -> float:
+    def _frame(
+        self,
+        name: str,
+        height: int,
+        notes: Sequence[str],
+        grid: Iterable[tuple[float, str]],
+        share: Callable[[float], float],
+    ) -> float:
         """Draw a plot's names and grid; return where its bottom is."""
         self._rule()
         self._name(name, self._y + height / 2 - 8, *notes)
@@ -301,8 +343,13 @@ class _Drawing:
             return (min(max(log10(max(value, FLOOR_S)), low), high) - low) / (high - low)
 
         height = max(PLOT, 16 + 15 * (high - low))
-        bottom = self._frame("latency", height, ("p99, p50",), [(10.0**n, duration(10.0**n)) for n in range(low, high + 1)], share)
-        for points, kind in (([(one.t, one.p99) for one in self._facts.load], "p99"), ([(one.t, one.p50) for one in self._facts.load], "p50")):
+        bottom = self._frame(
+            "latency", height, ("p99, p50",), [(10.0**n, duration(10.0**n)) for n in range(low, high + 1)], share
+        )
+        for points, kind in (
+            ([(one.t, one.p99) for one in self._facts.load], "p99"),
+            ([(one.t, one.p50) for one in self._facts.load], "p50"),
+        ):
             self._curve(points, lambda value: bottom - (height - 16) * share(value), bottom, kind, self._facts.end_s)
 
     def _shade(self, top: float) -> None:
@@ -327,7 +374,11 @@ class _Drawing:
             text = f"✗ {one.id} at {one.t:.1f} s"
             if x - before >= len(text) * LETTER:
                 right = x > WIDTH * 0.7
-                self._labels.append(Label(x + (-4 if right else 4), HEAD - 9, cut(text, 40), "violation", "end" if right else "start", x))
+                self._labels.append(
+                    Label(
+                        x + (-4 if right else 4), HEAD - 9, cut(text, 40), "violation", "end" if right else "start", x
+                    )
+                )
                 before = x
 
 

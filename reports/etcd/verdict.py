@@ -30,7 +30,10 @@ def also(result: EtcdResult) -> list[str]:
         by.setdefault(one.id, []).append(one)
     if result.findings:
         del by[result.findings[0].id]
-    more = {ident: f" (and {count(len(found) - 1, 'more finding')})" if len(found) > 1 else "" for ident, found in by.items()}
+    more = {
+        ident: f" (and {count(len(found) - 1, 'more finding')})" if len(found) > 1 else ""
+        for ident, found in by.items()
+    }
     return [f"{ident} {found[0].property}: {found[0].summary}{more[ident]}" for ident, found in by.items()]
 
 
@@ -43,7 +46,9 @@ def held(result: EtcdResult) -> str:
 
 def named(result: EtcdResult, state: str) -> list[str]:
     """Return the names of the properties that stand so: held, violated, unknown, not exercised."""
-    return [result.coverage.names.get(one, one) for one, stands in result.coverage.properties.items() if stands == state]
+    return [
+        result.coverage.names.get(one, one) for one, stands in result.coverage.properties.items() if stands == state
+    ]
 
 
 def asked(result: EtcdResult) -> str:
@@ -60,7 +65,10 @@ def figures(result: EtcdResult) -> list[tuple[str, str]]:
     return [
         ("operations", f"{result.operations:,} in {result.seconds:,.1f} s, {result.operations_per_s:,.0f}/s"),
         ("outcomes", f"{result.ok:,} ok, {result.failed:,} failed, {result.unknown:,} unknown"),
-        ("faults", f"{bit} bit, {len(result.faults) - bit - without} without effect{missed}, {count(len(result.coverage.faults_never), 'sort')} never exercised"),
+        (
+            "faults",
+            f"{bit} bit, {len(result.faults) - bit - without} without effect{missed}, {count(len(result.coverage.faults_never), 'sort')} never exercised",
+        ),
         ("cluster", f"{count(result.members, 'member')} ({result.backend}), {count(result.elections, 'election')}"),
     ]
 
@@ -70,4 +78,8 @@ def around(result: EtcdResult, finding: EtcdFinding) -> list[FaultLine]:
     operations = [one["operation"] for one in finding.proof if "operation" in one]
     start = min([finding.t, *(one["call_s"] for one in operations)]) - BEFORE_S
     end = max([finding.t, *(one["return_s"] for one in operations)])
-    return [one for one in result.faults if not one.why and one.at_s <= end and (one.at_s if one.until_s is None else one.until_s) >= start]
+    return [
+        one
+        for one in result.faults
+        if not one.why and one.at_s <= end and (one.at_s if one.until_s is None else one.until_s) >= start
+    ]

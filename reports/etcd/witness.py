@@ -88,8 +88,9 @@ def witnesses(finding: EtcdFinding) -> list[Shown]:
     proof = finding.proof[:MOST]
     found = [
         Shown(number, operation_of(Mark(0.0, OP, one["operation"])), number == len(proof) > 1)
-        for number, one in enumerate(proof, start=1) if "operation" in one
-    ]  # fmt: skip
+        for number, one in enumerate(proof, start=1)
+        if "operation" in one
+    ]
     return sorted(found, key=lambda one: (one.operation.call_s, one.number))
 
 
@@ -196,13 +197,19 @@ class _Drawing:
         by_number = {one.number: one for one in self._shown}
         pairs = {(one.first, one.then) for one in found}
         for before, after in pairwise(self._shown):
-            if before.operation.return_s < after.operation.call_s and not before.unknown and (before.number, after.number) not in pairs:
+            if (
+                before.operation.return_s < after.operation.call_s
+                and not before.unknown
+                and (before.number, after.number) not in pairs
+            ):
                 self._arrow(before, after, "before")
         for number, clash in enumerate(found):
             self._arrow(by_number[clash.first], by_number[clash.then], "wrong")
             says = cut(f"✗ {clash.first} and {clash.then}: {clash.says}", 115)
             self._labels.append(Label(LEFT, self._bottom + 45 + 17 * number, says, "violation"))
-        return Witness(self._bottom + 34 + 17 * len(found), self._rects, self._lines, self._arrows, self._labels, told(self._shown))
+        return Witness(
+            self._bottom + 34 + 17 * len(found), self._rects, self._lines, self._arrows, self._labels, told(self._shown)
+        )
 
     def _axis(self) -> None:
         for number, (t, says) in enumerate(self._events):
@@ -218,9 +225,20 @@ class _Drawing:
     def _call(self, one: Shown) -> None:
         op = one.operation
         y, x, end = self._lanes[op.process, op.member], self._at[op.call_s], self._at[op.return_s]
-        self._rects.append(Rect(x, y + 24, max(4.0, end - x), 14, "call wrong" if one.accused else "call", f"{one.asked}; {one.answered}"))
+        self._rects.append(
+            Rect(
+                x,
+                y + 24,
+                max(4.0, end - x),
+                14,
+                "call wrong" if one.accused else "call",
+                f"{one.asked}; {one.answered}",
+            )
+        )
         if one.unknown:
-            self._rects.append(Rect(end, y + 28, RIGHT - end, 6, "open", "it may take effect at any time from its call on, or never"))
+            self._rects.append(
+                Rect(end, y + 28, RIGHT - end, 6, "open", "it may take effect at any time from its call on, or never")
+            )
         answer = "unknown" if one.unknown else "failed" if op.outcome == Outcome.FAILED else f"revision {op.revision}"
         sees = ", ".join(words.assigned(seen.key, seen.value) for seen in op.seen)
         text = f"{one.number} {cut(one.asked, 40)} → {cut(sees, 30) + ', ' if sees else ''}{answer}"
@@ -228,7 +246,9 @@ class _Drawing:
             self._labels.append(Label(x, y + 18, text, "small"))
         else:
             # Below the bar: arrows come from above left.
-            self._labels.append(Label(max(min(end, WIDTH - 4.0), LEFT + len(text) * LETTER), y + 49, text, "small", "end"))
+            self._labels.append(
+                Label(max(min(end, WIDTH - 4.0), LEFT + len(text) * LETTER), y + 49, text, "small", "end")
+            )
 
     def _arrow(self, first: Shown, then: Shown, kind: str) -> None:
         """Draw from the one's answer to the other's call: that is what real time says of their order."""

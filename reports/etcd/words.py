@@ -29,18 +29,24 @@ def assigned(key: str, value: str | None) -> str:
 
 def asked(one: Operation) -> str:
     """Return a request: ``put a = 5``, ``cas: if a is of revision 7, put a = 6``."""
-    writes = [f"delete {shortened(key)}" if value is None else f"put {assigned(key, value)}" for key, value in one.writes]
+    writes = [
+        f"delete {shortened(key)}" if value is None else f"put {assigned(key, value)}" for key, value in one.writes
+    ]
     reads = [f"{'serializable ' if one.serializable else ''}get {shortened(key)}" for key in one.reads]
     does = ", ".join([*reads, *writes])
     if not one.compares:
         return does or one.kind
-    ifs = " and ".join(f"{shortened(key)} is {f'of revision {revision}' if revision else 'absent'}" for key, revision in one.compares)
+    ifs = " and ".join(
+        f"{shortened(key)} is {f'of revision {revision}' if revision else 'absent'}" for key, revision in one.compares
+    )
     return f"{one.kind}: if {ifs}, {does or 'nothing'}"
 
 
 def saw(one: Seen) -> str:
     """Return what a read saw: ``a = 5 (revision 7)``."""
-    return assigned(one.key, one.value) + (f" (written at revision {one.mod_revision})" if one.value is not None else "")
+    return assigned(one.key, one.value) + (
+        f" (written at revision {one.mod_revision})" if one.value is not None else ""
+    )
 
 
 def answered(one: Operation) -> str:
@@ -56,7 +62,11 @@ def answered(one: Operation) -> str:
 
 def facts(values: Mapping[str, Any]) -> str:
     """Return ``kills 3, new leaders 1``; what is zero or empty is left out."""
-    return ", ".join(f"{name.replace('_', ' ')} {shortened(str(value))}" for name, value in values.items() if value not in (0, "", None))
+    return ", ".join(
+        f"{name.replace('_', ' ')} {shortened(str(value))}"
+        for name, value in values.items()
+        if value not in (0, "", None)
+    )
 
 
 def frequent(texts: Sequence[str], most: int = 3, letters: int = 100) -> str:

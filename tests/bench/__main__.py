@@ -105,7 +105,10 @@ def deliveries(count: int = 300_000) -> float:
 def loop() -> list[Figure]:
     bare = max(bare_heapq() for _ in range(3))
     ours = max(deliveries() for _ in range(3))
-    return [Figure("bare heapq", bare, 0, "1/s", True), Figure("loop deliveries / bare heapq", ours / bare, 0.15, "", True)]
+    return [
+        Figure("bare heapq", bare, 0, "1/s", True),
+        Figure("loop deliveries / bare heapq", ours / bare, 0.15, "", True),
+    ]
 
 
 def many_pods(pods: int = 10_000, nodes: int = 1000) -> list[Figure]:
@@ -115,9 +118,11 @@ def many_pods(pods: int = 10_000, nodes: int = 1000) -> list[Figure]:
     container = {"name": "c", "image": "web:1", "resources": {"requests": {"cpu": "100m", "memory": "64Mi"}}}
     template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [container]}}
     body = {
-        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "default"},
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "web", "namespace": "default"},
         "spec": {"replicas": pods, "selector": {"matchLabels": {"app": "web"}}, "template": template},
-    }  # fmt: skip
+    }
     begun = time.perf_counter()
     cluster.execute(Request("create", "deployments", "default", body=body, identity=USER))
     while cluster.control.store.get("deployments", "default/web").get("status", {}).get("readyReplicas", 0) < pods:
@@ -139,9 +144,11 @@ def marginal() -> list[Figure]:
     cluster.run_for(10.0)
     template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "c", "image": "web:1"}]}}
     body = {
-        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "default"},
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "web", "namespace": "default"},
         "spec": {"replicas": 0, "selector": {"matchLabels": {"app": "web"}}, "template": template},
-    }  # fmt: skip
+    }
     cluster.execute(Request("create", "deployments", "default", body=body, identity=USER))
     cluster.run_for(1.0)
     costs = []
@@ -227,18 +234,31 @@ def chaotic() -> list[Figure]:
     _, system = _application("online-boutique", 5, 3, masters=3)
     booted = boot(system)
     faults = [
-        ("leader-crash", "kube-controller-manager"), ("answer-lost", "replicaset-controller"), ("events-held", "pods"),
-        ("stale-apiserver", "master-0"), ("apiserver-crash", "master-1"), ("overlay-loss", "node-1"), ("one-way-to-masters", "node-2"),
-    ]  # fmt: skip
+        ("leader-crash", "kube-controller-manager"),
+        ("answer-lost", "replicaset-controller"),
+        ("events-held", "pods"),
+        ("stale-apiserver", "master-0"),
+        ("apiserver-crash", "master-1"),
+        ("overlay-loss", "node-1"),
+        ("one-way-to-masters", "node-2"),
+    ]
     event = {"on": "commit", "type": "ADDED", "resource": "pods", "actor": "replicaset-controller"}
     count = 21
     begun = time.perf_counter()
     for i in range(count):
         rollout = Step(do="rollout", args={"target": list(booted.workloads)[i % len(booted.workloads)]})
-        fault = Step(do=faults[i % len(faults)][0], args={"target": faults[i % len(faults)][1]}, when=Nth(event), for_s=10.0)
-        outcome = run(system, booted, Scenario(seed=i, steps=(rollout, fault), budget=Budget(chaos_s=30.0, settle_s=22.0)))
+        fault = Step(
+            do=faults[i % len(faults)][0], args={"target": faults[i % len(faults)][1]}, when=Nth(event), for_s=10.0
+        )
+        outcome = run(
+            system, booted, Scenario(seed=i, steps=(rollout, fault), budget=Budget(chaos_s=30.0, settle_s=22.0))
+        )
         assert outcome.steps[0]["status"] == "bit" and outcome.steps[1]["status"] != "disarmed", outcome.steps
-    return [Figure("the same under control-plane and network faults", count / (time.perf_counter() - begun), 20, "1/s", True)]
+    return [
+        Figure(
+            "the same under control-plane and network faults", count / (time.perf_counter() - begun), 20, "1/s", True
+        )
+    ]
 
 
 def every_write() -> list[Figure]:
@@ -262,7 +282,9 @@ def level_one() -> list[Figure]:
     plan = sweep(system, booted)
     done = campaign(system, booted, plan._replace(pairs=()))
     assert done.complete
-    return [Figure(f"level 1 of 20 objects on 6 nodes ({len(plan.level1)} examples)", time.perf_counter() - begun, 10, "s")]
+    return [
+        Figure(f"level 1 of 20 objects on 6 nodes ({len(plan.level1)} examples)", time.perf_counter() - begun, 10, "s")
+    ]
 
 
 def loading() -> list[Figure]:
@@ -298,7 +320,10 @@ def plugin() -> list[Figure]:
     """What the pytest plugin adds to a suite that does not use it, in CPU time; and how long a test waits for its cluster."""
     with tempfile.TemporaryDirectory() as folder:
         (Path(folder) / "test_empty.py").write_text("def test_empty():\n    pass\n", encoding="utf-8")
-        added = [float(subprocess.check_output([sys.executable, "-c", ADDED], cwd=folder, text=True).splitlines()[-1]) for _ in range(5)]
+        added = [
+            float(subprocess.check_output([sys.executable, "-c", ADDED], cwd=folder, text=True).splitlines()[-1])
+            for _ in range(5)
+        ]
     ready, resets = [], []
     for _ in range(10):
         begun = time.perf_counter()
@@ -324,7 +349,10 @@ def reporting() -> list[Figure]:
     begun = time.perf_counter()
     page = report(run_)
     wall = time.perf_counter() - begun
-    return [Figure("report of five runs with 100,000 events", wall, 2, "s"), Figure("its size", len(page.encode()) / 1e6, 1, "MB")]
+    return [
+        Figure("report of five runs with 100,000 events", wall, 2, "s"),
+        Figure("its size", len(page.encode()) / 1e6, 1, "MB"),
+    ]
 
 
 def etcd_reporting() -> list[Figure]:
@@ -340,7 +368,10 @@ def etcd_reporting() -> list[Figure]:
         begun = time.perf_counter()
         page = html(shown, run_)
         wall = time.perf_counter() - begun
-        figures += [Figure(f"report of an etcd run of {name}", wall, 2, "s"), Figure("its size", len(page.encode()) / 1e6, 1, "MB")]
+        figures += [
+            Figure(f"report of an etcd run of {name}", wall, 2, "s"),
+            Figure("its size", len(page.encode()) / 1e6, 1, "MB"),
+        ]
     return figures
 
 
@@ -376,7 +407,10 @@ def etcd_load() -> list[Figure]:
 def etcd_starts() -> list[Figure]:
     """Three members of etcd with Toxiproxy between them, from start() until each answers a linearizable read, and stop(): medians of five."""
     figures = []
-    for backend, start_s, stop_s, needed in (("process", 1.5, 0.5, ("etcd", "toxiproxy")), ("containers", 5.0, 5.0, ("docker", "images"))):
+    for backend, start_s, stop_s, needed in (
+        ("process", 1.5, 0.5, ("etcd", "toxiproxy")),
+        ("containers", 5.0, 5.0, ("docker", "images")),
+    ):
         name = f"start of 3 real etcd members, {backend} (median)"
         if missing := [one for one in needed if tool(one) is None]:
             sys.stdout.write(f"{name:58} not run: needs {', '.join(missing)} (make tools)\n")
@@ -399,27 +433,47 @@ def main() -> int:
     figures: list[Figure] = []
     seldom_collect()  # as the command line does
     measures = (
-        loop, a_day, examples, own, chaotic, every_write, level_one, loading, reporting, many_pods, marginal, plugin, etcd_reporting,
-        etcd_checkers, etcd_load, etcd_starts,
-    )  # fmt: skip
+        loop,
+        a_day,
+        examples,
+        own,
+        chaotic,
+        every_write,
+        level_one,
+        loading,
+        reporting,
+        many_pods,
+        marginal,
+        plugin,
+        etcd_reporting,
+        etcd_checkers,
+        etcd_load,
+        etcd_starts,
+    )
     for measure in measures:
         gc.collect()
         for figure in measure():
             figures.append(figure)
             sign = "≥" if figure.at_least else "≤"
             verdict = "ok" if figure.met else "FALLS SHORT"
-            sys.stdout.write(f"{figure.name:58} {figure.value:14,.2f} {figure.unit:4} {sign} {figure.target:<8g} {verdict}\n")
+            sys.stdout.write(
+                f"{figure.name:58} {figure.value:14,.2f} {figure.unit:4} {sign} {figure.target:<8g} {verdict}\n"
+            )
             sys.stdout.flush()
     SAVED.write_text(
         json.dumps(
             {
-                "python": platform.python_version(), "machine": platform.machine(),
-                "figures": [{"name": f.name, "value": round(f.value, 4), "target": f.target, "unit": f.unit, "met": f.met} for f in figures],
+                "python": platform.python_version(),
+                "machine": platform.machine(),
+                "figures": [
+                    {"name": f.name, "value": round(f.value, 4), "target": f.target, "unit": f.unit, "met": f.met}
+                    for f in figures
+                ],
             },
             indent=1,
         ),
         encoding="utf-8",
-    )  # fmt: skip
+    )
     return 0 if all(figure.met for figure in figures) else 1
 
 

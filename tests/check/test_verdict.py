@@ -41,7 +41,10 @@ def test_evidence() -> None:
 
 def test_scenarios_round_trip(tmp_path: Path) -> None:
     """What is written is read back equal, triggers included."""
-    steps = (Step(do="drain", args={"target": "node-1"}, when=At(2.0)), Step(do="x", when=Nth({"verb": "create"}, 3), for_s=5.0))
+    steps = (
+        Step(do="drain", args={"target": "node-1"}, when=At(2.0)),
+        Step(do="x", when=Nth({"verb": "create"}, 3), for_s=5.0),
+    )
     scenario = Scenario(name="n", seed=4, steps=steps)
     scenario.save(tmp_path / "s.json")
     assert load(tmp_path / "s.json") == scenario

@@ -100,7 +100,19 @@ def test_json_is_one_document(cli: Cli) -> None:
     ]
     assert set(fields) <= set(document)
     for finding in document["findings"]:
-        for field in ("id", "fingerprint", "property", "severity", "object", "file", "line", "fault", "figures", "story", "replay"):
+        for field in (
+            "id",
+            "fingerprint",
+            "property",
+            "severity",
+            "object",
+            "file",
+            "line",
+            "fault",
+            "figures",
+            "story",
+            "replay",
+        ):
             assert field in finding, field
     first = next(f for f in document["findings"] if f["severity"] == "error")
     assert first["file"] == str(BAD) and first["line"] > 0 and first["story"]
@@ -137,7 +149,9 @@ def test_accepted_findings_do_not_count(cli: Cli, tmp_path: Path) -> None:
 
     def code(lines: list[str]) -> int:
         why = ", reason: one replica is cheap, date: 2026-11-01}"
-        (tmp_path / "accept.yaml").write_text("accept:\n" + "".join(f"  - {{{one}{why}\n" for one in lines), encoding="utf-8")
+        (tmp_path / "accept.yaml").write_text(
+            "accept:\n" + "".join(f"  - {{{one}{why}\n" for one in lines), encoding="utf-8"
+        )
         return int(cli("run", WARNS, *DRAIN, "--fail-on", "warning", "--config", "accept.yaml")[0])
 
     assert code([f"id: {f['id']}, object: {f['object']}" for f in found]) == 0
@@ -199,7 +213,10 @@ MISTAKES: dict[str, tuple[tuple[str, ...], str]] = {
     "values without a chart": (("run", "good.yaml", "-f", "nope.yaml"), "--values needs a chart"),
     "a set without a chart": (("run", "good.yaml", "--set", "a"), "--set needs a chart"),
     "a release without a chart": (("run", "good.yaml", "--release-name", "mine"), "--release-name needs a chart"),
-    "settings that are not there": (("run", "good.yaml", "--config", "no.yaml"), "no.yaml: can't read it: there is no such file"),
+    "settings that are not there": (
+        ("run", "good.yaml", "--config", "no.yaml"),
+        "no.yaml: can't read it: there is no such file",
+    ),
     "machines twice": (("run", "good.yaml", "--topology", "machines.yaml", "--nodes", "3"), "--topology"),
     "topology that is none": (("run", "good.yaml", "--topology", "broken.yaml"), "broken.yaml"),
     "an unknown setting": (("run", "good.yaml", "--config", "typo.yaml"), "qorum"),
@@ -223,7 +240,9 @@ def test_a_mistake_is_said_in_one_breath(name: str, cli: Cli, tmp_path: Path) ->
     (tmp_path / "tabs.yaml").write_text("apiVersion: v1\nkind: Pod\nmetadata:\n\tname: x\n", encoding="utf-8")
     (tmp_path / "machines.yaml").write_text("nodes: 3\n", encoding="utf-8")
     (tmp_path / "typo.yaml").write_text("workloads:\n  Deployment/web:\n    qorum: 2\n", encoding="utf-8")
-    (tmp_path / "later.json").write_text('{"format": "kchaos-scenario", "version": 99, "schema_version": 99}', encoding="utf-8")
+    (tmp_path / "later.json").write_text(
+        '{"format": "kchaos-scenario", "version": 99, "schema_version": 99}', encoding="utf-8"
+    )
     (tmp_path / "half.jsonl").write_text('{"format": "kchaos-run", "vers', encoding="utf-8")
     arguments, word = MISTAKES[name]
     code, out, err = cli(*arguments)
@@ -259,7 +278,14 @@ def _started(*arguments: object, folder: Path) -> subprocess.Popen[str]:
     command = [sys.executable, "-c", UP, *(str(one) for one in arguments)]
     env = {**os.environ, "PYTHONPATH": str(ROOT)}
     started = subprocess.Popen(
-        command, cwd=folder, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, encoding="utf-8", start_new_session=True
+        command,
+        cwd=folder,
+        env=env,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        encoding="utf-8",
+        start_new_session=True,
     )
     assert started.stderr is not None
     assert started.stderr.read(2) == "up"
@@ -288,7 +314,9 @@ def _stopped(folder: Path, jobs: int, number: signal.Signals, *after_s: float) -
 
 def _alive(session: int) -> list[str]:
     """Return the living processes of a session."""
-    listed = subprocess.run(["ps", "-s", str(session), "-o", "stat=,args="], capture_output=True, text=True, check=False, encoding="utf-8")
+    listed = subprocess.run(
+        ["ps", "-s", str(session), "-o", "stat=,args="], capture_output=True, text=True, check=False, encoding="utf-8"
+    )
     return [line for line in listed.stdout.splitlines() if not line.startswith("Z")]
 
 
@@ -360,9 +388,15 @@ def test_output_that_can_not_be_written(options: tuple[str, ...], tmp_path: Path
     command = [sys.executable, "-m", "kchaos.cli", "run", str(BAD), *ROLLOUT, *options]
     with Path("/dev/full").open("w", encoding="utf-8") as full:
         done = subprocess.run(
-            command, cwd=tmp_path, env={**os.environ, "PYTHONPATH": str(ROOT)}, stdout=full, stderr=subprocess.PIPE, text=True,
-            encoding="utf-8", check=False,
-        )  # fmt: skip
+            command,
+            cwd=tmp_path,
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            stdout=full,
+            stderr=subprocess.PIPE,
+            text=True,
+            encoding="utf-8",
+            check=False,
+        )
     assert done.returncode == 4 and done.stderr.startswith("FAIL: 1 error")
     assert "can't write to standard output" in done.stderr and "Traceback" not in done.stderr
 
@@ -376,10 +410,16 @@ def test_a_folder_that_can_not_be_written_is_told_first(cli: Cli, tmp_path: Path
     assert first.startswith("warning: can't write to file/reports: ") and "temporary folder" in first
 
 
-@pytest.mark.parametrize(("option", "says"), [
-    ("--out", "the name is empty"), ("--corpus", "names no folder (write `none`"), ("-o", "no report is named (write one or more of html"),
-    ("--baseline", "the name is empty"), ("--topology", "the name is empty"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("option", "says"),
+    [
+        ("--out", "the name is empty"),
+        ("--corpus", "names no folder (write `none`"),
+        ("-o", "no report is named (write one or more of html"),
+        ("--baseline", "the name is empty"),
+        ("--topology", "the name is empty"),
+    ],
+)
 def test_an_empty_value_is_refused(option: str, says: str, cli: Cli) -> None:
     """Such as that of a variable that is not set: it would mean the current folder, or nothing."""
     code, _, err = cli("run", BAD, option, "")
@@ -403,10 +443,16 @@ def test_a_killed_run_leaves_its_result(cli: Cli, tmp_path: Path, monkeypatch: p
             cli("run", BAD, *ROLLOUT, "--out", "out")
     unfinished = json.loads((tmp_path / "out" / "unfinished.json").read_text(encoding="utf-8"))
     assert all((tmp_path / one["replay"]).is_file() for one in unfinished["findings"] if one["severity"] == "error")
-    assert cli("report", "out/unfinished.json")[0] == 0 and "exceeded quota" in (tmp_path / "out" / "report.html").read_text(encoding="utf-8")
+    assert cli("report", "out/unfinished.json")[0] == 0 and "exceeded quota" in (
+        tmp_path / "out" / "report.html"
+    ).read_text(encoding="utf-8")
     assert cli("run", BAD, *ROLLOUT, "--out", "out", "-o", "json")[0] == 1
     whole = json.loads((tmp_path / "out" / "result.json").read_text(encoding="utf-8"))
-    assert [one["fingerprint"] for one in whole["findings"]] == [one["fingerprint"] for one in unfinished["findings"]] != []
+    assert (
+        [one["fingerprint"] for one in whole["findings"]]
+        == [one["fingerprint"] for one in unfinished["findings"]]
+        != []
+    )
     assert not (tmp_path / "out" / "unfinished.json").exists()
 
 
@@ -421,7 +467,10 @@ def test_ctrl_c_in_the_search_for_a_change(cli: Cli, monkeypatch: pytest.MonkeyP
 def test_reports_of_every_sort(cli: Cli, tmp_path: Path) -> None:
     """`kchaos report` writes what `kchaos run` does, from result.json alone, and with the bar of the run."""
     names = ["kchaos.sarif", "report.html", "report.md", "junit.xml", "result.json"]
-    assert cli("run", WARNS, "--out", "out", "-o", "html,junit,json,sarif,md", "--budget", "12", "--fail-on", "warning")[0] == 1
+    assert (
+        cli("run", WARNS, "--out", "out", "-o", "html,junit,json,sarif,md", "--budget", "12", "--fail-on", "warning")[0]
+        == 1
+    )
     code, out, _ = cli("report", "out/result.json", "-o", "html,junit,json,sarif,md", "--out", "again")
     assert code == 0 and sorted(Path(line).name for line in out.splitlines()) == sorted(names)
     for name in names:
@@ -447,7 +496,18 @@ def test_shards_merge_to_one_verdict(cli: Cli) -> None:
     files = []
     for number in (1, 2):
         code, out, _ = cli(
-            "run", GOOD, "--shard", f"{number}/2", "--faults", "drain,rollout", "-o", "json", "--out", f"s{number}", "--budget", "8"
+            "run",
+            GOOD,
+            "--shard",
+            f"{number}/2",
+            "--faults",
+            "drain,rollout",
+            "-o",
+            "json",
+            "--out",
+            f"s{number}",
+            "--budget",
+            "8",
         )
         assert code == 0 and out.startswith(f"PASS (shard {number}/2): ")
         files.append(f"s{number}/result.json")
@@ -457,4 +517,8 @@ def test_shards_merge_to_one_verdict(cli: Cli) -> None:
     assert code == 3 and out.splitlines()[-1].startswith("UNKNOWN: shard 2/2 is missing")
     assert cli("report", files[0], files[0])[0] == 2
     assert cli("run", GOOD, "--shard", "3/2")[0] == 2
-    assert [cli("run", GOOD, "--shard", "1/2", "--sweep", sweep)[0] for sweep in ("writes", "stale", "triggers")] == [2, 2, 2]
+    assert [cli("run", GOOD, "--shard", "1/2", "--sweep", sweep)[0] for sweep in ("writes", "stale", "triggers")] == [
+        2,
+        2,
+        2,
+    ]

@@ -22,7 +22,9 @@ from kchaos.__main__ import write_anywhere
     ],
 )
 @pytest.mark.parametrize("stream", ["stdout", "stderr"])
-def test_signs_that_a_code_page_lacks(monkeypatch: pytest.MonkeyPatch, encoding: str, expected: str, stream: str) -> None:
+def test_signs_that_a_code_page_lacks(
+    monkeypatch: pytest.MonkeyPatch, encoding: str, expected: str, stream: str
+) -> None:
     """They are written in plain signs; all others stay."""
     written = io.BytesIO()
     monkeypatch.setattr(sys, stream, io.TextIOWrapper(written, encoding=encoding))
@@ -43,7 +45,9 @@ def test_a_message_with_the_users_own_words(encoding: str) -> None:
     """Errors are told in the same place and with the same exit code, whatever the user's file is called."""
     done = subprocess.run(
         [sys.executable, "-m", "kchaos", "run", "файл→.yaml"],
-        capture_output=True, check=False, env={"PYTHONIOENCODING": encoding, "PYTHONUTF8": "0", "LC_ALL": "C.UTF-8", "PATH": ""},
-    )  # fmt: skip
+        capture_output=True,
+        check=False,
+        env={"PYTHONIOENCODING": encoding, "PYTHONUTF8": "0", "LC_ALL": "C.UTF-8", "PATH": ""},
+    )
     assert done.returncode == 2
     assert "????->.yaml: no such file or folder" in done.stderr.decode(encoding)

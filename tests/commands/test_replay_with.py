@@ -32,7 +32,9 @@ def files(folder: Path, name: str) -> None:
     (folder / "k8s" / "shop.yaml").write_bytes((SITUATIONS / f"{name}.yaml").read_bytes())
 
 
-def test_an_old_failure_on_todays_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+def test_an_old_failure_on_todays_files(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """The command that a run prints shows the same failure with the same digest, until the files are mended; without --with it stays."""
     monkeypatch.chdir(tmp_path)
     files(tmp_path, "budget-blocks-drain")
@@ -51,20 +53,28 @@ def test_an_old_failure_on_todays_files(tmp_path: Path, monkeypatch: pytest.Monk
     assert "no violation\n" in capfd.readouterr().out
     assert run_cli(command[:2]) == 1
 
-    (tmp_path / "k8s" / "kchaos.yaml").write_text("accept:\n  - {id: KC203, reason: we wait, date: 2026-01-01}\n", encoding="utf-8")
+    (tmp_path / "k8s" / "kchaos.yaml").write_text(
+        "accept:\n  - {id: KC203, reason: we wait, date: 2026-01-01}\n", encoding="utf-8"
+    )
     files(tmp_path, "budget-blocks-drain")
     capfd.readouterr()
     assert run_cli(command) == 0
     assert "accepted KC203" in capfd.readouterr().out
 
 
-def test_what_can_not_be_tried_is_no_pass(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+def test_what_can_not_be_tried_is_no_pass(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """A node that has no pods any more shows nothing; a workload that is gone is named; options about files need files."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "web.yaml").write_text(ONE, encoding="utf-8")
     run_cli(["run", "web.yaml", "--faults", "drain,rollout", "--budget", "3", "--corpus", "none", "--quiet"])
     drain, rollout = (
-        next(one for one in sorted(Path(".kchaos/web").glob("*.scenario.json")) if [step.do for step in load(one).steps] == [name])
+        next(
+            one
+            for one in sorted(Path(".kchaos/web").glob("*.scenario.json"))
+            if [step.do for step in load(one).steps] == [name]
+        )
         for name in ("drain", "rollout")
     )
     (tmp_path / "web.yaml").write_text(ONE.replace("replicas: 1", "replicas: 0"), encoding="utf-8")
@@ -80,7 +90,12 @@ def test_what_can_not_be_tried_is_no_pass(tmp_path: Path, monkeypatch: pytest.Mo
 
 def test_what_is_needed_again() -> None:
     """Defaults are left out, names are quoted, and what has no path can't be read again."""
-    text = again(["k8s dir", "*.yaml"], {"nodes": 3, "namespace": "default", "values": ("a.yaml", "b.yaml"), "config": None})
+    text = again(
+        ["k8s dir", "*.yaml"], {"nodes": 3, "namespace": "default", "values": ("a.yaml", "b.yaml"), "config": None}
+    )
     assert text == "--with 'k8s dir' --with '*.yaml' --nodes 3 --values a.yaml --values b.yaml"
     assert read(text) == {"--with": ["k8s dir", "*.yaml"], "--nodes": ["3"], "--values": ["a.yaml", "b.yaml"]}
-    assert again(["-"]) == again(["k8s"], {"beside": ("-",)}) == again(["kind: Pod\n"]) == again([]) == "" and read("") == {}
+    assert (
+        again(["-"]) == again(["k8s"], {"beside": ("-",)}) == again(["kind: Pod\n"]) == again([]) == ""
+        and read("") == {}
+    )

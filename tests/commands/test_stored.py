@@ -25,7 +25,10 @@ def stored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_scenario_and_run(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """The failure is shown again, on the scenario's own objects and on the files; its run tells its story; it can be made smaller."""
-    for command in (["replay", f"{NAME}.scenario.json"], ["replay", f"{NAME}.scenario.json", "--with", "shop.yaml", "--nodes", "2", "--zones", "2"]):
+    for command in (
+        ["replay", f"{NAME}.scenario.json"],
+        ["replay", f"{NAME}.scenario.json", "--with", "shop.yaml", "--nodes", "2", "--zones", "2"],
+    ):
         assert run_cli(command) == 1
         assert "error   KC203 Deployment/default/web: the drain of node-1 never ends" in capfd.readouterr().out
     for name in (f"{NAME}.scenario.json", f"{NAME}.run.jsonl"):
@@ -36,11 +39,30 @@ def test_scenario_and_run(stored: Path, capfd: pytest.CaptureFixture[str]) -> No
 def test_result_corpus_baseline_and_settings(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """The old result makes reports and is a baseline that knows its finding; the corpus is tried first; kchaos.yaml counts."""
     assert run_cli(["report", "result.json", "-o", "html,junit,sarif,md", "--out", "again"]) == 0
-    assert {one.name for one in (stored / "again").iterdir()} == {"report.html", "junit.xml", "kchaos.sarif", "report.md"}
+    assert {one.name for one in (stored / "again").iterdir()} == {
+        "report.html",
+        "junit.xml",
+        "kchaos.sarif",
+        "report.md",
+    }
     (stored / "corpus" / "shop").mkdir(parents=True)
     shutil.copy(f"{NAME}.scenario.json", "corpus/shop")
     capfd.readouterr()
-    command = ["run", "shop.yaml", "--faults", "drain", "--nodes", "2", "--zones", "2", "--budget", "4", "--corpus", "corpus", "--json"]
+    command = [
+        "run",
+        "shop.yaml",
+        "--faults",
+        "drain",
+        "--nodes",
+        "2",
+        "--zones",
+        "2",
+        "--budget",
+        "4",
+        "--corpus",
+        "corpus",
+        "--json",
+    ]
     assert run_cli([*command, "--baseline", "result.json"]) == 0
     found = json.loads(capfd.readouterr().out)
     assert [(one["id"], one["known"]) for one in found["findings"]] == [("KC203", True)]
@@ -49,16 +71,39 @@ def test_result_corpus_baseline_and_settings(stored: Path, capfd: pytest.Capture
 
 
 REFUSED = {
-    "report.html": "an HTML report", "report.md": "a Markdown report", "junit.xml": "a JUnit report", "kchaos.sarif": "a SARIF report",
-    "fix.patch": "a patch", "shop.yaml": "YAML", "kchaos.yaml": "a kchaos.yaml",
-}  # fmt: skip
+    "report.html": "an HTML report",
+    "report.md": "a Markdown report",
+    "junit.xml": "a JUnit report",
+    "kchaos.sarif": "a SARIF report",
+    "fix.patch": "a patch",
+    "shop.yaml": "YAML",
+    "kchaos.yaml": "a kchaos.yaml",
+}
 
 
 def test_each_file_that_is_written(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """By explain, replay, shrink and report: all that a run writes is taken, or told by name with the command that takes it."""
-    command = ["run", "shop.yaml", "--faults", "drain", "--nodes", "3", "--budget", "20", "--corpus", "corpus", "--out", "out", "--fix", "--quiet"]
+    command = [
+        "run",
+        "shop.yaml",
+        "--faults",
+        "drain",
+        "--nodes",
+        "3",
+        "--budget",
+        "20",
+        "--corpus",
+        "corpus",
+        "--out",
+        "out",
+        "--fix",
+        "--quiet",
+    ]
     assert run_cli([*command, "-o", "html,json,junit,sarif,md"]) == 1
-    files = [one for folder in ("out", "corpus") for one in sorted((stored / folder).rglob("*")) if one.is_file()] + [Path("shop.yaml"), Path("kchaos.yaml")]
+    files = [one for folder in ("out", "corpus") for one in sorted((stored / folder).rglob("*")) if one.is_file()] + [
+        Path("shop.yaml"),
+        Path("kchaos.yaml"),
+    ]
     assert {one.name for one in files} > REFUSED.keys()
     capfd.readouterr()
     for file in files:
@@ -86,8 +131,10 @@ def test_each_file_that_is_written(stored: Path, capfd: pytest.CaptureFixture[st
         ('"""What"""\nfrom kchaos import replay\n', "`python -m pytest it` runs it"),
         ("{}", "not a kchaos scenario"),
     ],
-)  # fmt: skip
-def test_other_files_by_name(text: str, says: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+)
+def test_other_files_by_name(
+    text: str, says: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """What `kchaos etcd` and pytest write; what nobody knows is said to be no scenario."""
     monkeypatch.chdir(tmp_path)
     Path("it").write_text(text, encoding="utf-8")

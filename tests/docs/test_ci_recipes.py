@@ -44,7 +44,11 @@ def github(name: str) -> Recipe:
                 if "run" in one:
                     commands.append((one["run"], {}))
                 given = one.get("with", {})
-                used += [given[key] for key in ("path", "sarif_file") if key in given and not one["uses"].startswith("actions/cache")]
+                used += [
+                    given[key]
+                    for key in ("path", "sarif_file")
+                    if key in given and not one["uses"].startswith("actions/cache")
+                ]
     return Recipe(commands, used)
 
 
@@ -72,9 +76,12 @@ def jenkins(name: str) -> Recipe:
 
 
 RECIPES = {
-    "github-actions.yaml": github, "github-actions-shards.yaml": github, "gitlab-ci.yaml": gitlab, "gitlab-ci-shards.yaml": gitlab,
+    "github-actions.yaml": github,
+    "github-actions-shards.yaml": github,
+    "gitlab-ci.yaml": gitlab,
+    "gitlab-ci-shards.yaml": gitlab,
     "Jenkinsfile": jenkins,
-}  # fmt: skip
+}
 
 
 def test_every_recipe_is_tested() -> None:

@@ -27,7 +27,9 @@ class Stranger:
     def __init__(self, python: Path, folder: Path) -> None:  # noqa: F811  # the same name, here a path
         self._python = python
         self.folder = folder
-        self._env = {key: value for key, value in os.environ.items() if not key.startswith(("PYTHON", "PYTEST", "KCHAOS"))}
+        self._env = {
+            key: value for key, value in os.environ.items() if not key.startswith(("PYTHON", "PYTEST", "KCHAOS"))
+        }
 
     def module(self, *command: str) -> tuple[int, str]:
         """Run a module of the environment; return the exit code and what it printed."""

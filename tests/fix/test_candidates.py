@@ -22,7 +22,13 @@ def workload(spec: str = "", pod: str = "", kind: str = "Deployment", container:
 
 
 def offered(
-    text: str, rule: str, *faults: str, summary: str = "", root: str = "", subject: str = "Deployment/default/w", version: str = "1.34"
+    text: str,
+    rule: str,
+    *faults: str,
+    summary: str = "",
+    root: str = "",
+    subject: str = "Deployment/default/w",
+    version: str = "1.34",
 ) -> list[Option]:
     """Return what is offered for a weakness of a workload in a text."""
     objects = {one.id: one for one in load([Text("a.yaml", text.encode())]).manifests}
@@ -33,7 +39,9 @@ def offered(
 
 def words(text: str, *arguments: str, **more: str) -> list[str]:
     objects = {one.id: one.obj for one in load([Text("a.yaml", text.encode())]).manifests}
-    return [f"{edit.words(objects[edit.object])}" for option in offered(text, *arguments, **more) for edit in option.edits]
+    return [
+        f"{edit.words(objects[edit.object])}" for option in offered(text, *arguments, **more) for edit in option.edits
+    ]
 
 
 def budget(spec: str) -> str:
@@ -42,7 +50,10 @@ def budget(spec: str) -> str:
 
 def test_every_row_names_a_rule_and_a_source() -> None:
     """The table reads as documentation."""
-    assert all(row.rule in (*CATALOG, OWN) and row.source.startswith("https://kubernetes.io/docs/") and row.make.__doc__ for row in TABLE)
+    assert all(
+        row.rule in (*CATALOG, OWN) and row.source.startswith("https://kubernetes.io/docs/") and row.make.__doc__
+        for row in TABLE
+    )
 
 
 @pytest.mark.parametrize(
@@ -67,14 +78,19 @@ def test_a_budget_is_never_taken_away() -> None:
 def test_pods_that_must_be_together_keep_apart() -> None:
     """On one node they can't be spread; in one zone they can, over its nodes, and that gives nothing up. A selector of others is left alone."""
     term = "- {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: APP}}}\n"
-    pod = "      affinity:\n        podAffinity:\n          requiredDuringSchedulingIgnoredDuringExecution:\n          " + term
+    pod = (
+        "      affinity:\n        podAffinity:\n          requiredDuringSchedulingIgnoredDuringExecution:\n          "
+        + term
+    )
     text = workload("  replicas: 3\n", pod.replace("APP", "w"))
     mine = words(text, "KC202", "node-power-loss")
     assert mine == ["spec.template.spec.affinity.podAffinity → podAntiAffinity"]
     assert offered(text, "KC202", "node-power-loss")[-1].gives_up == "that pods stand together"
     zone = offered(text.replace("kubernetes.io/hostname", "topology.kubernetes.io/zone"), "KC202", "node-power-loss")
     assert [one.name for one in zone] == ["pods spread over nodes", "pods keep apart instead of together"]
-    assert "podAntiAffinity" not in " ".join(words(workload("  replicas: 3\n", pod.replace("APP", "other")), "KC202", "node-power-loss"))
+    assert "podAntiAffinity" not in " ".join(
+        words(workload("  replicas: 3\n", pod.replace("APP", "other")), "KC202", "node-power-loss")
+    )
 
 
 def test_a_spread_that_is_a_wish_becomes_a_claim() -> None:
@@ -83,7 +99,9 @@ def test_a_spread_that_is_a_wish_becomes_a_claim() -> None:
         " labelSelector: {matchLabels: {app: w}}}\n"
     )
     found = words(workload("  replicas: 3\n", pod), "KC202", "drain")
-    assert found[0] == "spec.template.spec.topologySpreadConstraints[0].whenUnsatisfiable: ScheduleAnyway → DoNotSchedule"
+    assert (
+        found[0] == "spec.template.spec.topologySpreadConstraints[0].whenUnsatisfiable: ScheduleAnyway → DoNotSchedule"
+    )
 
 
 @pytest.mark.parametrize(
@@ -124,7 +142,8 @@ CLAIM = (
 
 
 @pytest.mark.parametrize(
-    ("host", "read_only", "more"), [("Directory", "false", False), ("Directory", "true", True), ("Socket", "false", True)]
+    ("host", "read_only", "more"),
+    [("Directory", "false", False), ("Directory", "true", True), ("Socket", "false", True)],
 )
 def test_no_second_pod_writes_on_another_node(host: str, read_only: str, more: bool) -> None:
     """Data in a hostPath would be two sets of data; what is only read, and sockets, are none."""
@@ -147,7 +166,10 @@ def test_no_second_pod_writes_on_another_node(host: str, read_only: str, more: b
 )
 def test_no_second_pod_of_a_local_volume(class_: str, source: str, more: bool) -> None:
     """Whatever its access mode says, it is a folder of one node."""
-    text = workload(pod="      volumes: [{name: d, persistentVolumeClaim: {claimName: c}}]\n", container=MOUNT.replace("RO", "false"))
+    text = workload(
+        pod="      volumes: [{name: d, persistentVolumeClaim: {claimName: c}}]\n",
+        container=MOUNT.replace("RO", "false"),
+    )
     assert bool(words(text + CLAIM.replace("CLASS", class_).replace("SOURCE", source), "KC202", "drain")) == more
 
 
@@ -175,9 +197,15 @@ def test_a_webhook_gives_up_its_neighbours() -> None:
     def first(text: str) -> Option:
         return offered(text, "KC208", summary="h.example.com", subject="ValidatingWebhookConfiguration//h")[0]
 
-    assert (first(workload() + HOOK).name, first(workload() + HOOK).gives_up) == ("it is not asked about its own namespace", "")
+    assert (first(workload() + HOOK).name, first(workload() + HOOK).gives_up) == (
+        "it is not asked about its own namespace",
+        "",
+    )
     other = "---\n" + workload().replace("name: w}", "name: x}", 1)
-    assert first(workload() + HOOK + other).gives_up == "that it is asked about what else is in the namespace default: Deployment x"
+    assert (
+        first(workload() + HOOK + other).gives_up
+        == "that it is asked about what else is in the namespace default: Deployment x"
+    )
     elsewhere = other.replace("name: x}", "name: x, namespace: far}", 1)
     assert first(workload() + HOOK + elsewhere).gives_up == ""
 
@@ -187,13 +215,17 @@ def test_a_rollout_brings_new_pods_first() -> None:
     found = offered(workload(spec), "KC202", "rollout")[0]
     assert [edit.value for edit in found.edits] == [0, 1]
     recreate = offered(workload("  strategy: {type: Recreate}\n"), "KC202", "rollout")
-    assert [option.gives_up for option in recreate if option.name == "a rolling update"] == ["that two versions never run at once"]
+    assert [option.gives_up for option in recreate if option.name == "a rolling update"] == [
+        "that two versions never run at once"
+    ]
     assert recreate[0].gives_up == "", "what gives something up comes last"
 
 
 def test_hooks_wait_within_their_grace() -> None:
     """A short grace grows by as much; before 1.30 there is no action `sleep`."""
-    found = offered(workload(pod="      terminationGracePeriodSeconds: 4\n"), "KC205", "rollout", subject="Service/default/w")[0]
+    found = offered(
+        workload(pod="      terminationGracePeriodSeconds: 4\n"), "KC205", "rollout", subject="Service/default/w"
+    )[0]
     assert [edit.value for edit in found.edits] == [{"sleep": {"seconds": 5}}, 9]
     assert not found.needs
     old = offered(workload(), "KC205", "rollout", subject="Service/default/w", version="1.29")
@@ -210,7 +242,9 @@ def test_probes_ask_as_other_probes_do() -> None:
     probe = next(one for one in offered(lives, "KC202", "rollout") if one.name == "a readiness probe").edits[0]
     assert probe.value == {"httpGet": {"path": "/up", "port": 80}}
     assert "readinessProbe: {tcpSocket: {port: 80}}" in " ".join(words(workload(), "KC202", "rollout"))
-    assert "readinessProbe" not in " ".join(words(workload().replace("        ports: [{containerPort: 80}]\n", ""), "KC202", "rollout"))
+    assert "readinessProbe" not in " ".join(
+        words(workload().replace("        ports: [{containerPort: 80}]\n", ""), "KC202", "rollout")
+    )
 
 
 def test_a_quota_grows_by_one_pod_and_keeps_its_quotes() -> None:

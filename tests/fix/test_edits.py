@@ -37,7 +37,9 @@ def edited(draw: Any) -> tuple[Written, Edit]:
     op = draw(st.sampled_from([Op.SET, Op.SET, Op.APPEND, Op.REMOVE, Op.RENAME, Op.ADD]))
     inside = [("spec", *path) for path in paths(obj["spec"])]
     if op is Op.ADD:
-        return one, Edit(op, ident, (), {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}, "data": {"a": "b"}})
+        return one, Edit(
+            op, ident, (), {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new"}, "data": {"a": "b"}}
+        )
     if op is Op.APPEND:
         lists = [path for path in inside if isinstance(at(obj, path), list)]
         return one, Edit(op, ident, draw(st.sampled_from([*lists, ("spec", "fresh")])), draw(NEW))
@@ -87,7 +89,9 @@ def test_fields_can_be_set_in_every_style(one: Written, data: st.DataObject) -> 
     obj = data.draw(st.sampled_from(one.objects))
     maps = [("spec",), *(("spec", *path) for path in paths(obj["spec"]) if isinstance(at(obj["spec"], path), dict))]
     draft, _ = draft_of(one.text)
-    edit = Edit(Op.SET, f"ConfigMap//{obj['metadata']['name']}", (*data.draw(st.sampled_from(maps)), "fresh"), data.draw(NEW))
+    edit = Edit(
+        Op.SET, f"ConfigMap//{obj['metadata']['name']}", (*data.draw(st.sampled_from(maps)), "fresh"), data.draw(NEW)
+    )
     assert draft.with_edits([edit]).edits == (edit,)
 
 
@@ -114,7 +118,9 @@ def test_a_field_goes_where_people_write_it() -> None:
         Edit(Op.APPEND, WEB, ("spec", "template", "spec", "topologySpreadConstraints"), item),
     ]
     after = cut(text, edits[1])
-    assert "      serviceAccountName: x\n      topologySpreadConstraints:\n        - maxSkew: 1\n          xx:\n" in after
+    assert (
+        "      serviceAccountName: x\n      topologySpreadConstraints:\n        - maxSkew: 1\n          xx:\n" in after
+    )
     assert 'needs lines of its own"}\n      # the main one\n      containers: []\n' in after
     assert "  selector: {a: b}\n  replicas: 2\n" in cut(text, edits[0])
 
@@ -157,7 +163,12 @@ def test_an_alias_can_be_written_out() -> None:
 def test_a_document_is_added_at_the_end() -> None:
     """With a separator, with the file's line ends, and without a last one where there was none."""
     new = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "n"}}
-    for text in (of_web("  a: 1\n"), of_web("  a: 1"), of_web("  a: 1\n---\n"), of_web("  a: 1\n").replace("\n", "\r\n")):
+    for text in (
+        of_web("  a: 1\n"),
+        of_web("  a: 1"),
+        of_web("  a: 1\n---\n"),
+        of_web("  a: 1\n").replace("\n", "\r\n"),
+    ):
         after = cut(text, Edit(Op.ADD, WEB, (), new))
         assert after.startswith(text.rstrip("\r\n"))
         assert [one.value for one in roots(after)][-1] == new
@@ -171,7 +182,10 @@ def test_documents_in_braces_are_no_json() -> None:
     new = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "n"}}
     web = "{kind: Deployment, metadata: {name: web}}"
     for text in (f"{web}\n---\n{{kind: A, metadata: {{name: a}}}}\n", web):
-        assert [one.value for one in roots(cut(text, Edit(Op.ADD, WEB, (), new)))] == [*(one.value for one in roots(text)), new]
+        assert [one.value for one in roots(cut(text, Edit(Op.ADD, WEB, (), new)))] == [
+            *(one.value for one in roots(text)),
+            new,
+        ]
 
 
 @pytest.mark.parametrize("nothing", ["", " ~", " null", " # to do"])
@@ -197,7 +211,10 @@ def test_other_encodings_are_refused() -> None:
     """They are read, but not written; and never taken for something rendered."""
     text = Text("a.yaml", (MAP.format(name="web")).encode("utf-16"))
     draft = Draft.of(load([text]).manifests, [text], ())
-    for edit in (Edit(Op.SET, "ConfigMap/default/web", ("data", "a"), "x"), Edit(Op.ADD, "ConfigMap/default/web", (), {})):
+    for edit in (
+        Edit(Op.SET, "ConfigMap/default/web", ("data", "a"), "x"),
+        Edit(Op.ADD, "ConfigMap/default/web", (), {}),
+    ):
         with pytest.raises(EditRefused, match=r"a\.yaml can't be edited: text that is not UTF-8"):
             draft.with_edits([edit])
 
@@ -222,7 +239,11 @@ def test_copies_are_edited_alike() -> None:
     after = Draft.of(load(texts).manifests, texts, ()).with_edits([edit])
     changed = one.replace("a: b", "a: x")
     assert after.texts["a.yaml"] == f"{changed}---\n{other}---\n# again\n{changed}"
-    assert (after.texts["b.yaml"], after.texts["c.yaml"], after.texts["d.yaml"]) == (changed, one.replace("a: b", "c: d"), changed)
+    assert (after.texts["b.yaml"], after.texts["c.yaml"], after.texts["d.yaml"]) == (
+        changed,
+        one.replace("a: b", "c: d"),
+        changed,
+    )
     assert _twice(after.written(texts)) == _twice(texts) == ["info", "info", "warning", "warning"]
 
 

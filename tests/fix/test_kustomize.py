@@ -27,13 +27,20 @@ EDITS = (
     Edit(Op.SET, WEB, (*POD, "containers", 0, "lifecycle", "preStop"), {"sleep": {"seconds": 5}}),
     Edit(Op.SET, WEB, ("spec", "strategy", "rollingUpdate", "maxSurge"), "30%"),
     Edit(Op.SET, WEB, (*POD, "topologySpreadConstraints", 0, "whenUnsatisfiable"), "ScheduleAnyway"),
-    Edit(Op.APPEND, WEB, (*POD, "topologySpreadConstraints"), {"maxSkew": 1, "topologyKey": "z", "whenUnsatisfiable": "DoNotSchedule"}),
+    Edit(
+        Op.APPEND,
+        WEB,
+        (*POD, "topologySpreadConstraints"),
+        {"maxSkew": 1, "topologyKey": "z", "whenUnsatisfiable": "DoNotSchedule"},
+    ),
     Edit(Op.REMOVE, WEB, ("spec", "strategy")),
 )
 
 
 def rendered(text: str) -> Draft:
-    return Draft.of(loaded(text, "chart (rendered)").manifests, [Text("chart (rendered)", text.encode())], ["chart (rendered)"])
+    return Draft.of(
+        loaded(text, "chart (rendered)").manifests, [Text("chart (rendered)", text.encode())], ["chart (rendered)"]
+    )
 
 
 @pytest.mark.parametrize("edit", EDITS, ids=lambda one: f"{one.op} {one.path[-1]}")
@@ -53,13 +60,21 @@ def test_rendered_text_is_left_alone() -> None:
         Op.ADD,
         WEB,
         (),
-        {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "api"}, "spec": {"maxUnavailable": 1}},
+        {
+            "apiVersion": "policy/v1",
+            "kind": "PodDisruptionBudget",
+            "metadata": {"name": "api"},
+            "spec": {"maxUnavailable": 1},
+        },
     )
     after = draft.with_edits([EDITS[0], added])
     assert after.texts == {}
     files = kustomization(draft, after, after.edits, "../base", ["how to"])
     assert files["kustomization.yaml"].startswith("# how to\napiVersion: kustomize.config.k8s.io/v1beta1\n")
-    assert "resources:\n- ../base\n- poddisruptionbudget-api.yaml\npatches:\n- path: deployment-api.yaml\n" in files["kustomization.yaml"]
+    assert (
+        "resources:\n- ../base\n- poddisruptionbudget-api.yaml\npatches:\n- path: deployment-api.yaml\n"
+        in files["kustomization.yaml"]
+    )
     assert "metadata:\n  name: api\n  namespace: default\nspec:\n  replicas: 5\n" in files["deployment-api.yaml"]
     assert len(load([Text("new.yaml", files["poddisruptionbudget-api.yaml"].encode())]).manifests) == 1
 
@@ -78,14 +93,34 @@ def test_what_no_patch_can_say_is_refused() -> None:
 
 
 def _fixed(capfd: pytest.CaptureFixture[str], *arguments: str) -> dict[str, Any]:
-    assert run_cli(["run", *arguments, "--faults", "rollout", "--budget", "20", "--corpus", "none", "--out", "out", "--fix", "--json"]) == 0
+    assert (
+        run_cli(
+            [
+                "run",
+                *arguments,
+                "--faults",
+                "rollout",
+                "--budget",
+                "20",
+                "--corpus",
+                "none",
+                "--out",
+                "out",
+                "--fix",
+                "--json",
+            ]
+        )
+        == 0
+    )
     change: dict[str, Any] = json.loads(capfd.readouterr().out)["change"]
     assert change["passes"] and not change["diff"] and change["after"] == [0, 0]
     return change
 
 
 @pytest.mark.needs("kubectl")
-def test_a_kustomization_is_patched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_kustomization_is_patched(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """On top of the user's own; what kubectl makes of both passes."""
     monkeypatch.chdir(tmp_path)
     Path("base").mkdir()
@@ -96,7 +131,22 @@ def test_a_kustomization_is_patched(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     Path("made.yaml").write_bytes(made)
     assert b"preStop:" in made
     assert (
-        run_cli(["run", "made.yaml", "--faults", "rollout", "--budget", "2", "--fail-on", "warning", "--corpus", "none", "--out", "again"])
+        run_cli(
+            [
+                "run",
+                "made.yaml",
+                "--faults",
+                "rollout",
+                "--budget",
+                "2",
+                "--fail-on",
+                "warning",
+                "--corpus",
+                "none",
+                "--out",
+                "again",
+            ]
+        )
         == 0
     )
 
@@ -108,7 +158,9 @@ def test_a_chart_is_patched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cap
     Path("chart/templates").mkdir(parents=True)
     Path("chart/Chart.yaml").write_text("apiVersion: v2\nname: chart\nversion: 0.1.0\n", encoding="utf-8")
     Path("chart/values.yaml").write_text("replicas: 3\n", encoding="utf-8")
-    Path("chart/templates/app.yaml").write_text(SITUATION.replace("replicas: 3", "replicas: {{ .Values.replicas }}"), encoding="utf-8")
+    Path("chart/templates/app.yaml").write_text(
+        SITUATION.replace("replicas: 3", "replicas: {{ .Values.replicas }}"), encoding="utf-8"
+    )
     _fixed(capfd, "chart", "--set", "replicas=2")
     for line in Path("out/fix/kustomization.yaml").read_text(encoding="utf-8").splitlines()[:2]:
         subprocess.run(line.removeprefix("# "), shell=True, check=True)

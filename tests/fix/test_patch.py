@@ -34,7 +34,10 @@ def test_git_makes_of_one_what_the_other_is(
     before: list[str], after: list[str], end: str, last: tuple[bool, bool], name: str, repository: Path
 ) -> None:
     """Byte for byte."""
-    old, new = ((end.join(rows) + (end if closed else "")).encode() or b"x" for rows, closed in zip((before, after), last, strict=True))
+    old, new = (
+        (end.join(rows) + (end if closed else "")).encode() or b"x"
+        for rows, closed in zip((before, after), last, strict=True)
+    )
     diff = unified(old, new, name)
     if old == new:
         assert diff == b""
@@ -54,8 +57,9 @@ def test_paths_begin_where_kchaos_was_called() -> None:
     """Unless files are elsewhere: then in the nearest folder above all of them."""
     assert placed({"shop/a.yaml": "/home/u/shop/a.yaml"}, "/home/u") == ("", {"shop/a.yaml": "shop/a.yaml"})
     assert placed({"../b/a.yaml": "/home/b/a.yaml", "c.yaml": "/home/u/c.yaml"}, "/home/u") == (
-        "/home", {"../b/a.yaml": "b/a.yaml", "c.yaml": "u/c.yaml"},
-    )  # fmt: skip
+        "/home",
+        {"../b/a.yaml": "b/a.yaml", "c.yaml": "u/c.yaml"},
+    )
     assert placed({"/etc/x.yaml": "/etc/x.yaml"}, "/home/u") == ("/etc", {"/etc/x.yaml": "x.yaml"})
 
 

@@ -24,9 +24,11 @@ ALONE = (SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8")
 def asked(text: str, faults: str = "rollout,drain", **more: Any) -> tuple[Question, Answer]:
     """Return a question about a text, and its answer: level 1 of a few faults."""
     question = Question(
-        texts=[Text("a.yaml", text.encode())], machines=lambda objects: of_numbers(None, None, objects), faults=faults,
+        texts=[Text("a.yaml", text.encode())],
+        machines=lambda objects: of_numbers(None, None, objects),
+        faults=faults,
         **{"budget": BudgetOption(5), "fail_on": Severity.WARNING, **more},
-    )  # fmt: skip
+    )
     return question, execute(question)
 
 
@@ -55,7 +57,9 @@ def test_what_is_suggested_was_simulated(race: tuple[Question, Answer], monkeypa
     assert any(all(row in one.draft.texts["a.yaml"].split("\n") for row in added) for one in ran if not one.findings)
 
 
-def test_what_level_1_does_not_confirm_is_not_suggested(race: tuple[Question, Answer], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_level_1_does_not_confirm_is_not_suggested(
+    race: tuple[Question, Answer], monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Though what failed first passes with it."""
     attempt, seen = Lab.attempt, []
 
@@ -109,7 +113,9 @@ def test_what_the_loader_says_of_the_edited_files_counts() -> None:
     change = change_of(question, answer)
     assert answer.result.findings and change.tried > 0
     assert not change.found and change.after == (0, 1)
-    assert change.refused[0].startswith("a change that would bring KC306 of Deployment/default/api: Deployment api is declared twice")
+    assert change.refused[0].startswith(
+        "a change that would bring KC306 of Deployment/default/api: Deployment api is declared twice"
+    )
 
 
 @pytest.mark.parametrize(
@@ -169,9 +175,13 @@ spec: {selector: {app: hook}, ports: [{port: 443, targetPort: 8443}]}
 
 def test_an_edit_that_only_helps_without_another_is_left_out() -> None:
     """A webhook that stops its own pods is mended: then they need no spread, though without both edits both are missed."""
-    change = change_of(*asked(HOOK, "node-power-loss,zone-power-loss,drain,rollout", budget=BudgetOption(20), smaller=False))
+    change = change_of(
+        *asked(HOOK, "node-power-loss,zone-power-loss,drain,rollout", budget=BudgetOption(20), smaller=False)
+    )
     assert change.after == (0, 0) and change.passes
-    assert [one.partition(":")[0] for one in change.edits] == ["ValidatingWebhookConfiguration hook"] and change.lines == 5
+    assert [one.partition(":")[0] for one in change.edits] == [
+        "ValidatingWebhookConfiguration hook"
+    ] and change.lines == 5
 
 
 def test_no_second_database() -> None:
@@ -212,7 +222,15 @@ def test_what_is_taken_back_is_not_told() -> None:
 
     web, path = "Deployment/default/worker", ("spec", "strategy")
     with_it = Draft.of(loaded(ALONE).manifests, [], ())
-    without = Draft.of(loaded(ALONE.replace("  strategy:\n    rollingUpdate: {maxUnavailable: 1, maxSurge: 0}\n", "")).manifests, [], ())
-    edits = [Edit(Op.SET, web, ("spec", "replicas"), 2), Edit(Op.SET, web, (*path, "type"), "Recreate"), Edit(Op.REMOVE, web, path)]
+    without = Draft.of(
+        loaded(ALONE.replace("  strategy:\n    rollingUpdate: {maxUnavailable: 1, maxSurge: 0}\n", "")).manifests,
+        [],
+        (),
+    )
+    edits = [
+        Edit(Op.SET, web, ("spec", "replicas"), 2),
+        Edit(Op.SET, web, (*path, "type"), "Recreate"),
+        Edit(Op.REMOVE, web, path),
+    ]
     assert settled(edits, without) == edits[:1]
     assert settled(edits, with_it) == edits

@@ -20,12 +20,18 @@ from kchaos.models.manifests.load import Text
 from tests.support import SITUATIONS
 
 LEVEL1 = {
-    "budget-blocks-drain": 23, "packed-on-one-node": 17, "zonal-volume": 16, "endpoint-race": 29, "one-replica": 16, "quota-blocks-surge": 29,
-    "webhook-deadlock": 38, "dead-node-keeps-pod": 16,
-}  # fmt: skip
+    "budget-blocks-drain": 23,
+    "packed-on-one-node": 17,
+    "zonal-volume": 16,
+    "endpoint-race": 29,
+    "one-replica": 16,
+    "quota-blocks-surge": 29,
+    "webhook-deadlock": 38,
+    "dead-node-keeps-pod": 16,
+}
 """Scenarios of level 1."""
 OPERATED = {
-    "dead-node-keeps-pod": "kubectl taint nodes node-1 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute",
+    "dead-node-keeps-pod": "kubectl taint nodes node-1 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
 }
 
 
@@ -33,7 +39,11 @@ def question(name: str, budget: BudgetOption) -> Question:
     """Return what is asked of a situation."""
     text = Text(f"{name}.yaml", (SITUATIONS / f"{name}.yaml").read_bytes())
     return Question(
-        texts=[text], machines=lambda objects: of_numbers(None, None, objects), budget=budget, fail_on=Severity.WARNING, smaller=False
+        texts=[text],
+        machines=lambda objects: of_numbers(None, None, objects),
+        budget=budget,
+        fail_on=Severity.WARNING,
+        smaller=False,
     )
 
 
@@ -46,7 +56,9 @@ def test_a_small_diff_mends_it(name: str, tmp_path: Path, monkeypatch: pytest.Mo
     assert change.after == (0, 0) and change.passes and not change.left and not change.stopped
     assert 0 < change.lines <= 10
     assert change.level1[0] == change.level1[1] > 15
-    assert set(change.mended) >= {one.fingerprint for one in answer.result.findings if one.severity is not Severity.INFO}
+    assert set(change.mended) >= {
+        one.fingerprint for one in answer.result.findings if one.severity is not Severity.INFO
+    }
     monkeypatch.chdir(tmp_path)
     file = Path(f"{name}.yaml")
     file.write_bytes(asked.texts[0].data)
@@ -56,7 +68,9 @@ def test_a_small_diff_mends_it(name: str, tmp_path: Path, monkeypatch: pytest.Mo
     subprocess.run(["git", "apply", "fix.patch"], check=True)
     before, after = asked.texts[0].data.decode(), file.read_text(encoding="utf-8")
     assert [row for row in after.splitlines() if "#" in row] == [row for row in before.splitlines() if "#" in row]
-    again = execute(asked._replace(texts=[Text(file.name, file.read_bytes())], budget=BudgetOption(examples=change.level1[1])))
+    again = execute(
+        asked._replace(texts=[Text(file.name, file.read_bytes())], budget=BudgetOption(examples=change.level1[1]))
+    )
     assert again.result.verdict == "pass", [(one.id, one.summary) for one in again.result.findings]
 
 
@@ -108,12 +122,30 @@ properties:
 """
 
 
-def test_a_property_of_the_user_is_mended_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_property_of_the_user_is_mended_too(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """A lost node leaves one of two for minutes: a third pod is the smallest edit, and nothing is said of other rules."""
     monkeypatch.chdir(tmp_path)
     shutil.copy(SITUATIONS / "budget-blocks-drain.healthy.yaml", "web.yaml")
     Path("kchaos.yaml").write_text(OWN, encoding="utf-8")
-    assert run_cli(["run", "web.yaml", "--corpus", "none", "--fix", "--faults", "node-power-loss,drain", "--budget", "30", "--json"]) == 1
+    assert (
+        run_cli(
+            [
+                "run",
+                "web.yaml",
+                "--corpus",
+                "none",
+                "--fix",
+                "--faults",
+                "node-power-loss,drain",
+                "--budget",
+                "30",
+                "--json",
+            ]
+        )
+        == 1
+    )
     result = json.loads(capfd.readouterr().out)
     assert {one["id"] for one in result["findings"] if one["severity"] == "error"} == {"WEB-1"}
     assert result["change"]["passes"] and "+  replicas: 3" in result["change"]["diff"]
@@ -133,4 +165,6 @@ def test_files_elsewhere_are_patched_where_they_are(
     command = capfd.readouterr().out.partition("To change your files: ")[2].strip()
     assert command == f"git -C {tmp_path / 'shop'} apply {tmp_path / 'here' / 'out' / 'fix.patch'}"
     subprocess.run(command.split(), check=True)
-    assert "maxUnavailable: 1\n  selector" in (tmp_path / "shop" / "budget-blocks-drain.yaml").read_text(encoding="utf-8")
+    assert "maxUnavailable: 1\n  selector" in (tmp_path / "shop" / "budget-blocks-drain.yaml").read_text(
+        encoding="utf-8"
+    )

@@ -48,10 +48,22 @@ def lost(text: str, ident: str, fault: str = "drain") -> list[str]:
     ("kind", "image", "count", "more", "says"),
     [
         ("Deployment", "mongo:7", 1, "", ["mountPath: /data/db", "type: Recreate", "claimName: db-data"]),
-        ("Deployment", "mysql:8", 2, EMPTY.replace("PATH", "/var/lib/mysql"), ["replicas: 1", "name: store", "claimName: db-data"]),
+        (
+            "Deployment",
+            "mysql:8",
+            2,
+            EMPTY.replace("PATH", "/var/lib/mysql"),
+            ["replicas: 1", "name: store", "claimName: db-data"],
+        ),
         ("Deployment", "rabbitmq:3", 1, "", ["mountPath: /var/lib/rabbitmq", "hostname: db"]),
         ("StatefulSet", "postgres:16", 1, "", ["volumeClaimTemplates", "subPath: data"]),
-        ("StatefulSet", "cassandra:4", 3, EMPTY.replace("PATH", "/var/lib/cassandra"), ["volumeClaimTemplates", "name: store"]),
+        (
+            "StatefulSet",
+            "cassandra:4",
+            3,
+            EMPTY.replace("PATH", "/var/lib/cassandra"),
+            ["volumeClaimTemplates", "name: store"],
+        ),
     ],
 )
 def test_the_volume_removes_the_finding(kind: str, image: str, count: int, more: str, says: list[str]) -> None:

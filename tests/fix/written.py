@@ -17,7 +17,9 @@ SCALARS = st.one_of(
 )
 TREES = st.recursive(
     SCALARS,
-    lambda below: st.one_of(st.lists(below, min_size=1, max_size=3), st.dictionaries(WORDS, below, min_size=1, max_size=3)),
+    lambda below: st.one_of(
+        st.lists(below, min_size=1, max_size=3), st.dictionaries(WORDS, below, min_size=1, max_size=3)
+    ),
     max_leaves=9,
 )
 
@@ -78,7 +80,11 @@ class _Writer:
     def _flow(self, value: Any) -> str:
         if isinstance(value, dict | list):
             return json.dumps(value) if self._draw(st.booleans()) else flow_text(value)
-        return scalar_text(value, self._draw(st.sampled_from(["", "'", '"']))) if isinstance(value, str) else scalar_text(value)
+        return (
+            scalar_text(value, self._draw(st.sampled_from(["", "'", '"'])))
+            if isinstance(value, str)
+            else scalar_text(value)
+        )
 
 
 def _unended(tree: Any) -> Any:

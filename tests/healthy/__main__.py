@@ -41,9 +41,14 @@ def ask(app: App, seed: int) -> Asked:
     warnings = [one for one in open_ if one.severity is Severity.WARNING]
     argued = [(one, argument(one)) for one in warnings]
     return Asked(
-        app.name, seed, result.verdict, result.examples.run, tuple(_words(one) for one in open_ if one.severity is Severity.ERROR or one.please_report),
-        dict(Counter(why.name for _, why in argued if why is not None)), tuple(_words(one) for one, why in argued if why is None),
-    )  # fmt: skip
+        app.name,
+        seed,
+        result.verdict,
+        result.examples.run,
+        tuple(_words(one) for one in open_ if one.severity is Severity.ERROR or one.please_report),
+        dict(Counter(why.name for _, why in argued if why is not None)),
+        tuple(_words(one) for one, why in argued if why is None),
+    )
 
 
 def _words(one: Finding) -> str:
@@ -56,19 +61,25 @@ def page(found: dict[tuple[str, int], Asked]) -> str:
         "# Healthy applications\n",
         f"{len(APPS)} real applications, each with seeds {', '.join(map(str, SEEDS))}: level 1, 40 pairs and 20 drawn scenarios each, no finding of level *error*. "
         "Written by `python -m tests.healthy`; `tests/healthy/apps.py` says which files, `make soak` asks again.\n",
-        "| application | verdicts | examples | warnings (with each seed) | mended before |", "| --- | --- | ---: | --- | --- |",
-    ]  # fmt: skip
+        "| application | verdicts | examples | warnings (with each seed) | mended before |",
+        "| --- | --- | ---: | --- | --- |",
+    ]
     for app in APPS:
         row = [found[app.name, seed] for seed in SEEDS]
         names = dict.fromkeys(name for one in row for name in one.warnings)
-        told = "; ".join(f"{name} ({', '.join(str(one.warnings.get(name, 0)) for one in row)})" for name in names) or "none"
+        told = (
+            "; ".join(f"{name} ({', '.join(str(one.warnings.get(name, 0)) for one in row)})" for name in names)
+            or "none"
+        )
         verdicts = ", ".join(one.verdict for one in row)
         lines.append(f"| {app.name} | {verdicts} | {sum(one.examples for one in row)} | {told} | {app.why} |")
     lines.append("\n## Why these warnings are right\n")
     for one in ARGUMENTS:
         count = sum(asked.warnings.get(one.name, 0) for asked in found.values())
         if count:
-            lines.append(f"- **{one.name}** ({one.rule.replace(chr(92) + 'd', 'x')}, {count} in all): {' '.join(one.why.split())}")
+            lines.append(
+                f"- **{one.name}** ({one.rule.replace(chr(92) + 'd', 'x')}, {count} in all): {' '.join(one.why.split())}"
+            )
     return "\n".join(lines) + "\n"
 
 

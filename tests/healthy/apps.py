@@ -35,20 +35,62 @@ POLICY = ("apiVersion: policy/v1beta1", "apiVersion: policy/v1")
 """Removed in Kubernetes 1.25: the application would run without its budget."""
 GRACE = ("terminationGracePeriodSeconds: 0", "terminationGracePeriodSeconds: 30")
 AS_THEY_ARE = (
-    "airflow", "aws-ebs-csi", "bookinfo", "cassandra", "centraldashboard", "cert-manager", "clickhouse", "cluster-autoscaler", "coredns-addon",
-    "daemonset-priority-gke", "external-dns", "flannel", "fluentd", "guestbook", "hello-app-gke", "ingress-nginx", "kong", "longhorn",
-    "metrics-server", "mongodb", "nats", "online-boutique", "postgresql-ha", "rabbitmq", "redis-cluster-gke", "redis-sentinel", "robot-shop",
-    "sentry", "sock-shop", "thanos", "zookeeper",
-)  # fmt: skip
+    "airflow",
+    "aws-ebs-csi",
+    "bookinfo",
+    "cassandra",
+    "centraldashboard",
+    "cert-manager",
+    "clickhouse",
+    "cluster-autoscaler",
+    "coredns-addon",
+    "daemonset-priority-gke",
+    "external-dns",
+    "flannel",
+    "fluentd",
+    "guestbook",
+    "hello-app-gke",
+    "ingress-nginx",
+    "kong",
+    "longhorn",
+    "metrics-server",
+    "mongodb",
+    "nats",
+    "online-boutique",
+    "postgresql-ha",
+    "rabbitmq",
+    "redis-cluster-gke",
+    "redis-sentinel",
+    "robot-shop",
+    "sentry",
+    "sock-shop",
+    "thanos",
+    "zookeeper",
+)
 APPS: tuple[App, ...] = (
     *(App(name) for name in AS_THEY_ARE),
-    App("cockroachdb", (POLICY, ("minAvailable: 67%", "maxUnavailable: 1")), "its budget is of an API that was removed, and lets nobody go: 67 % of 3 rounds up to 3"),
+    App(
+        "cockroachdb",
+        (POLICY, ("minAvailable: 67%", "maxUnavailable: 1")),
+        "its budget is of an API that was removed, and lets nobody go: 67 % of 3 rounds up to 3",
+    ),
     App("consul", (POLICY,), "its budget is of an API that was removed"),
-    App("hadoop", (POLICY, ("minAvailable: 1", "maxUnavailable: 1"), GRACE),
-        "its budgets are of an API that was removed and would let nobody go, and a grace period of 0 in a StatefulSet lets two pods of one name run"),
-    App("nginx-ha", (("minAvailable: 100%", "maxUnavailable: 1"),), "its budget asks for all four pods, so that no drain ends"),
-    App("patroni", (("rbac.authorization.k8s.io/v1beta1", "rbac.authorization.k8s.io/v1"),), "its roles are of an API that was removed"),
-)  # fmt: skip
+    App(
+        "hadoop",
+        (POLICY, ("minAvailable: 1", "maxUnavailable: 1"), GRACE),
+        "its budgets are of an API that was removed and would let nobody go, and a grace period of 0 in a StatefulSet lets two pods of one name run",
+    ),
+    App(
+        "nginx-ha",
+        (("minAvailable: 100%", "maxUnavailable: 1"),),
+        "its budget asks for all four pods, so that no drain ends",
+    ),
+    App(
+        "patroni",
+        (("rbac.authorization.k8s.io/v1beta1", "rbac.authorization.k8s.io/v1"),),
+        "its roles are of an API that was removed",
+    ),
+)
 
 
 def texts(app: App) -> Sequence[Text]:
@@ -70,6 +112,11 @@ def settings(app: App) -> Settings:
 
 def answer(app: App, seed: int) -> Result:
     """Ask `kchaos run`'s question of it, with its default budget."""
-    return verdict_alone(Question(
-        texts=texts(app), machines=lambda objects: of_numbers(app.nodes, app.zones, objects), settings=settings(app), seed=seed,
-    ))  # fmt: skip
+    return verdict_alone(
+        Question(
+            texts=texts(app),
+            machines=lambda objects: of_numbers(app.nodes, app.zones, objects),
+            settings=settings(app),
+            seed=seed,
+        )
+    )

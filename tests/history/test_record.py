@@ -14,9 +14,11 @@ def sample() -> Run:
     one = {"kind": "Thing", "metadata": {"name": "a"}, "spec": {"n": 1, "list": [1, 2]}}
     two = {**one, "spec": {"n": 2, "list": [1, 2]}}
     entries = [
-        Mark(0.0, "phase", {"name": "boot"}), Write(0.5, "ADDED", "things", "a", 1, "user", one, None),
-        Write(1.0, "MODIFIED", "things", "a", 2, "user", two, one), Write(2.0, "DELETED", "things", "a", 3, "user", two, two),
-    ]  # fmt: skip
+        Mark(0.0, "phase", {"name": "boot"}),
+        Write(0.5, "ADDED", "things", "a", 1, "user", one, None),
+        Write(1.0, "MODIFIED", "things", "a", 2, "user", two, one),
+        Write(2.0, "DELETED", "things", "a", 3, "user", two, two),
+    ]
     header = Header(scenario={"seed": 1}, initial={})
     return Run(header, entries, digest_of(header, entries))
 

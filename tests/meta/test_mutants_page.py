@@ -16,12 +16,16 @@ ROWS = [[cell.strip() for cell in line.strip("|").split("|")] for line in PAGE.s
 def test_named_mutants_are_those_of_the_registry() -> None:
     """With what they break, the property and the application; each was killed, in at most eight steps."""
     rows = [row for row in ROWS if len(row) == 6 and row[0] != "mutant"]
-    assert [row[:4] for row in rows] == [[one.name, one.promise, one.caught_by, one.application.name] for one in MUTANTS]
+    assert [row[:4] for row in rows] == [
+        [one.name, one.promise, one.caught_by, one.application.name] for one in MUTANTS
+    ]
     assert [row[0] for row in rows if not row[4].isdigit() or int(row[5]) > 8] == []
 
 
 def test_races_are_those_that_are_planted() -> None:
-    assert [row[:2] for row in ROWS if len(row) == 3 and row[0] != "race"] == [[race.name, race.caught_by] for race in RACES]
+    assert [row[:2] for row in ROWS if len(row) == 3 and row[0] != "race"] == [
+        [race.name, race.caught_by] for race in RACES
+    ]
 
 
 def test_mechanical_mutants_are_those_of_the_targets() -> None:

@@ -47,7 +47,10 @@ def calls_of(path: Path, module: str) -> list[int]:
     return [
         node.lineno
         for node in ast.walk(tree)
-        if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == module and node.attr != "Random"
+        if isinstance(node, ast.Attribute)
+        and isinstance(node.value, ast.Name)
+        and node.value.id == module
+        and node.attr != "Random"
     ]
 
 
@@ -89,7 +92,12 @@ def test_text_files_are_opened_with_an_encoding(folder: str) -> None:
             given = {keyword.arg for keyword in node.keywords}
             text = name in ("read_text", "write_text")
             mode = next((a.value for a in node.args if isinstance(a, ast.Constant) and isinstance(a.value, str)), "")
-            opened = name == "open" and isinstance(node.func, ast.Attribute) and isinstance(node.func.value, ast.Call) and "b" not in mode
+            opened = (
+                name == "open"
+                and isinstance(node.func, ast.Attribute)
+                and isinstance(node.func.value, ast.Call)
+                and "b" not in mode
+            )
             if (text or opened) and "encoding" not in given:
                 missing.append(f"{path.relative_to(ROOT)}:{node.lineno}")
     assert missing == []

@@ -19,7 +19,9 @@ BESIDE = {"fixtures/applications/README.md", "fixtures/network/recordings/README
 
 def setting(name: str) -> dict[str, list[str]]:
     """Return a table of pyproject.toml's setuptools section."""
-    found: dict[str, list[str]] = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["setuptools"][name]
+    found: dict[str, list[str]] = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"][
+        "setuptools"
+    ][name]
     return found
 
 
@@ -52,7 +54,9 @@ def tree() -> set[str]:
     if done.returncode == 0 and done.stdout:
         names = {name for name in done.stdout.decode("utf-8").split("\0") if name}
     else:
-        names = {path.relative_to(ROOT).as_posix() for top in TOPS for path in (ROOT / top).rglob("*") if path.is_file()}
+        names = {
+            path.relative_to(ROOT).as_posix() for top in TOPS for path in (ROOT / top).rglob("*") if path.is_file()
+        }
     links = {f"kchaos/{top}" for top in TOPS}
     return {
         name
@@ -78,7 +82,12 @@ def test_every_file_is_packed() -> None:
 
 @pytest.mark.parametrize(
     "name",
-    ["kchaos/py.typed", "models/api/types.json", "reports/report.html.j2", "fixtures/applications/guestbook/frontend-deployment.yaml"],
+    [
+        "kchaos/py.typed",
+        "models/api/types.json",
+        "reports/report.html.j2",
+        "fixtures/applications/guestbook/frontend-deployment.yaml",
+    ],
 )
 def test_data_files(name: str) -> None:
     """The ones that the program reads, or that others rely on, by name."""

@@ -15,15 +15,22 @@ def hpa(name: str, low: int | None = None, high: int = 10, kind: str = "Deployme
     """Return a HorizontalPodAutoscaler of ``web``."""
     spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": kind, "name": "web"}, "maxReplicas": high}
     return {
-        "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": {"name": name, "namespace": "default"},
+        "apiVersion": "autoscaling/v2",
+        "kind": "HorizontalPodAutoscaler",
+        "metadata": {"name": name, "namespace": "default"},
         "spec": spec if low is None else {**spec, "minReplicas": low},
-    }  # fmt: skip
+    }
 
 
 def scaled(annotations: dict[str, str] | None = None, **spec: Any) -> dict[str, Any]:
     """Return a ScaledObject of ``web``."""
     meta = {"name": "queue", "namespace": "default", "annotations": annotations or {}}
-    return {"apiVersion": "keda.sh/v1alpha1", "kind": "ScaledObject", "metadata": meta, "spec": {"scaleTargetRef": {"name": "web"}, **spec}}
+    return {
+        "apiVersion": "keda.sh/v1alpha1",
+        "kind": "ScaledObject",
+        "metadata": meta,
+        "spec": {"scaleTargetRef": {"name": "web"}, **spec},
+    }
 
 
 @pytest.mark.parametrize(("replicas", "comes_to"), [(0, 0), (1, 3), (3, 3), (7, 7), (12, 10)])
@@ -41,7 +48,10 @@ def test_a_minimum_left_out_is_one() -> None:
 
 def test_two_at_one_workload() -> None:
     """Each holds its own bounds; where these contradict each other nothing can be said, so nothing is changed."""
-    agreed, at_odds = autoscalers([hpa("a", 2, 5), hpa("b", 4, 9)])[WEB], autoscalers([hpa("a", 2, 3), hpa("b", 4, 9)])[WEB]
+    agreed, at_odds = (
+        autoscalers([hpa("a", 2, 5), hpa("b", 4, 9)])[WEB],
+        autoscalers([hpa("a", 2, 3), hpa("b", 4, 9)])[WEB],
+    )
     assert replicas_of(agreed, 1) == 4 and replicas_of(agreed, 8) == 5 and not contradict(agreed)
     assert replicas_of(at_odds, 1) == 1 and contradict(at_odds)
     highest = autoscaler_of([hpa("a", 2, 5), hpa("b", 4, 9)], WEB)
@@ -68,5 +78,7 @@ def test_keda_paused() -> None:
     """Paused it leaves the number alone; paused at a number it keeps that, none too."""
     assert made_by_keda([scaled({"autoscaling.keda.sh/paused": "true"}, minReplicaCount=3)]) == []
     for count in (0, 4):
-        found = autoscaler_of(made_by_keda([scaled({"autoscaling.keda.sh/paused-replicas": str(count)}, minReplicaCount=2)]), WEB)
+        found = autoscaler_of(
+            made_by_keda([scaled({"autoscaling.keda.sh/paused-replicas": str(count)}, minReplicaCount=2)]), WEB
+        )
         assert found is not None and found.wanted(1) == found.wanted(9) == count

@@ -23,7 +23,9 @@ def test_recordings_hold(path: Path) -> None:
     assert len(facts) >= 8
 
 
-def test_a_story_that_fails_counts(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_a_story_that_fails_counts(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
     """Nor does it hide the others."""
     for path in RECORDINGS[:2]:
         (tmp_path / path.name).write_bytes(path.read_bytes())

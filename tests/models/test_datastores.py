@@ -10,7 +10,12 @@ from kchaos.models.manifests.redact import hashed
 
 def workload(image, kind="Deployment", mounts=None, volumes=(), replicas=1, claims=(), **more):
     """Return a workload of one container; ``mounts``: path to volume."""
-    container = {"name": "db", "image": image, "volumeMounts": [{"name": v, "mountPath": p} for p, v in (mounts or {}).items()], **more}
+    container = {
+        "name": "db",
+        "image": image,
+        "volumeMounts": [{"name": v, "mountPath": p} for p, v in (mounts or {}).items()],
+        **more,
+    }
     spec = {"containers": [container], "volumes": list(volumes)}
     top = {"replicas": replicas, "template": {"spec": spec}}
     if claims:
@@ -81,7 +86,13 @@ def test_every_program_names_its_source_and_its_folders():
 def test_data_without_a_volume_is_in_the_container():
     """A Deployment of mongo without any volume: each pod begins empty, and a second one is a second database."""
     found = store(workload("mongo:7"))
-    assert (found.path, found.lasts, found.volume, found.single, found.lost) == ("/data/db", Lasts.CONTAINER, "", True, True)
+    assert (found.path, found.lasts, found.volume, found.single, found.lost) == (
+        "/data/db",
+        Lasts.CONTAINER,
+        "",
+        True,
+        True,
+    )
 
 
 @pytest.mark.parametrize(
@@ -152,7 +163,9 @@ def test_the_folder_may_be_named_in_variables_and_arguments(more):
     """A mount that covers it holds the data, and the official folder does not count any more."""
     configs = {"settings": {"folder": "/pg/data/16"}, "whole": {"PGDATA": "/pg/data/16"}}
     assert not store(workload("postgres:16", mounts={"/pg": "data"}, volumes=[CLAIM], **more), configs).lost
-    assert store(workload("postgres:16", mounts={"/var/lib/postgresql/data": "data"}, volumes=[CLAIM], **more), configs).lost
+    assert store(
+        workload("postgres:16", mounts={"/var/lib/postgresql/data": "data"}, volumes=[CLAIM], **more), configs
+    ).lost
 
 
 @pytest.mark.parametrize(
@@ -178,7 +191,12 @@ def test_what_a_program_keeps_depends_on_how_it_is_started(image, args, worth):
 
 def test_a_client_in_a_database_image_keeps_nothing():
     """postgres:16 is also how people get pg_dump."""
-    assert store(workload("postgres:16", command=["sh", "-c", "while true; do pg_dump shop > /backup/x; sleep 3600; done"])) is None
+    assert (
+        store(
+            workload("postgres:16", command=["sh", "-c", "while true; do pg_dump shop > /backup/x; sleep 3600; done"])
+        )
+        is None
+    )
     assert store(workload("postgres:16", "Job")) is None
 
 
@@ -197,7 +215,9 @@ def test_databases_in_sidecars_and_bare_pods_count():
     pod["spec"]["containers"].insert(0, {"name": "cache", "image": "redis:7"})
     assert [one.container for one in stores(pod)] == ["db", "cache"]
     native = workload("acme/app")
-    native["spec"]["template"]["spec"]["initContainers"] = [{"name": "mongo", "image": "mongo:7", "restartPolicy": "Always"}]
+    native["spec"]["template"]["spec"]["initContainers"] = [
+        {"name": "mongo", "image": "mongo:7", "restartPolicy": "Always"}
+    ]
     assert store(native).container == "mongo"
 
 

@@ -95,7 +95,9 @@ def server_lengthens_grace(patch: Patch) -> None:
     mark = registry.mark_deleted
 
     def longer(resource: Any, obj: Obj, now_s: float, policy: str | None, grace_s: int | None) -> tuple[Obj, bool]:
-        fresh = {k: v for k, v in obj["metadata"].items() if k not in ("deletionTimestamp", "deletionGracePeriodSeconds")}
+        fresh = {
+            k: v for k, v in obj["metadata"].items() if k not in ("deletionTimestamp", "deletionGracePeriodSeconds")
+        }
         return mark(resource, {**obj, "metadata": fresh}, now_s, policy, grace_s)
 
     patch.setattr(registry, "mark_deleted", longer)
@@ -109,7 +111,9 @@ def watch_skips_an_event(patch: Patch) -> None:
         WatchCache,
         "_feed",
         staticmethod(
-            lambda watcher, event, touched: None if event.rv % 7 == 0 and event.resource == "pods" else feed(watcher, event, touched)
+            lambda watcher, event, touched: (
+                None if event.rv % 7 == 0 and event.resource == "pods" else feed(watcher, event, touched)
+            )
         ),
     )
 
@@ -133,7 +137,9 @@ def server_forgets_grace(patch: Patch) -> None:
 def watch_misses_what_came_while_it_was_closed(patch: Patch) -> None:
     """A watch that is opened again at the last version seen misses nothing."""
     opened = WatchCache.open
-    patch.setattr(WatchCache, "open", lambda self, watcher, since_rv: opened(self, watcher, since_rv)[: 0 if since_rv else None])
+    patch.setattr(
+        WatchCache, "open", lambda self, watcher, since_rv: opened(self, watcher, since_rv)[: 0 if since_rv else None]
+    )
 
 
 @MUTANTS.caught_by("KC012", WEB, "container-kill")
@@ -141,5 +147,7 @@ def kubelet_reports_a_phase_that_is_over(patch: Patch) -> None:
     """The phase of a pod only advances."""
     phase = PodMachine.phase
     patch.setattr(
-        PodMachine, "phase", lambda self: "Pending" if self.app and self.app[0].state == "terminated" and not self.stopping else phase(self)
+        PodMachine,
+        "phase",
+        lambda self: "Pending" if self.app and self.app[0].state == "terminated" and not self.stopping else phase(self),
     )

@@ -20,7 +20,9 @@ STORE_IN_ONE_ZONE = Application("store in one zone", world.STORE, spread_over_zo
 
 PARTED = Application(
     "store with a partition",
-    world.STORE.replace("replicas: 3\n", "replicas: 3\n  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 2}}\n"),
+    world.STORE.replace(
+        "replicas: 3\n", "replicas: 3\n  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 2}}\n"
+    ),
 )
 
 AGENT = Application("agent", world.AGENT)
@@ -34,7 +36,9 @@ PAIR = Application("pair", world.PAIR)
 
 FULL = Application(
     "full",
-    world.TIGHT.replace("replicas: 5", "replicas: 6").replace("{rollingUpdate: {maxUnavailable: 1, maxSurge: 0}}", "{type: Recreate}"),
+    world.TIGHT.replace("replicas: 5", "replicas: 6").replace(
+        "{rollingUpdate: {maxUnavailable: 1, maxSurge: 0}}", "{type: Recreate}"
+    ),
     spread_over_zones(6, 3, "64", "256Gi"),
 )
 """Each of six pods fills one of six nodes, and all are made anew at once."""
@@ -66,7 +70,8 @@ spec:
 """Two CronJobs beside a Deployment; their Jobs take longer than a minute."""
 
 RECREATED = Application(
-    "recreated", world.WEB.replace("strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}", "strategy: {type: Recreate}")
+    "recreated",
+    world.WEB.replace("strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}", "strategy: {type: Recreate}"),
 )
 
 SHORT_MEMORY = Application(
@@ -232,7 +237,10 @@ spec:
 
 
 def _neighbours(
-    name: str, rule: str = "terminationGracePeriodSeconds: 30", ports: str = "imagePullPolicy: IfNotPresent", nodes: int = 3
+    name: str,
+    rule: str = "terminationGracePeriodSeconds: 30",
+    ports: str = "imagePullPolicy: IfNotPresent",
+    nodes: int = 3,
 ) -> Application:
     return Application(name, NEIGHBOURS.replace("RULE", rule).replace("PORTS", ports), _cluster(nodes))
 
@@ -361,9 +369,13 @@ metadata: {name: caller}
 
 def _guarded(name: str, guard: str, labels: str = "{}") -> Application:
     head = f"apiVersion: v1\nkind: Namespace\nmetadata: {{name: shop, labels: {labels}}}\n---{guard}"
-    return Application(name, head + world.WEB.replace("metadata: {name: web}", "metadata: {name: web, namespace: shop}").replace(
-        "ports: [{containerPort: 8080}]\n", "ports: [{containerPort: 8080, hostPort: 8080}]\n"
-    ).replace("requests: {cpu: 100m, memory: 64Mi}", "requests: {cpu: 100m, memory: 64Mi}, limits: {cpu: 2}"))  # fmt: skip
+    return Application(
+        name,
+        head
+        + world.WEB.replace("metadata: {name: web}", "metadata: {name: web, namespace: shop}")
+        .replace("ports: [{containerPort: 8080}]\n", "ports: [{containerPort: 8080, hostPort: 8080}]\n")
+        .replace("requests: {cpu: 100m, memory: 64Mi}", "requests: {cpu: 100m, memory: 64Mi}, limits: {cpu: 2}"),
+    )
 
 
 BASELINE = _guarded("pods that the baseline forbids", "", "{pod-security.kubernetes.io/enforce: baseline}")

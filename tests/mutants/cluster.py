@@ -67,7 +67,9 @@ def endpoints_keep_dead_pods(patch: Patch) -> None:
     """The endpoint of a pod that has gone goes too."""
     bring = EndpointSliceController._bring
 
-    async def keep(self: EndpointSliceController, service: Obj, ports: list[Obj], wanted: dict[str, Obj], mine: list[Obj]) -> None:
+    async def keep(
+        self: EndpointSliceController, service: Obj, ports: list[Obj], wanted: dict[str, Obj], mine: list[Obj]
+    ) -> None:
         old = {e["targetRef"]["uid"]: e for one in mine for e in one.get("endpoints") or ()}
         await bring(self, service, ports, {**old, **wanted}, mine)
 
@@ -78,7 +80,9 @@ def endpoints_keep_dead_pods(patch: Patch) -> None:
 def endpoints_miss_new_pods(patch: Patch) -> None:
     """A Service's endpoints become exactly its ready pods."""
     changed = EndpointSliceController._pod_changed
-    patch.setattr(EndpointSliceController, "_pod_changed", lambda self, old, new: changed(self, old, new) if new is None else None)
+    patch.setattr(
+        EndpointSliceController, "_pod_changed", lambda self, old, new: changed(self, old, new) if new is None else None
+    )
 
 
 # -- garbage -----------------------------------------------------------------------------------------------------------
@@ -110,7 +114,9 @@ def garbage_collector_collects_nothing(patch: Patch) -> None:
 @MUTANTS.caught_by("KC043", SHOP, "none", (step("delete", "Namespace/shop"),))
 def namespace_takes_objects_while_it_is_deleted(patch: Patch) -> None:
     """A namespace under deletion refuses new objects."""
-    patch.setattr(admission, "CREATE", tuple(one for one in admission.CREATE if one is not admission.namespace_lifecycle))
+    patch.setattr(
+        admission, "CREATE", tuple(one for one in admission.CREATE if one is not admission.namespace_lifecycle)
+    )
 
 
 @MUTANTS.caught_by("KC044", QUOTA)
@@ -155,7 +161,9 @@ def claims_go_while_they_are_used(patch: Patch) -> None:
     async def let_go(self: ClaimProtection, key: str) -> None:
         claim = self._claims.get(key)
         if claim is not None and terminating(claim):
-            await self.api.update("persistentvolumeclaims", volumeprotection.without_finalizer(claim, volumeprotection.PVC_FINALIZER))
+            await self.api.update(
+                "persistentvolumeclaims", volumeprotection.without_finalizer(claim, volumeprotection.PVC_FINALIZER)
+            )
 
     patch.setattr(ClaimProtection, "_sync", let_go)
 

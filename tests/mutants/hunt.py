@@ -104,10 +104,14 @@ def hunt(mutant: Mutant, enough: int = 0, first: int = 0) -> Killed | None:
 
 def failures(one: Example, ident: str) -> list[Violation]:
     """Return what an example says of a property; remarks do not count."""
-    return [violation for prop, violation in one.violations if prop == ident and violation.severity is not Severity.INFO]
+    return [
+        violation for prop, violation in one.violations if prop == ident and violation.severity is not Severity.INFO
+    ]
 
 
-def _campaign(search: Search, system: System, booted: Boot, look: Callable[[Example], None] | None, first: int = 0) -> list[Example]:
+def _campaign(
+    search: Search, system: System, booted: Boot, look: Callable[[Example], None] | None, first: int = 0
+) -> list[Example]:
     plan = plan_of(search, system, booted)
     if not search.triggers:
         plan = plan._replace(level1=(*plan.level1[first - 1 : first], *plan.level1))

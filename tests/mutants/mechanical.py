@@ -24,10 +24,24 @@ from _pytest.runner import runtestprotocol
 from tests.mutants.hunt import forget_caches
 
 SWAPS: dict[type[ast.AST], type[ast.AST]] = {
-    ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt, ast.Eq: ast.NotEq, ast.NotEq: ast.Eq, ast.In: ast.NotIn,
-    ast.NotIn: ast.In, ast.Is: ast.IsNot, ast.IsNot: ast.Is, ast.And: ast.Or, ast.Or: ast.And, ast.Add: ast.Sub, ast.Sub: ast.Add,
-    ast.Mult: ast.FloorDiv, ast.FloorDiv: ast.Mult, ast.Div: ast.Mult,
-}  # fmt: skip
+    ast.Lt: ast.LtE,
+    ast.LtE: ast.Lt,
+    ast.Gt: ast.GtE,
+    ast.GtE: ast.Gt,
+    ast.Eq: ast.NotEq,
+    ast.NotEq: ast.Eq,
+    ast.In: ast.NotIn,
+    ast.NotIn: ast.In,
+    ast.Is: ast.IsNot,
+    ast.IsNot: ast.Is,
+    ast.And: ast.Or,
+    ast.Or: ast.And,
+    ast.Add: ast.Sub,
+    ast.Sub: ast.Add,
+    ast.Mult: ast.FloorDiv,
+    ast.FloorDiv: ast.Mult,
+    ast.Div: ast.Mult,
+}
 NEW_LINE = "\n"
 PATIENCE = 10.0
 """So many times the CPU seconds of an undisturbed run a mutant may take; longer is noticed too."""
@@ -246,7 +260,9 @@ class _Loop:
                 resource.setrlimit(resource.RLIMIT_CPU, (limit_s, limit_s))
                 plant()
                 forget_caches()
-                reports = (report for item in session.items for report in runtestprotocol(item, nextitem=None, log=False))
+                reports = (
+                    report for item in session.items for report in runtestprotocol(item, nextitem=None, log=False)
+                )
                 status = int(any(report.failed for report in reports))
             finally:
                 os._exit(status)

@@ -51,7 +51,13 @@ class Mutants(list[Mutant]):
     """The mutants of one module."""
 
     def caught_by(
-        self, ident: str, application: Application, faults: str = "", *situations: tuple[Step, ...], triggers: bool = False, more: int = 0
+        self,
+        ident: str,
+        application: Application,
+        faults: str = "",
+        *situations: tuple[Step, ...],
+        triggers: bool = False,
+        more: int = 0,
     ) -> Callable[[Plant], Plant]:
         """Add the decorated function as a mutant."""
 

@@ -67,4 +67,8 @@ def policies_let_everybody_in(patch: Patch) -> None:
 def policies_do_not_add_up(patch: Patch) -> None:
     """What one NetworkPolicy allows no other takes away."""
     compile_policies = audit.compile_policies
-    patch.setattr(audit, "compile_policies", lambda policies, pods, namespaces: compile_policies(list(policies)[:1], pods, namespaces))
+    patch.setattr(
+        audit,
+        "compile_policies",
+        lambda policies, pods, namespaces: compile_policies(list(policies)[:1], pods, namespaces),
+    )

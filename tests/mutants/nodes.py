@@ -27,7 +27,9 @@ def statefulset_replaces_a_pod_of_an_unreachable_node(patch: Patch) -> None:
 
     async def force(self: StatefulSetController, owner: Obj, pod: Obj) -> None:
         grace = {"grace_period_seconds": 0} if terminating(pod) else {}
-        await self.api.delete("pods", pod["metadata"]["namespace"], pod["metadata"]["name"], uid=pod["metadata"]["uid"], **grace)
+        await self.api.delete(
+            "pods", pod["metadata"]["namespace"], pod["metadata"]["name"], uid=pod["metadata"]["uid"], **grace
+        )
 
     patch.setattr(statefulset, "decide", hasty)
     patch.setattr(StatefulSetController, "_delete", force)
@@ -39,14 +41,19 @@ def pod_collector_takes_unreachable_for_out_of_service(patch: Patch) -> None:
     patch.setattr(podgc, "OUT_OF_SERVICE", "node.kubernetes.io/unreachable")
 
 
-SILENCE = (step("network-partition", "node-1"), Step(do="scale-up", args={"target": "Deployment/default/web"}, when=At(150.0)))
+SILENCE = (
+    step("network-partition", "node-1"),
+    Step(do="scale-up", args={"target": "Deployment/default/web"}, when=At(150.0)),
+)
 
 
 @MUTANTS.caught_by("KC140", WEB, "none", SILENCE)
 def silent_nodes_are_not_noticed(patch: Patch) -> None:
     """A node that is silent for longer than the grace period is marked Unknown."""
     observed = nodelifecycle_decide.observed
-    patch.setattr(nodelifecycle_decide, "observed", lambda before, node, lease, now_s: observed(None, node, lease, now_s))
+    patch.setattr(
+        nodelifecycle_decide, "observed", lambda before, node, lease, now_s: observed(None, node, lease, now_s)
+    )
 
 
 @MUTANTS.caught_by("KC040", WEB)

@@ -43,7 +43,11 @@ def scheduler_does_not_try_again(patch: Patch) -> None:
 def scheduler_ignores_cordons(patch: Patch) -> None:
     """No pod is bound to a node that is cordoned."""
     refused = ShapeTests.refused_by_node
-    patch.setattr(ShapeTests, "refused_by_node", lambda self, node: None if node.node["spec"].get("unschedulable") else refused(self, node))
+    patch.setattr(
+        ShapeTests,
+        "refused_by_node",
+        lambda self, node: None if node.node["spec"].get("unschedulable") else refused(self, node),
+    )
 
 
 @MUTANTS.caught_by("KC038", TAINTED)

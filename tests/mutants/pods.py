@@ -12,7 +12,9 @@ from tests.mutants.applications import ROBUST, SLOW_MEMBERS, WEB
 from tests.mutants.mutant import Mutants, Patch
 
 MUTANTS = Mutants()
-KILLS = tuple(Step(do="container-kill", args={"target": "Deployment/default/robust"}, when=At(10.0 * index)) for index in range(8))
+KILLS = tuple(
+    Step(do="container-kill", args={"target": "Deployment/default/robust"}, when=At(10.0 * index)) for index in range(8)
+)
 
 
 @MUTANTS.caught_by("KC013", ROBUST)
@@ -58,7 +60,9 @@ def kubelet_takes_one_ready_container_for_all(patch: Patch) -> None:
     def ready(self: PodMachine, epoch_s: float, host_ip: str) -> Obj:
         out = status(self, epoch_s, host_ip)
         if self.running:
-            out["conditions"] = [{"type": c["type"], "status": "True"} if c["type"] == "Ready" else c for c in out["conditions"]]
+            out["conditions"] = [
+                {"type": c["type"], "status": "True"} if c["type"] == "Ready" else c for c in out["conditions"]
+            ]
         return out
 
     patch.setattr(PodMachine, "status", ready)

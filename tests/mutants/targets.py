@@ -5,7 +5,9 @@ from __future__ import annotations
 from tests.mutants.mechanical import Target
 
 HERE = "tests/models/"
-CONTROLLERS, SCHEDULER, SECURITY, NETWORK = (f"{HERE}{one}/" for one in ("controllers", "scheduler", "security", "network"))
+CONTROLLERS, SCHEDULER, SECURITY, NETWORK = (
+    f"{HERE}{one}/" for one in ("controllers", "scheduler", "security", "network")
+)
 RECORDED = f"{HERE}test_conform.py"
 
 
@@ -14,8 +16,20 @@ def _of(module: str, *tests: str, only: tuple[str, ...] = (), count: int = 12) -
 
 
 TARGETS = (
-    _of("controllers.statefulset_decide", f"{CONTROLLERS}test_statefulset.py", f"{CONTROLLERS}test_workloads.py", RECORDED, count=16),
-    _of("controllers.deployment_rolling", f"{CONTROLLERS}test_rollouts.py", f"{CONTROLLERS}test_workloads.py", RECORDED, count=24),
+    _of(
+        "controllers.statefulset_decide",
+        f"{CONTROLLERS}test_statefulset.py",
+        f"{CONTROLLERS}test_workloads.py",
+        RECORDED,
+        count=16,
+    ),
+    _of(
+        "controllers.deployment_rolling",
+        f"{CONTROLLERS}test_rollouts.py",
+        f"{CONTROLLERS}test_workloads.py",
+        RECORDED,
+        count=24,
+    ),
     _of("controllers.deployment_status", f"{CONTROLLERS}test_rollouts.py", RECORDED, count=20),
     _of("controllers.replicaset_victims", f"{CONTROLLERS}test_victims.py", count=20),
     _of("controllers.daemonset_decide", f"{CONTROLLERS}test_daemonset.py", RECORDED, count=16),
@@ -24,7 +38,12 @@ TARGETS = (
     _of("controllers.cronjob_schedule", f"{CONTROLLERS}test_cronjob.py"),
     _of("controllers.nodelifecycle_decide", f"{CONTROLLERS}test_nodelifecycle.py"),
     _of("controllers.tainteviction", f"{CONTROLLERS}test_nodelifecycle.py", only=("tolerates", "stay_s"), count=8),
-    _of("controllers.disruption", f"{CONTROLLERS}test_workloads.py", only=("expected", "_owned", "healthy", "_pending"), count=8),
+    _of(
+        "controllers.disruption",
+        f"{CONTROLLERS}test_workloads.py",
+        only=("expected", "_owned", "healthy", "_pending"),
+        count=8,
+    ),
     _of("controllers.garbagecollector_graph", f"{CONTROLLERS}test_garbagecollector.py", count=10),
     _of("scheduler.nodefilters", SCHEDULER),
     _of("scheduler.spread", SCHEDULER),
@@ -42,11 +61,30 @@ TARGETS = (
 )
 
 EQUIVALENT: dict[tuple[str, str, str], str] = {
-    ("security.rbac", "Rbac.allowed", "len(self._allowed) >= REMEMBERED → len(self._allowed) > REMEMBERED"): "how much is remembered changes no answer",
-    ("network.admits", "Gate.closed", "if known is not None and known[0] is labels: return known[1] → nothing"): "what is remembered would be found again",
-    ("scheduler.preemption", "search", "if harmless and len(found) >= wanted: break → nothing"):
-        "it ends a search that goes on only with more than 100 candidates",
-    ("controllers.replicaset_victims", "rank", "1 → 2 in return -1 if not assigned[0] else 1"): "of a comparison only the sign counts",
-    ("controllers.replicaset_victims", "rank", "ready(a) and ready(b) → ready(a) or ready(b)"): "pods of which one is ready were told apart before",
-}  # fmt: skip
+    (
+        "security.rbac",
+        "Rbac.allowed",
+        "len(self._allowed) >= REMEMBERED → len(self._allowed) > REMEMBERED",
+    ): "how much is remembered changes no answer",
+    (
+        "network.admits",
+        "Gate.closed",
+        "if known is not None and known[0] is labels: return known[1] → nothing",
+    ): "what is remembered would be found again",
+    (
+        "scheduler.preemption",
+        "search",
+        "if harmless and len(found) >= wanted: break → nothing",
+    ): "it ends a search that goes on only with more than 100 candidates",
+    (
+        "controllers.replicaset_victims",
+        "rank",
+        "1 → 2 in return -1 if not assigned[0] else 1",
+    ): "of a comparison only the sign counts",
+    (
+        "controllers.replicaset_victims",
+        "rank",
+        "ready(a) and ready(b) → ready(a) or ready(b)",
+    ): "pods of which one is ready were told apart before",
+}
 """Module, function and change -> why nobody can tell the difference."""

@@ -13,7 +13,10 @@ from tests.mutants.registry import MUTANTS
 
 STEPS = 8
 EXAMPLES = {
-    name: int(number) for name, number in re.findall(r"^\| ([a-z0-9-]+) \| .* \| (\d+) \| \d+ \|$", PAGE.read_text(encoding="utf-8"), re.M)
+    name: int(number)
+    for name, number in re.findall(
+        r"^\| ([a-z0-9-]+) \| .* \| (\d+) \| \d+ \|$", PAGE.read_text(encoding="utf-8"), re.M
+    )
 }
 """Which example found a mutant when the page was made."""
 

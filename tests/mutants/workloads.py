@@ -24,7 +24,17 @@ from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.job import JobController
 from kchaos.models.controllers.replicaset import ReplicaSetController
 from kchaos.scenario import At, Step
-from tests.mutants.applications import AGENT, BATCH, CRON, PARTED, RECREATED, SHORT_MEMORY, STORE, STORE_IN_ONE_ZONE, WEB
+from tests.mutants.applications import (
+    AGENT,
+    BATCH,
+    CRON,
+    PARTED,
+    RECREATED,
+    SHORT_MEMORY,
+    STORE,
+    STORE_IN_ONE_ZONE,
+    WEB,
+)
 from tests.mutants.mutant import Mutants, Patch
 from tests.support import step
 
@@ -88,7 +98,9 @@ def replicaset_overlooks_deleted_pods(patch: Patch) -> None:
     patch.setattr(
         ReplicaSetController,
         "_pod_changed",
-        lambda self, old, new: changed(self, old, new) if new is not None and not new["metadata"].get("deletionTimestamp") else None,
+        lambda self, old, new: (
+            changed(self, old, new) if new is not None and not new["metadata"].get("deletionTimestamp") else None
+        ),
     )
 
 
@@ -129,7 +141,9 @@ def daemonset_does_not_replace(patch: Patch) -> None:
     """A DaemonSet runs a pod on every eligible node."""
     apply = DaemonSetController._apply
 
-    async def once(self: DaemonSetController, key: str, owner: Obj, digest: str, nodes: list[str], doomed: list[Obj]) -> Any:
+    async def once(
+        self: DaemonSetController, key: str, owner: Obj, digest: str, nodes: list[str], doomed: list[Obj]
+    ) -> Any:
         return await apply(self, key, owner, digest, nodes if len(nodes) > 1 else [], doomed)
 
     patch.setattr(DaemonSetController, "_apply", once)
@@ -172,7 +186,9 @@ def job_tries_for_ever(patch: Patch) -> None:
 def job_gives_up_too_early(patch: Patch) -> None:
     """A Job is not given up before backoffLimit is exceeded."""
     verdict = job_decide.verdict
-    patch.setattr(job, "verdict", lambda one, pods, failed, now_s: verdict(one, pods, failed + 2 if failed else 0, now_s))
+    patch.setattr(
+        job, "verdict", lambda one, pods, failed, now_s: verdict(one, pods, failed + 2 if failed else 0, now_s)
+    )
 
 
 @MUTANTS.caught_by("KC032", BATCH)
@@ -218,7 +234,11 @@ def statefulset_updates_all_at_once(patch: Patch) -> None:
     """A rolling update takes one pod at a time."""
 
     def roll(state: Any, update: str) -> list[Any]:
-        old = [pod for pod in state.replicas if pod is not None and pod["metadata"]["labels"].get(statefulset_decide.LABEL) != update]
+        old = [
+            pod
+            for pod in state.replicas
+            if pod is not None and pod["metadata"]["labels"].get(statefulset_decide.LABEL) != update
+        ]
         return [statefulset_decide.Delete(pod) for pod in old if not pod["metadata"].get("deletionTimestamp")]
 
     patch.setattr(statefulset_decide, "_roll", roll)
@@ -228,7 +248,9 @@ def statefulset_updates_all_at_once(patch: Patch) -> None:
 def statefulset_updates_from_the_lowest(patch: Patch) -> None:
     """A rolling update goes from the largest ordinal down."""
     roll = statefulset_decide._roll
-    patch.setattr(statefulset_decide, "_roll", lambda state, update: roll(state._replace(replicas=state.replicas[::-1]), update))
+    patch.setattr(
+        statefulset_decide, "_roll", lambda state, update: roll(state._replace(replicas=state.replicas[::-1]), update)
+    )
 
 
 @MUTANTS.caught_by("KC028", PARTED)

@@ -41,7 +41,11 @@ class FakeLinks:
     def ended(self) -> Mapping[tuple[str, str], LinkBytes]:
         """Connections whose data back is reset have ended; how many of their ends are held back stands in ``slow``."""
         broken = {(b, a) for kind, pairs, _ in self.laid if kind == "reset_peer" for a, b in pairs}
-        return {pair: LinkBytes(300, 0 if pair in self.slow else 300) for pair in broken} if broken else {("m1", "m2"): LinkBytes(900, 0)}
+        return (
+            {pair: LinkBytes(300, 0 if pair in self.slow else 300) for pair in broken}
+            if broken
+            else {("m1", "m2"): LinkBytes(900, 0)}
+        )
 
 
 class Clock:
@@ -97,7 +101,18 @@ class FakeCluster:
 
 
 def tell(target: Target, t: float, member: str, applied: int = 100, term: int = 2, leader: str = "m1") -> None:
-    target.observe(t, {"member": member, "revision": 1, "raft_term": term, "raft_applied_index": applied, "leader": leader, "raft_index": applied, "db_size": 0})
+    target.observe(
+        t,
+        {
+            "member": member,
+            "revision": 1,
+            "raft_term": term,
+            "raft_applied_index": applied,
+            "leader": leader,
+            "raft_index": applied,
+            "db_size": 0,
+        },
+    )
 
 
 def calm_down(target: Target, t: float, applied: int = 100, term: int = 2, leader: str = "m1") -> None:

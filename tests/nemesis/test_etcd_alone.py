@@ -40,7 +40,9 @@ def test_an_election_that_the_fault_before_brought_is_not_the_next_ones(make: Ca
     assert not bit(fault.evidence())
 
 
-def test_what_the_fault_before_disturbed_counts_no_more_until_the_cluster_has_been_calm(make: Callable[[int], Target]) -> None:
+def test_what_the_fault_before_disturbed_counts_no_more_until_the_cluster_has_been_calm(
+    make: Callable[[int], Target],
+) -> None:
     """However long that takes: m2 is still not what it was."""
     target = make(3)
     inject(target, "kill", target="m2").undo()
@@ -60,7 +62,9 @@ def test_what_the_fault_before_disturbed_counts_no_more_until_the_cluster_has_be
 
 
 @pytest.mark.parametrize("leader", ["", "8e9e05c52164694d"])
-def test_whoever_is_told_of_first_is_no_new_leader_where_none_was_known(make: Callable[[int], Target], leader: str) -> None:
+def test_whoever_is_told_of_first_is_no_new_leader_where_none_was_known(
+    make: Callable[[int], Target], leader: str
+) -> None:
     """Nobody led when the fault came, or a member whose id had no name yet."""
     target = make(3)
     for at in (1.0, 2.0, 3.0):
@@ -95,12 +99,16 @@ def _moves_on(target: Target, from_s: float, *still: str) -> None:
 
 @pytest.mark.parametrize("first", [True, False])
 @pytest.mark.parametrize("other", ["kill", "pause"])
-def test_what_a_member_shows_that_another_fault_has_stopped_is_that_ones_doing(make: Callable[[int], Target], other: str, first: bool) -> None:
+def test_what_a_member_shows_that_another_fault_has_stopped_is_that_ones_doing(
+    make: Callable[[int], Target], other: str, first: bool
+) -> None:
     """Whichever came first: the links between m2 and the rest hold nothing back, m2 just does not read."""
     target = make(3)
     links = target.cluster.links
     assert isinstance(links, FakeLinks)
-    links.counts = {(a, b): LinkBytes(500, 500) for a in target.cluster.members for b in target.cluster.members if a != b}
+    links.counts = {
+        (a, b): LinkBytes(500, 500) for a in target.cluster.members for b in target.cluster.members if a != b
+    }
     stopped = inject(target, other, target="m2") if first else None
     fault = inject(target, "bandwidth", target="m2", rate_kb_s=100_000)
     stopped = stopped or inject(target, other, target="m2")
@@ -161,7 +169,9 @@ def test_a_cluster_is_calm_once_all_have_followed_one_leader_for_a_while(make: C
     assert not target.calm(), "one has been away"
 
 
-def test_a_cluster_is_not_calm_while_one_lags_or_connections_break(make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cluster_is_not_calm_while_one_lags_or_connections_break(
+    make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch
+) -> None:
     target = make(3)
     assert isinstance(target.now, Clock)
     for at in (0.5, 1.0, 1.5):

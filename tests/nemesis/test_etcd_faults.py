@@ -61,14 +61,18 @@ def test_toxics_carry_their_arguments_by_toxiproxys_names(make: Callable[[int], 
     assert isinstance(links, FakeLinks)
     for name, args, toxic, attributes in (
         ("latency", {"latency_ms": 70, "jitter_ms": 9}, "latency", {"latency": 70, "jitter": 9}),
-        ("bandwidth", {"rate_kb_s": 7}, "bandwidth", {"rate": 7}), ("reset", {"timeout_ms": 5}, "reset_peer", {"timeout": 5}),    ):  # fmt: skip
+        ("bandwidth", {"rate_kb_s": 7}, "bandwidth", {"rate": 7}),
+        ("reset", {"timeout_ms": 5}, "reset_peer", {"timeout": 5}),
+    ):
         inject(target, name, target="m3", **args)
         kind, pairs, said = links.laid.pop()
         assert (kind, said) == (toxic, attributes) and len(pairs) == 4
 
 
 @pytest.mark.parametrize("slow", [set(), {("m3", "m1")}, {("m3", "m1"), ("m3", "m2")}])
-def test_slow_close_breaks_what_a_member_has_and_counts_the_ends_that_are_held(make: Callable[[int], Target], slow: set[tuple[str, str]]) -> None:
+def test_slow_close_breaks_what_a_member_has_and_counts_the_ends_that_are_held(
+    make: Callable[[int], Target], slow: set[tuple[str, str]]
+) -> None:
     target = make(3)
     links = target.cluster.links
     assert isinstance(links, FakeLinks)
@@ -80,7 +84,9 @@ def test_slow_close_breaks_what_a_member_has_and_counts_the_ends_that_are_held(m
     assert links.laid == [] and target.watched == ()
 
 
-def test_a_slow_close_that_cannot_break_anything_leaves_nothing(make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_slow_close_that_cannot_break_anything_leaves_nothing(
+    make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch
+) -> None:
     target = make(3)
     links = target.cluster.links
     assert isinstance(links, FakeLinks)
@@ -143,10 +149,13 @@ def test_bytes_that_were_taken_and_not_passed_on_are_evidence(make: Callable[[in
     assert not bit(fault.evidence()), "what is under way when the counters are read is not held"
 
 
-@pytest.mark.parametrize("lasts_s, held, counts", [(4.0, 9_000, True), (4.0, 7_000, False), (1.0, 25_000, False), (40.0, 2_000, True), (40.0, 900, False)])
+@pytest.mark.parametrize(
+    "lasts_s, held, counts",
+    [(4.0, 9_000, True), (4.0, 7_000, False), (1.0, 25_000, False), (40.0, 2_000, True), (40.0, 900, False)],
+)
 def test_what_is_late_counts_beyond_what_passes_while_the_counters_are_read(
-    make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch, lasts_s: float, held: int, counts: bool,
-) -> None:  # fmt: skip
+    make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch, lasts_s: float, held: int, counts: bool
+) -> None:
     """Each reading takes 0.1 s here, 0.2 s both, and of 100 kB in all so much may pass then, and half as much again."""
     target = make(3)
     links, clock = target.cluster.links, target.now
@@ -217,7 +226,9 @@ def test_counters_are_summed_over_their_labels() -> None:
     assert counters(text)["etcd_network_disconnected_peers_total"] == 5.0
 
 
-def test_a_member_that_ends_when_it_is_started_again_is_recorded_and_stays_down(make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_member_that_ends_when_it_is_started_again_is_recorded_and_stays_down(
+    make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It panics, say: that is etcd's doing, which its log tells and KC409 judges; the run goes on."""
     marks: list[dict[str, Any]] = []
     target = Target(make(3).cluster, lambda what, **data: marks.append({"what": what, **data}), Clock())
@@ -230,13 +241,18 @@ def test_a_member_that_ends_when_it_is_started_again_is_recorded_and_stays_down(
     assert marks[-1] == {"what": "member", "member": "m2", "event": "exited"} and target.cluster.state("m2") == "exited"
 
 
-@pytest.mark.parametrize(("log", "ended", "says"), [
-    ("{}\npanic: no space left on device", "", "etcd m2 has ended: the disk that holds its data is full"),
-    ("listen tcp 127.0.0.1:4711: bind: address already in use", "", "127.0.0.1:4711 is taken by another program"),
-    ("", "etcd m2 was ended from outside by SIGKILL", "etcd m2 was ended from outside by SIGKILL"),
-    ("panic: tocommit is out of range", "", ""),
-])  # fmt: skip
-def test_a_fault_that_finds_a_member_dead_tells_whose_doing_it_is(make: Callable[[int], Target], log: str, ended: str, says: str) -> None:
+@pytest.mark.parametrize(
+    ("log", "ended", "says"),
+    [
+        ("{}\npanic: no space left on device", "", "etcd m2 has ended: the disk that holds its data is full"),
+        ("listen tcp 127.0.0.1:4711: bind: address already in use", "", "127.0.0.1:4711 is taken by another program"),
+        ("", "etcd m2 was ended from outside by SIGKILL", "etcd m2 was ended from outside by SIGKILL"),
+        ("panic: tocommit is out of range", "", ""),
+    ],
+)
+def test_a_fault_that_finds_a_member_dead_tells_whose_doing_it_is(
+    make: Callable[[int], Target], log: str, ended: str, says: str
+) -> None:
     """A full disk, a taken port or another's kill ends the run; what etcd did by itself is recorded, once, and judged."""
     marks: list[dict[str, Any]] = []
     target = Target(cluster := make(3).cluster, lambda what, **data: marks.append({"what": what, **data}))

@@ -37,7 +37,9 @@ class World:
         kinds.add(Kind(name="cut", summary="", klass="network", target="node", inject=self._inject))
         own = Argument("from", "leader()", target="node")
         kinds.add(Kind(name="apart", summary="", klass="network", target="node", arguments=(own,), inject=self._inject))
-        self.nemesis = Nemesis(self, kinds, steps, self._later, lambda what, **data: self.marks.append({"what": what, **data}))
+        self.nemesis = Nemesis(
+            self, kinds, steps, self._later, lambda what, **data: self.marks.append({"what": what, **data})
+        )
 
     def _inject(self, _: World, args: dict[str, Any]) -> Active:
         return Counted(self.log, args)
@@ -73,7 +75,9 @@ def test_a_target_is_resolved_when_the_step_fires() -> None:
 def test_a_plain_name_is_marked_as_it_was() -> None:
     world = World(Step(do="cut", args={"target": "n"}))
     world.pass_time()
-    assert world.marks == [{"what": "fault", "step": 0, "name": "cut", "action": "injected", "args": {"target": "n"}, "planned": False}]
+    assert world.marks == [
+        {"what": "fault", "step": 0, "name": "cut", "action": "injected", "args": {"target": "n"}, "planned": False}
+    ]
     assert "targets" not in world.nemesis.report()[0]
 
 
@@ -111,9 +115,10 @@ def test_arguments_are_targets_too() -> None:
 
 def test_healing_disarms_first() -> None:
     world = World(
-        Step(do="cut", args={"target": "a"}), Step(do="cut", args={"target": "b"}, when=Nth({"on": "x"}, 1)),
+        Step(do="cut", args={"target": "a"}),
+        Step(do="cut", args={"target": "b"}, when=Nth({"on": "x"}, 1)),
         Step(do="cut", args={"target": "c"}, when=At(9.0)),
-    )  # fmt: skip
+    )
     world.nemesis.fire(0)
     world.nemesis.heal()
     world.nemesis.observe({"on": "x"})

@@ -20,7 +20,9 @@ class Project:
 
     def manifest(self, name: str, content: str) -> None:
         """Write ``deploy/NAME.yaml`` as the application that is blocked or healthy."""
-        source = SITUATIONS / {"blocked": "budget-blocks-drain.yaml", "healthy": "budget-blocks-drain.healthy.yaml"}[content]
+        source = (
+            SITUATIONS / {"blocked": "budget-blocks-drain.yaml", "healthy": "budget-blocks-drain.healthy.yaml"}[content]
+        )
         (self.path / "deploy").mkdir(exist_ok=True)
         (self.path / "deploy" / f"{name}.yaml").write_bytes(source.read_bytes())
 
@@ -32,7 +34,9 @@ class Project:
 
     def run(self, *args: str) -> pytest.RunResult:
         """Run pytest there, in this process."""
-        return self.pytester.runpytest_inprocess("-p", "no:cacheprovider", "-p", "no:xdist", "-p", "no:randomly", "-p", "no:asyncio", *args)
+        return self.pytester.runpytest_inprocess(
+            "-p", "no:cacheprovider", "-p", "no:xdist", "-p", "no:randomly", "-p", "no:asyncio", *args
+        )
 
     def run_apart(self, *args: str) -> pytest.RunResult:
         """Run pytest there, in a process of its own."""

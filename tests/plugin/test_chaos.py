@@ -55,7 +55,9 @@ def test_the_failure_ends_with_how_to_see_it_again(project: Project, body: str) 
     result = project.run("--tb=short")
     text = result.stdout.str()
     told = re.search(r"the same again:\n(.*)\n(.*)\n", text)
-    assert told is not None and re.search(r"KC203 drain-ends: Deployment/default/web: .*\[deploy/blocked.yaml:2\]", text), text
+    assert told is not None and re.search(
+        r"KC203 drain-ends: Deployment/default/web: .*\[deploy/blocked.yaml:2\]", text
+    ), text
     scenario, files = told[1].strip().removeprefix("kchaos replay ").split(" ", 1)
     assert files == "--with deploy/blocked.yaml"
     test = told[2].strip().removeprefix("python -m pytest ")
@@ -72,7 +74,9 @@ def test_the_failure_ends_with_how_to_see_it_again(project: Project, body: str) 
 
 def test_examples_are_at_least_level_1(project: Project) -> None:
     """A small number leaves no verdict unknown."""
-    project.test('@chaos("deploy/healthy.yaml", faults="drain", examples=1)\ndef test_it(run):\n    assert run.result.examples.run == 3\n')
+    project.test(
+        '@chaos("deploy/healthy.yaml", faults="drain", examples=1)\ndef test_it(run):\n    assert run.result.examples.run == 3\n'
+    )
     project.run().assert_outcomes(passed=1)
 
 
@@ -134,19 +138,28 @@ def test_each(run, verdict):
         ('@chaos("deploy/healthy.yaml", fail_on="bad")', "fail_on is 'bad'"),
         ('@chaos("deploy/healthy.yaml", nodes=3, topology="t.yaml")', "leave out nodes and zones"),
         ('@chaos("a: 1\\n")', "nothing to run"),
-        ('@chaos("deploy/healthy.yaml", namespace="Not Valid!")', "'Not Valid!' can't name a namespace (write small letters"),
+        (
+            '@chaos("deploy/healthy.yaml", namespace="Not Valid!")',
+            "'Not Valid!' can't name a namespace (write small letters",
+        ),
         ('@chaos("deploy/healthy.yaml", namespace=5)', "namespace is 5: write a text"),
-        ('@chaos("deploy/healthy.yaml", sets="a=b")', "sets needs a chart, and no path is one (give the chart's folder"),
-        ('@chaos("a: 1\\n", context="deploy/healthy.yaml", values="v.yaml")', "values needs a chart, and no path is one"),
+        (
+            '@chaos("deploy/healthy.yaml", sets="a=b")',
+            "sets needs a chart, and no path is one (give the chart's folder",
+        ),
+        (
+            '@chaos("a: 1\\n", context="deploy/healthy.yaml", values="v.yaml")',
+            "values needs a chart, and no path is one",
+        ),
         ('@chaos("deploy/healthy.yaml", faults=["drain", 3])', "one of faults is 3: write a text"),
         ('@chaos("deploy/healthy.yaml", faults=3)', "one of faults is 3: write a text"),
-        ('@chaos(5)', "one of manifests is 5: write a text"),
+        ("@chaos(5)", "one of manifests is 5: write a text"),
         ('@chaos("deploy/healthy.yaml", fail_on=["error"])', "fail_on is ['error']: write a text"),
         ('@chaos("deploy/healthy.yaml", topology=3)', "topology is 3: write a path"),
         ('@chaos("deploy/healthy.yaml", examples=[1])', "examples is [1]"),
         ('@chaos("deploy/healthy.yaml", properties=3)', "properties is 3: write a list of functions"),
     ],
-)  # fmt: skip
+)
 def test_mistakes_are_told_in_words(project: Project, decorator: str, says: str) -> None:
     """What, where and what to write instead; none of our own code."""
     project.test(f"{decorator}\ndef test_it(run):\n    pass\n")
@@ -158,7 +171,9 @@ def test_mistakes_are_told_in_words(project: Project, decorator: str, says: str)
 
 def test_a_mistake_is_its_own_tests_error(project: Project) -> None:
     """The other tests of its file are collected and run."""
-    project.test('@chaos("deploy/healthy.yaml", faults=["drain", 3])\ndef test_it(run):\n    pass\n\ndef test_other():\n    pass\n')
+    project.test(
+        '@chaos("deploy/healthy.yaml", faults=["drain", 3])\ndef test_it(run):\n    pass\n\ndef test_other():\n    pass\n'
+    )
     project.run().assert_outcomes(errors=1, passed=1)
 
 
@@ -227,7 +242,9 @@ def test_a_property_that_is_none(project: Project) -> None:
 @pytest.mark.parametrize("page", ["docs/pytest.md", "README.md"])
 def test_the_documented_example_works(project: Project, page: str) -> None:
     """As it stands there."""
-    code = re.search(r"```python\n((?:#.*\n)?from kchaos import chaos\n.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.S)
+    code = re.search(
+        r"```python\n((?:#.*\n)?from kchaos import chaos\n.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.S
+    )
     assert code is not None
     text = (project.path / "deploy" / "healthy.yaml").read_text(encoding="utf-8").replace("replicas: 2", "replicas: 3")
     for one in (project.path / "deploy").iterdir():

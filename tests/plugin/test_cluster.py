@@ -46,10 +46,17 @@ def test_begins_anew(cluster):
 
 def test_what_can_be_applied(own: SimulatedCluster, tmp_path: Path) -> None:
     """Paths, globs, YAML text, dicts, lists of them; namespaces are made; a second time changes an object."""
-    config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "namespace": "shop"}, "data": {"k": "1"}}
+    config = {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": "a", "namespace": "shop"},
+        "data": {"k": "1"},
+    }
     assert WEB in own.apply("budget-blocks-drain.healthy.yaml")
     assert own.apply(config, [{**config, "metadata": {"name": "b"}}]) == ["ConfigMap/shop/a", "ConfigMap/default/b"]
-    assert own.apply("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\n", namespace="other") == ["ConfigMap/other/c"]
+    assert own.apply("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\n", namespace="other") == [
+        "ConfigMap/other/c"
+    ]
     own.apply({**config, "data": {"k": "2"}})
     found = own.get("ConfigMap/shop/a")
     assert found is not None and found["data"] == {"k": "2"}
@@ -68,7 +75,10 @@ def test_faults_have_evidence_and_an_end(own: SimulatedCluster) -> None:
     own.settle()
     fault = own.inject("node-power-loss", "node-2")
     own.advance(60)
-    ready = {n["metadata"]["name"]: [c["status"] for c in n["status"]["conditions"] if c["type"] == "Ready"] for n in own.list("Node")}
+    ready = {
+        n["metadata"]["name"]: [c["status"] for c in n["status"]["conditions"] if c["type"] == "Ready"]
+        for n in own.list("Node")
+    }
     assert fault.bit and ready["node-2"] == ["Unknown"]
     own.inject("leader-crash", "kube-scheduler")
     own.heal()
@@ -99,7 +109,10 @@ def test_claims_are_waited_for(own: SimulatedCluster) -> None:
 @pytest.mark.parametrize(
     ("call", "says"),
     [
-        (lambda c: c.ready("Deployment/default/wep"), "there is no Deployment/default/wep, and never was (there is Deployment/default/web)"),
+        (
+            lambda c: c.ready("Deployment/default/wep"),
+            "there is no Deployment/default/wep, and never was (there is Deployment/default/web)",
+        ),
         (lambda c: c.ready("web"), "write Kind/namespace/name"),
         (lambda c: c.inject("drian", "node-1"), "did you mean drain?"),
         (lambda c: c.inject("drain", "node-9"), "node-9"),
@@ -132,7 +145,7 @@ def test_claims_are_waited_for(own: SimulatedCluster) -> None:
         (lambda c: c.ready(None), "None can't be a workload"),
         (lambda c: c.patch(WEB, "nonsense"), "a merge patch is a dict, not 'nonsense'"),
     ],
-)  # fmt: skip
+)
 def test_mistakes_are_told_in_words(own: SimulatedCluster, call: Any, says: str) -> None:
     """Each says what to write."""
     own.apply("budget-blocks-drain.healthy.yaml")
@@ -190,8 +203,14 @@ def test_what_the_api_server_refuses_is_raised(own: SimulatedCluster) -> None:
 @pytest.mark.parametrize(
     ("patch", "says"),
     [
-        ({"spec": {"replicas": "x"}}, "json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas of type int32"),
-        ({"spec": {"template": {"spec": {"containers": [None]}}}}, "spec.template.spec.containers[0].name: Required value"),
+        (
+            {"spec": {"replicas": "x"}},
+            "json: cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas of type int32",
+        ),
+        (
+            {"spec": {"template": {"spec": {"containers": [None]}}}},
+            "spec.template.spec.containers[0].name: Required value",
+        ),
         ({"kind": "DaemonSet"}, "unable to decode apps/v1, Kind=DaemonSet into Deployment"),
     ],
 )

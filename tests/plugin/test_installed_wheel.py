@@ -141,7 +141,9 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.needs("setuptools")
 @pytest.mark.parametrize(
-    "order", [("-n2", "-p", "no:randomly"), ("-n2",), ("-p", "no:randomly"), ("-n2", "-p", "no:randomly", "--random-order")], ids=" ".join
+    "order",
+    [("-n2", "-p", "no:randomly"), ("-n2",), ("-p", "no:randomly"), ("-n2", "-p", "no:randomly", "--random-order")],
+    ids=" ".join,
 )
 def test_a_foreign_project(python: Path, tmp_path: Path, order: tuple[str, ...]) -> None:
     """Its suite passes, and leaves one report."""
@@ -151,11 +153,14 @@ def test_a_foreign_project(python: Path, tmp_path: Path, order: tuple[str, ...])
     (tmp_path / "tests").mkdir()
     (tmp_path / "tests" / "test_shop.py").write_text(SUITE, encoding="utf-8")
     (tmp_path / "pytest.ini").write_text(
-        "[pytest]\ntestpaths = tests\nfilterwarnings = error\nasyncio_default_fixture_loop_scope = function\n", encoding="utf-8"
+        "[pytest]\ntestpaths = tests\nfilterwarnings = error\nasyncio_default_fixture_loop_scope = function\n",
+        encoding="utf-8",
     )
     env = {key: value for key, value in os.environ.items() if not key.startswith(("PYTHON", "PYTEST"))}
     command = [str(python), "-m", "pytest", "-p", "no:cacheprovider", *order]
     done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, encoding="utf-8", check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "9 passed" in done.stdout and "kchaos: 3 campaigns: 1 fail, 2 pass" in done.stdout  # the state machine is the third
+    assert (
+        "9 passed" in done.stdout and "kchaos: 3 campaigns: 1 fail, 2 pass" in done.stdout
+    )  # the state machine is the third
     assert (tmp_path / ".kchaos" / "pytest" / "report.html").is_file()

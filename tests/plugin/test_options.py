@@ -102,9 +102,13 @@ def test_a_replay_that_makes_no_sense_any_more_is_told(project: Project) -> None
 def test_corpus_and_report_go_where_they_are_asked_for(project: Project) -> None:
     """By the ini file from rootdir on, by the command line from the current folder on."""
     project.test(TWO)
-    (project.path / "pytest.ini").write_text("[pytest]\nkchaos_corpus = found\nkchaos_report = out/kchaos.html\n", encoding="utf-8")
+    (project.path / "pytest.ini").write_text(
+        "[pytest]\nkchaos_corpus = found\nkchaos_report = out/kchaos.html\n", encoding="utf-8"
+    )
     project.run()
-    assert (project.path / "found" / "test_app-test_blocked").is_dir() and (project.path / "out" / "kchaos.html").is_file()
+    assert (project.path / "found" / "test_app-test_blocked").is_dir() and (
+        project.path / "out" / "kchaos.html"
+    ).is_file()
     project.run("--kchaos-corpus=other", "--kchaos-report=a.json", "--kchaos-report=a.html", "test_app.py")
     assert (project.path / "other" / "test_app-test_other").is_dir() and (project.path / "a.html").is_file()
     document = json.loads((project.path / "a.json").read_text(encoding="utf-8"))

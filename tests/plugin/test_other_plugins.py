@@ -10,7 +10,14 @@ import pytest
 from tests.plugin.conftest import Project
 
 pytest_plugins = ["pytester"]
-SMALL = {"kchaos", "kchaos.plugin", "kchaos.testing", "kchaos.testing.marks", "kchaos.testing.options", "kchaos.testing.session"}
+SMALL = {
+    "kchaos",
+    "kchaos.plugin",
+    "kchaos.testing",
+    "kchaos.testing.marks",
+    "kchaos.testing.options",
+    "kchaos.testing.session",
+}
 """All that is loaded until a test asks for an answer."""
 HEAVY = ("hypothesis", "msgspec", "yaml", "jinja2", "click", "rich", "multiprocessing")
 SPY = """
@@ -30,7 +37,10 @@ def loaded(project: Project) -> list[str]:
 
 @pytest.mark.parametrize(
     "text",
-    ["def test_it():\n    pass\n", '@chaos("deploy/healthy.yaml")\ndef test_chaos(run):\n    pass\n\ndef test_it(tmp_path):\n    pass\n'],
+    [
+        "def test_it():\n    pass\n",
+        '@chaos("deploy/healthy.yaml")\ndef test_chaos(run):\n    pass\n\ndef test_it(tmp_path):\n    pass\n',
+    ],
 )
 def test_a_suite_that_does_not_use_it_loads_next_to_nothing(project: Project, text: str) -> None:
     """Neither without any ``@chaos`` nor where none is selected."""
@@ -79,7 +89,9 @@ def test_asynchronous_tests(project: Project, mark: str) -> None:
     project.run_apart().assert_outcomes(passed=2, failed=1)
 
 
-@pytest.mark.parametrize("order", [("-p", "no:randomly"), ("-p", "randomly", "-p", "no:random_order"), ("--random-order-bucket=global",)])
+@pytest.mark.parametrize(
+    "order", [("-p", "no:randomly"), ("-p", "randomly", "-p", "no:random_order"), ("--random-order-bucket=global",)]
+)
 def test_any_order_finds_the_same(project: Project, order: tuple[str, ...]) -> None:
     """Also where the random module is seeded anew before each test."""
     tests = "".join(
@@ -89,14 +101,18 @@ def test_any_order_finds_the_same(project: Project, order: tuple[str, ...]) -> N
     project.test(tests)
     digests = []
     for more in (("-p", "no:randomly"), order):
-        result = project.pytester.runpytest_subprocess("-p", "no:cacheprovider", *more, "--kchaos-report=out.json", "test_app.py")
+        result = project.pytester.runpytest_subprocess(
+            "-p", "no:cacheprovider", *more, "--kchaos-report=out.json", "test_app.py"
+        )
         result.assert_outcomes(passed=3)
         found = json.loads((project.path / "out.json").read_text(encoding="utf-8"))
         digests.append({one["name"]: one["result"]["digest"] for one in found["campaigns"]})
     assert digests[0] == digests[1]
 
 
-def test_the_users_hypothesis_profile_stays_and_freezes_nothing(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_users_hypothesis_profile_stays_and_freezes_nothing(
+    project: Project, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Under ``CI=1`` state machines draw something else each time; the settings that the user has loaded are the same afterwards."""
     monkeypatch.setenv("CI", "1")
     project.test("""
@@ -143,5 +159,7 @@ def test_sessions_leave_no_trace_in_the_project(project: Project) -> None:
     )
     project.run_apart("-p", "no:randomly")
     names = sorted(Path(one).name for one in project.path.iterdir())
-    ours = [name for name in names if not name.startswith(("runpytest", "std", "__pycache__"))]  # the others are pytester's
+    ours = [
+        name for name in names if not name.startswith(("runpytest", "std", "__pycache__"))
+    ]  # the others are pytester's
     assert ours == [".kchaos", "deploy", "test_app.py"]

@@ -8,7 +8,7 @@ from kchaos.real.leases import home
 from tests.plugin.conftest import Project
 
 pytest_plugins = ["pytester"]
-SUITE = '''
+SUITE = """
 import socket
 import urllib.request
 
@@ -45,7 +45,7 @@ def test_toxiproxy_stands_between(etcd_cluster, toxiproxy):
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection((host, int(port)), timeout=5)
     toxiproxy.delete("one")
-'''
+"""
 
 
 @pytest.mark.needs("etcd", "toxiproxy")
@@ -53,7 +53,9 @@ def test_toxiproxy_stands_between(etcd_cluster, toxiproxy):
 def test_one_cluster_for_a_session_and_worker_and_nothing_is_left(
     project: Project, workers: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("XDG_STATE_HOME", str(project.path / "state"))  # leases of tests beside this one are none of its business
+    monkeypatch.setenv(
+        "XDG_STATE_HOME", str(project.path / "state")
+    )  # leases of tests beside this one are none of its business
     project.test(SUITE)
     result = project.run_apart(*workers)
     result.assert_outcomes(passed=6)
@@ -84,11 +86,14 @@ def test_what_is_missing_is_one_sentence(project: Project) -> None:
     assert "etcd_cluster: etcd ./no-such-etcd was not found: " in text and "Traceback" not in text
 
 
-@pytest.mark.parametrize("option, said", [
-    (("--kchaos-etcd-members", "2"), "a cluster of '2' can't be had (write 1, 3 or 5)"),
-    (("--kchaos-etcd-backend", "vm"), "there is no 'vm' (write process or containers)"),
-    (("--kchaos-etcd-image", "x"), "is for containers (add --kchaos-etcd-backend containers)"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    "option, said",
+    [
+        (("--kchaos-etcd-members", "2"), "a cluster of '2' can't be had (write 1, 3 or 5)"),
+        (("--kchaos-etcd-backend", "vm"), "there is no 'vm' (write process or containers)"),
+        (("--kchaos-etcd-image", "x"), "is for containers (add --kchaos-etcd-backend containers)"),
+    ],
+)
 def test_options_that_make_no_sense_are_refused(project: Project, option: tuple[str, ...], said: str) -> None:
     project.test("def test_it():\n    pass\n")
     result = project.run_apart(*option)

@@ -69,7 +69,8 @@ def test_dies_before(run):
     pass
 """
     )
-    (project.path / "conftest.py").write_text("""
+    (project.path / "conftest.py").write_text(
+        """
 import os, pytest
 import kchaos.testing.campaigns as asking
 before = asking.execute
@@ -80,10 +81,18 @@ def dying(question, listener=None):
     return before(question, listener)
 
 asking.execute = dying
-""", encoding="utf-8")  # fmt: skip
+""",
+        encoding="utf-8",
+    )
     result = project.run_apart("-n2", "--kchaos-report=out.json", "--kchaos-report=out.html", "test_app.py")
     found = document(project)
-    assert [one["name"].rpartition("::")[2] for one in found["campaigns"]] == ["test_0", "test_1", "test_2", "test_3", "test_dies_after"]
+    assert [one["name"].rpartition("::")[2] for one in found["campaigns"]] == [
+        "test_0",
+        "test_1",
+        "test_2",
+        "test_3",
+        "test_dies_after",
+    ]
     assert found["lost"] == ["test_app.py::test_dies_before"]
     result.stdout.fnmatch_lines(["kchaos: 6 campaigns: 1 fail, 4 pass, 1 lost with a worker"])
     assert "what it would have found is not known" in (project.path / "out.html").read_text(encoding="utf-8")
@@ -127,7 +136,8 @@ def test_a_report_that_cant_be_written_is_told(project: Project) -> None:
 def test_ctrl_c_ends_the_session(project: Project) -> None:
     """A campaign that is interrupted ends the session: what it had found is kept and in the report, as is what had ended before."""
     project.test(FOUR)
-    (project.path / "conftest.py").write_text("""
+    (project.path / "conftest.py").write_text(
+        """
 import msgspec
 import kchaos.testing.campaigns as asking
 before = asking.execute
@@ -138,7 +148,9 @@ def interrupted(question, listener=None):
     return answer._replace(result=msgspec.structs.replace(answer.result, examples=counts))
 
 asking.execute = interrupted
-""", encoding="utf-8")  # fmt: skip
+""",
+        encoding="utf-8",
+    )
     result = project.run_apart("--kchaos-report=out.json", "-p", "no:xdist")
     assert result.ret == pytest.ExitCode.INTERRUPTED
     names = [("test_app.py::test_0", "pass"), ("test_app.py::test_1", "pass"), ("test_app.py::test_2", "fail")]

@@ -44,7 +44,9 @@ def test_a_machine_is_in_the_report(project: Project) -> None:
     command = "*kchaos replay kchaos-corpus/test_app.Shop/drain-ends-*.scenario.json --with deploy/blocked.yaml --nodes 3 --zones 3"
     result.stdout.fnmatch_lines([command, "kchaos: 1 campaign: 1 fail"])
     (scenario,) = (project.path / "kchaos-corpus" / "test_app.Shop").glob("*.scenario.json")
-    assert json.loads(scenario.read_text(encoding="utf-8"))["name"].startswith("test_app.py::TestShop::runTest: KC203 drain-ends")
+    assert json.loads(scenario.read_text(encoding="utf-8"))["name"].startswith(
+        "test_app.py::TestShop::runTest: KC203 drain-ends"
+    )
 
 
 def test_each_class_has_its_own_failures(project: Project) -> None:
@@ -58,11 +60,18 @@ def test_each_class_has_its_own_failures(project: Project) -> None:
 
 def test_options_are_for_machines_too(project: Project) -> None:
     """Budget, corpus, replay: the saved failure alone, where it belongs."""
-    project.test(shop() + shop("Other", "healthy", """
+    project.test(
+        shop()
+        + shop(
+            "Other",
+            "healthy",
+            """
     def teardown(self):
         print("ENDED")
         super().teardown()
-"""))  # fmt: skip
+""",
+        )
+    )
     result = project.run("-s", "--kchaos-corpus=found", "--kchaos-budget=3", "test_app.py")
     assert 3 <= result.stdout.str().count("ENDED") < 6  # Hypothesis does not count what it takes for invalid
     (scenario,) = (project.path / "found" / "test_app.Shop").glob("*.scenario.json")
@@ -124,7 +133,9 @@ def test_mistakes_show_no_internals(project: Project) -> None:
 
 def test_a_workload_that_never_was_is_no_zero(project: Project) -> None:
     """A typo in a claim is an error with the right name."""
-    claim = '\n    @invariant()\n    def there(self):\n        assert self.cluster.ready("Deployment/default/wep") == 0\n'
+    claim = (
+        '\n    @invariant()\n    def there(self):\n        assert self.cluster.ready("Deployment/default/wep") == 0\n'
+    )
     project.test(shop(manifest="healthy", claim=claim))
     text = project.run("test_app.py").stdout.str()
     assert "there is no Deployment/default/wep, and never was (there is Deployment/default/web)" in text

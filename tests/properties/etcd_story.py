@@ -15,8 +15,13 @@ from tests.properties.planted import Found
 MEMBERS = ("m1", "m2", "m3")
 K7, K9 = "k7", "k9"
 EVENTS: tuple[tuple[Any, ...], ...] = (
-    (K7, "a", 2, 2, 1), (K9, "b", 3, 3, 1), (K7, "c", 4, 2, 2), (K7, "d", 5, 2, 3), (K9, "d", 5, 3, 2), (K9, None, 6, 0, 0),
-)  # fmt: skip
+    (K7, "a", 2, 2, 1),
+    (K9, "b", 3, 3, 1),
+    (K7, "c", 4, 2, 2),
+    (K7, "d", 5, 2, 3),
+    (K9, "d", 5, 3, 2),
+    (K9, None, 6, 0, 0),
+)
 """The history of the story: key, value, mod_revision, create_revision, version."""
 
 
@@ -55,10 +60,17 @@ class Story:
             (1.9, "progress", {"watcher": "w", "revision": 6}),
         ]
         self.logs: dict[str, Sequence[Sequence[Any]]] = dict.fromkeys(MEMBERS, EVENTS)
-        self.more: list[tuple[float, str, dict[str, Any]]] = [(0.0, "member", {"member": member, "event": "started"}) for member in MEMBERS]
-        self.more += [(1.0 + i / 4, "status", {"member": "m1", "revision": 2 + i, "raft_term": 2, "leader": "m1"}) for i in range(4)]
+        self.more: list[tuple[float, str, dict[str, Any]]] = [
+            (0.0, "member", {"member": member, "event": "started"}) for member in MEMBERS
+        ]
+        self.more += [
+            (1.0 + i / 4, "status", {"member": "m1", "revision": 2 + i, "raft_term": 2, "leader": "m1"})
+            for i in range(4)
+        ]
         self.hashes: dict[str, int] = dict.fromkeys(MEMBERS, 77)
-        self.finals: dict[str, dict[str, Any]] = {member: {"reachable": True, "leader": "m1", "raft_term": 2, "revision": 6} for member in MEMBERS}
+        self.finals: dict[str, dict[str, Any]] = {
+            member: {"reachable": True, "leader": "m1", "raft_term": 2, "revision": 6} for member in MEMBERS
+        }
 
     def change(self, name: str, **fields: Any) -> None:
         self.operations[name] = self.operations[name]._replace(**fields)
@@ -71,23 +83,39 @@ class Story:
             marks.append((2.1, "hash", {"member": member, "revision": 6, "hash": value, "compact_revision": -1}))
         for member, events in self.logs.items():
             half, last = len(events) // 2, max(6, *(event[2] for event in events))
-            marks.append((2.2, "log", {"member": member, "from_revision": 1, "revision": last, "events": list(events[:half])}))
-            marks.append((2.2, "log", {"member": member, "from_revision": 1, "revision": last, "events": list(events[half:])}))
+            marks.append(
+                (2.2, "log", {"member": member, "from_revision": 1, "revision": last, "events": list(events[:half])})
+            )
+            marks.append(
+                (2.2, "log", {"member": member, "from_revision": 1, "revision": last, "events": list(events[half:])})
+            )
         for member, final in self.finals.items():
             marks.append((2.3, "final", {"member": member, **final}))
-        entries = [Mark(t, what, msgspec.json.decode(msgspec.json.encode(data))) for t, what, data in sorted(marks, key=lambda one: one[0])]
+        entries = [
+            Mark(t, what, msgspec.json.decode(msgspec.json.encode(data)))
+            for t, what, data in sorted(marks, key=lambda one: one[0])
+        ]
         return Run(Header(scenario={"system": "etcd"}), list(entries), "")
 
     def judged(self, *idents: str) -> Found:
         """Return what is found by the properties that a case is about: one thing wrong is mostly a breach of several claims."""
         return list(judge(self.run(), [ETCD[ident] for ident in idents]).found)
 
-
     def late_write(self, call_s: float = 1.62) -> None:
         """Add a write without an answer, which took revision 7, if it took any."""
-        self.operations["late write"] = Operation(9, "m1", "put", call_s, call_s + 0.03, Outcome.UNKNOWN, writes=((K7, "e"),), error="timeout")
+        self.operations["late write"] = Operation(
+            9, "m1", "put", call_s, call_s + 0.03, Outcome.UNKNOWN, writes=((K7, "e"),), error="timeout"
+        )
 
-    def status(self, t: float, member: str, revision: int, term: int = 2, *, asked_s: float = 0.0, leader: str = "m1") -> None:
+    def status(
+        self, t: float, member: str, revision: int, term: int = 2, *, asked_s: float = 0.0, leader: str = "m1"
+    ) -> None:
         """Add a member's status, asked for right before it was told if nothing else is said."""
-        data = {"member": member, "revision": revision, "raft_term": term, "leader": leader, "asked_s": asked_s or t - 0.004}
+        data = {
+            "member": member,
+            "revision": revision,
+            "raft_term": term,
+            "leader": leader,
+            "asked_s": asked_s or t - 0.004,
+        }
         self.more.append((t, "status", data))

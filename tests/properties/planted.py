@@ -31,8 +31,12 @@ class History:
     """Writes and marks told by hand, judged by all properties as they happen. Starts at 100 s."""
 
     def __init__(
-        self, *existing: Obj, settings: Obj | None = None, facts: Obj | None = None, properties: Iterable[Property] | None = None
-    ) -> None:  # fmt: skip
+        self,
+        *existing: Obj,
+        settings: Obj | None = None,
+        facts: Obj | None = None,
+        properties: Iterable[Property] | None = None,
+    ) -> None:
         self.t = 100.0
         self.rv = 1000
         self.view = View()
@@ -40,7 +44,8 @@ class History:
             resource, key = _place(obj)
             self.view.table(resource)[key] = _versioned(obj, 1)
         self.monitors = Monitors(
-            CATALOG.values() if properties is None else properties, Context(self.view, settings, {"epoch_s": EPOCH_S, **(facts or {})})
+            CATALOG.values() if properties is None else properties,
+            Context(self.view, settings, {"epoch_s": EPOCH_S, **(facts or {})}),
         )
 
     def put(self, obj: Obj, by: str = "user") -> Obj:
@@ -49,14 +54,18 @@ class History:
         prev = self.view.get(resource, key)
         self.rv += 1
         stored = _versioned(obj, self.rv)
-        self.monitors.feed(Write(self.t, "ADDED" if prev is None else "MODIFIED", resource, key, self.rv, by, stored, prev))
+        self.monitors.feed(
+            Write(self.t, "ADDED" if prev is None else "MODIFIED", resource, key, self.rv, by, stored, prev)
+        )
         return stored
 
     def remove(self, obj: Obj, by: str = "user") -> None:
         """Let an object go, ``obj`` being its last state."""
         resource, key = _place(obj)
         self.rv += 1
-        self.monitors.feed(Write(self.t, "DELETED", resource, key, self.rv, by, _versioned(obj, self.rv), self.view.get(resource, key)))
+        self.monitors.feed(
+            Write(self.t, "DELETED", resource, key, self.rv, by, _versioned(obj, self.rv), self.view.get(resource, key))
+        )
 
     def mark(self, what: str, /, **data: Any) -> None:
         """Tell of anything else."""

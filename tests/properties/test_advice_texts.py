@@ -31,7 +31,14 @@ def obj(kind: str, name: str, version: str = "v1", **more: Any) -> Obj:
     return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, **more}
 
 
-def app(kind: str = "Deployment", replicas: int | None = 2, box: Obj | None = None, pod: Obj | None = None, name: str = "web", **spec: Any) -> Obj:
+def app(
+    kind: str = "Deployment",
+    replicas: int | None = 2,
+    box: Obj | None = None,
+    pod: Obj | None = None,
+    name: str = "web",
+    **spec: Any,
+) -> Obj:
     """Return a workload: what is in ``box`` goes into its container, None takes away; what is in ``pod`` into its pods."""
     container = {key: value for key, value in {**BOX, **(box or {})}.items() if value is not None}
     labels = LABELS if name == "web" else {"app": name}
@@ -50,7 +57,11 @@ def budget(name: str = "web", **spec: Any) -> Obj:
 
 
 def claim(mode: str = "ReadWriteOnce", **spec: Any) -> Obj:
-    return obj("PersistentVolumeClaim", "data", spec={"accessModes": [mode], "resources": {"requests": {"storage": "1Gi"}}, **spec})
+    return obj(
+        "PersistentVolumeClaim",
+        "data",
+        spec={"accessModes": [mode], "resources": {"requests": {"storage": "1Gi"}}, **spec},
+    )
 
 
 def mounted(name: str = "data") -> Obj:
@@ -58,28 +69,51 @@ def mounted(name: str = "data") -> Obj:
 
 
 def spread(key: str, how: str = "DoNotSchedule", **more: Any) -> Obj:
-    return {"topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": how, "labelSelector": SELECTOR, **more}]}
+    return {
+        "topologySpreadConstraints": [
+            {"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": how, "labelSelector": SELECTOR, **more}
+        ]
+    }
 
 
 def together(key: str) -> Obj:
     """Return what packs pods where the first one is."""
-    return {"affinity": {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [
-        {"weight": 100, "podAffinityTerm": {"topologyKey": key, "labelSelector": SELECTOR}}]}}}  # fmt: skip
+    return {
+        "affinity": {
+            "podAffinity": {
+                "preferredDuringSchedulingIgnoredDuringExecution": [
+                    {"weight": 100, "podAffinityTerm": {"topologyKey": key, "labelSelector": SELECTOR}}
+                ]
+            }
+        }
+    }
 
 
 def apart(how: str) -> Obj:
     term = {"topologyKey": HOST, "labelSelector": SELECTOR}
     if how == "preferred":
-        return {"affinity": {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": term}]}}}
+        return {
+            "affinity": {
+                "podAntiAffinity": {
+                    "preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "podAffinityTerm": term}]
+                }
+            }
+        }
     return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
 
 
 def quota(**hard: str) -> Obj:
-    return obj("ResourceQuota", "few", spec={"hard": {key.replace("__", "/").replace("_", "."): value for key, value in hard.items()}})
+    return obj(
+        "ResourceQuota",
+        "few",
+        spec={"hard": {key.replace("__", "/").replace("_", "."): value for key, value in hard.items()}},
+    )
 
 
 def asks(**requests: str) -> Obj:
-    return {"resources": {"requests": requests, "limits": {name: value for name, value in requests.items() if "/" in name}}}
+    return {
+        "resources": {"requests": requests, "limits": {name: value for name, value in requests.items() if "/" in name}}
+    }
 
 
 def limits(**more: Any) -> Obj:
@@ -90,19 +124,38 @@ def disk(zone: str = "") -> Obj:
     """Return a volume that is there already, in one zone or in all."""
     terms = [{"matchExpressions": [{"key": ZONE, "operator": "In", "values": [zone]}]}]
     place = {"nodeAffinity": {"required": {"nodeSelectorTerms": terms}}} if zone else {}
-    spec = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "csi": {"driver": "disk.example.com", "volumeHandle": "1"}, **place}
+    spec = {
+        "capacity": {"storage": "1Gi"},
+        "accessModes": ["ReadWriteOnce"],
+        "csi": {"driver": "disk.example.com", "volumeHandle": "1"},
+        **place,
+    }
     return obj("PersistentVolume", "disk", spec=spec)
 
 
 def storage(name: str) -> Obj:
-    return obj("StorageClass", name, "storage.k8s.io/v1", provisioner=f"{name}.example.com", volumeBindingMode="WaitForFirstConsumer")
+    return obj(
+        "StorageClass",
+        name,
+        "storage.k8s.io/v1",
+        provisioner=f"{name}.example.com",
+        volumeBindingMode="WaitForFirstConsumer",
+    )
 
 
 def webhook(policy: str) -> Obj:
     rule = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}
-    hook = {"name": "pods.guard.example", "failurePolicy": policy, "sideEffects": "None", "admissionReviewVersions": ["v1"], "rules": [rule]}
+    hook = {
+        "name": "pods.guard.example",
+        "failurePolicy": policy,
+        "sideEffects": "None",
+        "admissionReviewVersions": ["v1"],
+        "rules": [rule],
+    }
     place = {"clientConfig": {"url": "https://guard.example/pods"}}
-    return obj("ValidatingWebhookConfiguration", "guard", "admissionregistration.k8s.io/v1", webhooks=[{**hook, **place}])
+    return obj(
+        "ValidatingWebhookConfiguration", "guard", "admissionregistration.k8s.io/v1", webhooks=[{**hook, **place}]
+    )
 
 
 def bare(**meta: Any) -> Obj:
@@ -111,7 +164,12 @@ def bare(**meta: Any) -> Obj:
 
 def beside(more: Obj) -> Obj:
     """Return pods with a proxy, which is asked, beside the application."""
-    proxy = {"name": "proxy", "image": "registry.example/proxy:1", "ports": [{"containerPort": 8443}], "readinessProbe": {"tcpSocket": {"port": 8443}}}
+    proxy = {
+        "name": "proxy",
+        "image": "registry.example/proxy:1",
+        "ports": [{"containerPort": 8443}],
+        "readinessProbe": {"tcpSocket": {"port": 8443}},
+    }
     return {"containers": [BOX, {**proxy, **more}]}
 
 
@@ -130,7 +188,9 @@ class Side(NamedTuple):
 
     def system(self) -> System:
         objects = [found.obj for found in loaded("\n---\n".join(json.dumps(found) for found in self.objects)).manifests]
-        nodes = tuple(NodeSpec(name=f"node-{i + 1}", zone=f"zone-{i % self.zones}", **self.machine) for i in range(self.nodes))
+        nodes = tuple(
+            NodeSpec(name=f"node-{i + 1}", zone=f"zone-{i % self.zones}", **self.machine) for i in range(self.nodes)
+        )
         settings = msgspec.convert(self.settings, Settings)
         return build(msgspec.to_builtins(Topology(nodes=nodes)), inputs_of(objects, [], settings, "1.34"))
 
@@ -149,7 +209,9 @@ class Row(NamedTuple):
 
 def row(cause: str, rule: str, bad: Any, good: Any, *steps: Step, **more: Any) -> Row:
     """Return a row whose two sides differ in their objects."""
-    sides = [Side(tuple(objects) if isinstance(objects, list) else (objects,), steps, **more) for objects in (bad, good)]
+    sides = [
+        Side(tuple(objects) if isinstance(objects, list) else (objects,), steps, **more) for objects in (bad, good)
+    ]
     return Row(cause, rule, *sides)
 
 
@@ -166,11 +228,29 @@ DRAINS = (step("drain", "node-1"), Step(do="drain", args={"target": "node-2"}, w
 LOST = step("node-power-loss", "node-of(Deployment/default/web)")
 TAINT = {"key": "team", "value": "a", "effect": "NoSchedule"}
 GPU = "nvidia.com/gpu"
-SECURE = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}, "runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
-STRICT = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}
-OTHERS: Obj = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "low", "annotations": {SHOWN: ""}}, "value": 1}
+SECURE = {
+    "allowPrivilegeEscalation": False,
+    "capabilities": {"drop": ["ALL"]},
+    "runAsNonRoot": True,
+    "seccompProfile": {"type": "RuntimeDefault"},
+}
+STRICT = {
+    "apiVersion": "v1",
+    "kind": "Namespace",
+    "metadata": {"name": "default", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}},
+}
+OTHERS: Obj = {
+    "apiVersion": "scheduling.k8s.io/v1",
+    "kind": "PriorityClass",
+    "metadata": {"name": "low", "annotations": {SHOWN: ""}},
+    "value": 1,
+}
 """As a topology file shows it: there are no others."""
-SMALL = obj("PersistentVolume", "small", spec={"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Mi"}, "nfs": {"server": "nfs", "path": "/"}})
+SMALL = obj(
+    "PersistentVolume",
+    "small",
+    spec={"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Mi"}, "nfs": {"server": "nfs", "path": "/"}},
+)
 IMPORTANT = obj("PriorityClass", "important", "scheduling.k8s.io/v1", value=1000)
 REPORT = app(name="report", box=asks(cpu="1"), pod={"priorityClassName": "important"})
 SERVICE = obj("Service", "web", spec={"selector": LABELS, "ports": [{"port": 80}]})
@@ -181,13 +261,20 @@ PATIENT = {"tcpSocket": {"port": 80}, "periodSeconds": 10, "failureThreshold": 3
 LARGE = app(box=asks(cpu="7"))
 
 SLOW_START = {"workloads": {"default/web": {"start_s": 90}}}
-GUARDED = tuple(found.obj for found in loaded((SITUATIONS / "webhook-deadlock.yaml").read_text(encoding="utf-8")).manifests)
+GUARDED = tuple(
+    found.obj for found in loaded((SITUATIONS / "webhook-deadlock.yaml").read_text(encoding="utf-8")).manifests
+)
 """A webhook that one pod answers, which is asked about that pod too."""
 
 
 def job(name: str = "web", pod: Obj | None = None, **spec: Any) -> Obj:
     container = {"name": "c", "image": "registry.example/job:1"}
-    return obj("Job", name, "batch/v1", spec={"template": {"spec": {"restartPolicy": "Never", "containers": [container], **(pod or {})}}, **spec})
+    return obj(
+        "Job",
+        name,
+        "batch/v1",
+        spec={"template": {"spec": {"restartPolicy": "Never", "containers": [container], **(pod or {})}}, **spec},
+    )
 
 
 def fails_job(*unless: int) -> Obj:
@@ -212,7 +299,9 @@ def member(name: str, **pod: Any) -> Obj:
     """Return one of three members that are workloads of their own."""
     labels = {"member": name, **LABELS}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [BOX], **pod}}
-    return obj("Deployment", name, "apps/v1", spec={"selector": {"matchLabels": {"member": name}}, "template": template})
+    return obj(
+        "Deployment", name, "apps/v1", spec={"selector": {"matchLabels": {"member": name}}, "template": template}
+    )
 
 
 WITHOUT = {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": ["guard"]}
@@ -225,129 +314,461 @@ DATA: Obj = {"image": "postgres:16", "volumeMounts": [{"name": "data", "mountPat
 RBAC = "rbac.authorization.k8s.io"
 MAY_READ = (
     obj("Role", "web", f"{RBAC}/v1", rules=[{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}]),
-    obj("RoleBinding", "web", f"{RBAC}/v1", roleRef={"apiGroup": RBAC, "kind": "Role", "name": "web"},
-        subjects=[{"kind": "ServiceAccount", "name": "default", "namespace": "default"}]),
-)  # fmt: skip
+    obj(
+        "RoleBinding",
+        "web",
+        f"{RBAC}/v1",
+        roleRef={"apiGroup": RBAC, "kind": "Role", "name": "web"},
+        subjects=[{"kind": "ServiceAccount", "name": "default", "namespace": "default"}],
+    ),
+)
 READS: Obj = {"workloads": {"default/web": {"calls": [{"verb": "get", "resource": "configmaps", "name": "more"}]}}}
 ROBOT = obj("ServiceAccount", "robot")
 HIS_PODS = (
     app(pod={"serviceAccountName": "robot"}),
     MAY_READ[0],
     {**MAY_READ[1], "subjects": [{"kind": "ServiceAccount", "name": "robot", "namespace": "default"}]},
-)  # fmt: skip
+)
 GONE = step("delete", "ServiceAccount/default/robot")
 BACK = Step(do="apply", args={"target": "ServiceAccount/default/robot", "object": ROBOT}, when=At(30.0))
 ROLLED = Step(do="rollout", args={"target": WEB}, when=At(60.0))
 
 ROWS = (
-    row("its port is taken", "KC201", app(replicas=4, box={"ports": [{"containerPort": 80, "hostPort": 80}]}),
-        app(replicas=3, box={"ports": [{"containerPort": 80, "hostPort": 80}]})),
+    row(
+        "its port is taken",
+        "KC201",
+        app(replicas=4, box={"ports": [{"containerPort": 80, "hostPort": 80}]}),
+        app(replicas=3, box={"ports": [{"containerPort": 80, "hostPort": 80}]}),
+    ),
     row("kept apart", "KC201", app(replicas=4, pod=apart("required")), app(replicas=4, pod=apart("preferred"))),
-    row("spread too strictly", "KC201", app(replicas=4, pod=spread(ZONE, minDomains=4)), app(replicas=4, pod=spread(ZONE, "ScheduleAnyway"))),
-    row("a disk in a lost zone", "KC201", [storage("fast"), claim(storageClassName="fast"), app(replicas=1, pod=mounted())],
-        [storage("regional"), claim(storageClassName="regional"), app(replicas=1, pod=mounted())], step("zone-power-loss", "node-of(Deployment/default/web)")),
-    row("nothing makes its volume", "KC201", [app(pod=mounted()), claim(storageClassName=""), SMALL], [app(pod=mounted()), claim()]),
+    row(
+        "spread too strictly",
+        "KC201",
+        app(replicas=4, pod=spread(ZONE, minDomains=4)),
+        app(replicas=4, pod=spread(ZONE, "ScheduleAnyway")),
+    ),
+    row(
+        "a disk in a lost zone",
+        "KC201",
+        [storage("fast"), claim(storageClassName="fast"), app(replicas=1, pod=mounted())],
+        [storage("regional"), claim(storageClassName="regional"), app(replicas=1, pod=mounted())],
+        step("zone-power-loss", "node-of(Deployment/default/web)"),
+    ),
+    row(
+        "nothing makes its volume",
+        "KC201",
+        [app(pod=mounted()), claim(storageClassName=""), SMALL],
+        [app(pod=mounted()), claim()],
+    ),
     row("no claim", "KC201", [app(pod=mounted("dat")), claim()], [app(pod=mounted()), claim()]),
     row("no room", "KC201", app(box=asks(cpu="9")), app(box=asks(cpu="2"))),
     machines("too many pods", "KC201", app(replicas=5), {"machine": {"pods": 1}}, {"machine": {"pods": 1}, "nodes": 5}),
-    machines("no such node", "KC201", app(pod={"nodeSelector": {"disk": "ssd"}}), {}, {"machine": {"labels": {"disk": "ssd"}}}),
+    machines(
+        "no such node",
+        "KC201",
+        app(pod={"nodeSelector": {"disk": "ssd"}}),
+        {},
+        {"machine": {"labels": {"disk": "ssd"}}},
+    ),
     machines("tainted", "KC201", app(), {"machine": {"taints": (TAINT,)}}, {}),
     machines("no device", "KC201", app(box=asks(**{GPU: "1"})), {}, {"machine": {"extended": {GPU: "2"}}}),
-    row("preempted", "KC212", [IMPORTANT, REPORT, LARGE], [{**IMPORTANT, "preemptionPolicy": "Never"}, REPORT, LARGE],
-        step("rollout", "Deployment/default/report"), nodes=2),
+    row(
+        "preempted",
+        "KC212",
+        [IMPORTANT, REPORT, LARGE],
+        [{**IMPORTANT, "preemptionPolicy": "Never"}, REPORT, LARGE],
+        step("rollout", "Deployment/default/report"),
+        nodes=2,
+    ),
     row("over quota", "KC206", [quota(pods="1"), app()], [quota(pods="2"), app()]),
-    row("the quota wants numbers", "KC206", [quota(limits_cpu="9"), app()], [quota(limits_cpu="9"), limits(default={"cpu": "1"}), app()]),
+    row(
+        "the quota wants numbers",
+        "KC206",
+        [quota(limits_cpu="9"), app()],
+        [quota(limits_cpu="9"), limits(default={"cpu": "1"}), app()],
+    ),
     row("not secure enough", "KC206", [STRICT, app()], [STRICT, app(box={"securityContext": SECURE})]),
-    row("out of bounds", "KC206", [limits(max={"cpu": "1"}), app(box={"resources": {"limits": {"cpu": "2"}}})],
-        [limits(max={"cpu": "1"}), app(box={"resources": {"limits": {"cpu": "1"}}})]),
-    row("a set over quota", "KC204", [quota(count__replicasets_apps="1"), app()], [quota(count__replicasets_apps="12"), app()], ROLLOUT),
-    row("a surge over quota", "KC204", [quota(pods="2"), app(**rolling(0, 1))], [quota(pods="2"), app(**rolling(1, 0))], ROLLOUT),
-    row("a disk for one node", "KC204", [claim(), app(replicas=1, pod=mounted())], [claim(), app(replicas=1, pod=mounted(), strategy={"type": "Recreate"})],
-        ROLLOUT, zones=1),
-    row("no room for a surge", "KC204", app(replicas=3, box=asks(cpu="7")), app(replicas=3, box=asks(cpu="7"), **rolling(1, 0)), ROLLOUT),
+    row(
+        "out of bounds",
+        "KC206",
+        [limits(max={"cpu": "1"}), app(box={"resources": {"limits": {"cpu": "2"}}})],
+        [limits(max={"cpu": "1"}), app(box={"resources": {"limits": {"cpu": "1"}}})],
+    ),
+    row(
+        "a set over quota",
+        "KC204",
+        [quota(count__replicasets_apps="1"), app()],
+        [quota(count__replicasets_apps="12"), app()],
+        ROLLOUT,
+    ),
+    row(
+        "a surge over quota",
+        "KC204",
+        [quota(pods="2"), app(**rolling(0, 1))],
+        [quota(pods="2"), app(**rolling(1, 0))],
+        ROLLOUT,
+    ),
+    row(
+        "a disk for one node",
+        "KC204",
+        [claim(), app(replicas=1, pod=mounted())],
+        [claim(), app(replicas=1, pod=mounted(), strategy={"type": "Recreate"})],
+        ROLLOUT,
+        zones=1,
+    ),
+    row(
+        "no room for a surge",
+        "KC204",
+        app(replicas=3, box=asks(cpu="7")),
+        app(replicas=3, box=asks(cpu="7"), **rolling(1, 0)),
+        ROLLOUT,
+    ),
     row("Recreate", "KC202", app(strategy={"type": "Recreate"}), app(**rolling(0, 1)), ROLLOUT),
     row("all at once", "KC202", app(**rolling("100%")), app(**rolling(0, 1)), ROLLOUT),
-    row("all daemons at once", "KC202", app("DaemonSet", None, updateStrategy={"rollingUpdate": {"maxUnavailable": "100%"}}),
-        app("DaemonSet", None, updateStrategy={"rollingUpdate": {"maxUnavailable": 1}}), step("rollout", "DaemonSet/default/web")),
-    row("ready too early", "KC202", app(box={"readinessProbe": None, "lifecycle": None}), app(box={"lifecycle": None}), ROLLOUT),
-    row("all in one zone", "KC202", app(pod=together(ZONE)), app(pod={**together(ZONE), **spread(ZONE)}),
-        step("zone-power-loss", "node-of(Deployment/default/web)"), nodes=6),
+    row(
+        "all daemons at once",
+        "KC202",
+        app("DaemonSet", None, updateStrategy={"rollingUpdate": {"maxUnavailable": "100%"}}),
+        app("DaemonSet", None, updateStrategy={"rollingUpdate": {"maxUnavailable": 1}}),
+        step("rollout", "DaemonSet/default/web"),
+    ),
+    row(
+        "ready too early",
+        "KC202",
+        app(box={"readinessProbe": None, "lifecycle": None}),
+        app(box={"lifecycle": None}),
+        ROLLOUT,
+    ),
+    row(
+        "all in one zone",
+        "KC202",
+        app(pod=together(ZONE)),
+        app(pod={**together(ZONE), **spread(ZONE)}),
+        step("zone-power-loss", "node-of(Deployment/default/web)"),
+        nodes=6,
+    ),
     row("all on one node", "KC202", app(pod=together(HOST)), app(pod={**together(HOST), **spread(HOST)}), LOST),
-    row("kept in one place", "KC202", app(pod={"nodeSelector": {ZONE: "zone-0"}}), app(), step("zone-power-loss", "zone-0"), nodes=6),
+    row(
+        "kept in one place",
+        "KC202",
+        app(pod={"nodeSelector": {ZONE: "zone-0"}}),
+        app(),
+        step("zone-power-loss", "zone-0"),
+        nodes=6,
+    ),
     row("one disk for all", "KC202", [claim(), app(pod=mounted())], [claim("ReadWriteMany"), app(pod=mounted())], LOST),
     row("one pod", "KC202", app(replicas=1), app(), DRAIN),
-    machines("started by hand", "KC202", app("StatefulSet", 1, serviceName="web"), {"settings": {"workloads": {"default/web": {"manual_start": True}}}}, {},
-             step("drain", "node-of(StatefulSet/default/web)")),
-    row("stays on a dead node", "KC202", app(replicas=1, pod={"tolerations": [{"operator": "Exists"}]}),
-        app(replicas=1, pod={"tolerations": [{"operator": "Exists", "tolerationSeconds": 300, "effect": "NoExecute"}]}), LOST),
-    row("spread over a lost zone", "KC201", app(replicas=3, pod=spread(ZONE)), app(replicas=3, pod=spread(ZONE, nodeTaintsPolicy="Honor")),
-        step("zone-power-loss", "zone-0"), nodes=6),
-    row("its nodes are down", "KC201", app(pod={"nodeSelector": {ZONE: "zone-0"}}), app(), step("zone-power-loss", "zone-0")),
-    row("one pod with a disk", "KC202", [claim(), app(replicas=1, pod=mounted())], [claim("ReadWriteMany"), app(pod=mounted())], DRAIN),
-    machines("one database", "KC202", app(replicas=1, box={"image": "postgres:16"}), {},
-             {"settings": {"workloads": {"default/web": {"outage_s": 120}}}}, DRAIN),
-    machines("held by a dead node", "KC202", app("StatefulSet", 1, serviceName="web"),
-             {"steps": (step("node-power-loss", "node-of(StatefulSet/default/web)"),)},
-             {"steps": (step("out-of-service", "node-of(StatefulSet/default/web)"),)}),
+    machines(
+        "started by hand",
+        "KC202",
+        app("StatefulSet", 1, serviceName="web"),
+        {"settings": {"workloads": {"default/web": {"manual_start": True}}}},
+        {},
+        step("drain", "node-of(StatefulSet/default/web)"),
+    ),
+    row(
+        "stays on a dead node",
+        "KC202",
+        app(replicas=1, pod={"tolerations": [{"operator": "Exists"}]}),
+        app(replicas=1, pod={"tolerations": [{"operator": "Exists", "tolerationSeconds": 300, "effect": "NoExecute"}]}),
+        LOST,
+    ),
+    row(
+        "spread over a lost zone",
+        "KC201",
+        app(replicas=3, pod=spread(ZONE)),
+        app(replicas=3, pod=spread(ZONE, nodeTaintsPolicy="Honor")),
+        step("zone-power-loss", "zone-0"),
+        nodes=6,
+    ),
+    row(
+        "its nodes are down",
+        "KC201",
+        app(pod={"nodeSelector": {ZONE: "zone-0"}}),
+        app(),
+        step("zone-power-loss", "zone-0"),
+    ),
+    row(
+        "one pod with a disk",
+        "KC202",
+        [claim(), app(replicas=1, pod=mounted())],
+        [claim("ReadWriteMany"), app(pod=mounted())],
+        DRAIN,
+    ),
+    machines(
+        "one database",
+        "KC202",
+        app(replicas=1, box={"image": "postgres:16"}),
+        {},
+        {"settings": {"workloads": {"default/web": {"outage_s": 120}}}},
+        DRAIN,
+    ),
+    machines(
+        "held by a dead node",
+        "KC202",
+        app("StatefulSet", 1, serviceName="web"),
+        {"steps": (step("node-power-loss", "node-of(StatefulSet/default/web)"),)},
+        {"steps": (step("out-of-service", "node-of(StatefulSet/default/web)"),)},
+    ),
     row("a bare pod", "KC202", bare(), app(), step("drain", "node-1"), nodes=1),
-    machines("members in few zones", "KC202", app("StatefulSet", 3, serviceName="web", pod=spread(ZONE)), {"zones": 2}, {"zones": 3},
-             step("zone-power-loss", "zone-0")),
-    row("members on few nodes", "KC202", app("StatefulSet", 3, serviceName="web", pod=together(HOST)),
-        app("StatefulSet", 3, serviceName="web", pod={**together(HOST), **spread(HOST)}), step("node-power-loss", "node-1")),
-    row("no budget", "KC202", app("StatefulSet", 3, serviceName="web"), [budget(maxUnavailable=1), app("StatefulSet", 3, serviceName="web")], *DRAINS),
-    row("a budget that allows too much", "KC202", [budget(maxUnavailable=2), app("StatefulSet", 3, serviceName="web")],
-        [budget(maxUnavailable=1), app("StatefulSet", 3, serviceName="web")], *DRAINS),
-    row("its disk's zone is full", "KC201", [disk(zone="zone-9"), claim(volumeName="disk", storageClassName=""), app(pod=mounted())],
-        [disk(), claim(volumeName="disk", storageClassName=""), app(pod=mounted())]),
-    Row("the webhook's own pods", "KC204", Side((webhook("Fail"), app()), (ROLLOUT,), settings=TIMEOUT),
-        Side((webhook("Ignore"), app()), (ROLLOUT,), settings=TIMEOUT)),
-    row("no priority class", "KC206", [OTHERS, app(pod={"priorityClassName": "important"})], [OTHERS, IMPORTANT, app(pod={"priorityClassName": "important"})]),
-    row("too long a name", "KC206", app("StatefulSet", name="w" * 60, serviceName="web"), app("StatefulSet", serviceName="web")),
+    machines(
+        "members in few zones",
+        "KC202",
+        app("StatefulSet", 3, serviceName="web", pod=spread(ZONE)),
+        {"zones": 2},
+        {"zones": 3},
+        step("zone-power-loss", "zone-0"),
+    ),
+    row(
+        "members on few nodes",
+        "KC202",
+        app("StatefulSet", 3, serviceName="web", pod=together(HOST)),
+        app("StatefulSet", 3, serviceName="web", pod={**together(HOST), **spread(HOST)}),
+        step("node-power-loss", "node-1"),
+    ),
+    row(
+        "no budget",
+        "KC202",
+        app("StatefulSet", 3, serviceName="web"),
+        [budget(maxUnavailable=1), app("StatefulSet", 3, serviceName="web")],
+        *DRAINS,
+    ),
+    row(
+        "a budget that allows too much",
+        "KC202",
+        [budget(maxUnavailable=2), app("StatefulSet", 3, serviceName="web")],
+        [budget(maxUnavailable=1), app("StatefulSet", 3, serviceName="web")],
+        *DRAINS,
+    ),
+    row(
+        "its disk's zone is full",
+        "KC201",
+        [disk(zone="zone-9"), claim(volumeName="disk", storageClassName=""), app(pod=mounted())],
+        [disk(), claim(volumeName="disk", storageClassName=""), app(pod=mounted())],
+    ),
+    Row(
+        "the webhook's own pods",
+        "KC204",
+        Side((webhook("Fail"), app()), (ROLLOUT,), settings=TIMEOUT),
+        Side((webhook("Ignore"), app()), (ROLLOUT,), settings=TIMEOUT),
+    ),
+    row(
+        "no priority class",
+        "KC206",
+        [OTHERS, app(pod={"priorityClassName": "important"})],
+        [OTHERS, IMPORTANT, app(pod={"priorityClassName": "important"})],
+    ),
+    row(
+        "too long a name",
+        "KC206",
+        app("StatefulSet", name="w" * 60, serviceName="web"),
+        app("StatefulSet", serviceName="web"),
+    ),
     row("ends at SIGTERM", "KC205", [SERVICE, app(box={"lifecycle": None})], [SERVICE, app()], ROLLOUT),
     row("one container ends first", "KC205", [PROXIED, app(pod=beside({}))], [PROXIED, app(pod=beside(HOOK))], ROLLOUT),
-    row("two budgets", "KC203", [budget(maxUnavailable=1), budget("other", maxUnavailable=1), app()], [budget(maxUnavailable=1), app()], DRAIN),
-    row("a budget that lets none go", "KC203", [budget(minAvailable=2), app()], [budget(maxUnavailable=1), app()], DRAIN),
-    row("a budget that asks for more than there is", "KC203", [budget(minAvailable=50), app()], [budget(minAvailable="50%"), app()], DRAIN),
-    row("a budget of broken pods", "KC203", [budget(maxUnavailable=1), app(replicas=4, pod=apart("required"))],
-        [budget(maxUnavailable=1), app(replicas=3, pod=apart("required"))], DRAIN),
-    row("as many away as the budget allows", "KC203", [budget(maxUnavailable=1), app(replicas=3, pod=apart("required"))],
-        [budget(maxUnavailable=1), app(replicas=3, pod=apart("preferred"))], *DRAINS),
-    row("killed while it starts", "KC210", app(box=LIVE), app(box={**LIVE, "startupProbe": PATIENT}), step("slow-start", WEB)),
-    row("too little time to start", "KC210", app(box={**LIVE, "startupProbe": LIVE["livenessProbe"]}), app(box={**LIVE, "startupProbe": PATIENT}),
-        step("slow-start", WEB)),
-    row("too slow for its livenessProbe", "KC206", app(box=LIVE), app(box={**LIVE, "startupProbe": PATIENT}), settings=SLOW_START),
-    row("too slow for its startupProbe", "KC206", app(box={"startupProbe": LIVE["livenessProbe"]}), app(box={"startupProbe": PATIENT}), settings=SLOW_START),
-    row("asked too late", "KC206", app(box={"readinessProbe": {"tcpSocket": {"port": 80}, "initialDelaySeconds": 3000}}), app()),
-    row("out of memory", "KC206", app(box={"resources": {"limits": {"memory": "100Mi"}}}), app(box={"resources": {"limits": {"memory": "300Mi"}}}),
-        settings={"workloads": {"default/web": {"memory": "200Mi"}}}),
+    row(
+        "two budgets",
+        "KC203",
+        [budget(maxUnavailable=1), budget("other", maxUnavailable=1), app()],
+        [budget(maxUnavailable=1), app()],
+        DRAIN,
+    ),
+    row(
+        "a budget that lets none go", "KC203", [budget(minAvailable=2), app()], [budget(maxUnavailable=1), app()], DRAIN
+    ),
+    row(
+        "a budget that asks for more than there is",
+        "KC203",
+        [budget(minAvailable=50), app()],
+        [budget(minAvailable="50%"), app()],
+        DRAIN,
+    ),
+    row(
+        "a budget of broken pods",
+        "KC203",
+        [budget(maxUnavailable=1), app(replicas=4, pod=apart("required"))],
+        [budget(maxUnavailable=1), app(replicas=3, pod=apart("required"))],
+        DRAIN,
+    ),
+    row(
+        "as many away as the budget allows",
+        "KC203",
+        [budget(maxUnavailable=1), app(replicas=3, pod=apart("required"))],
+        [budget(maxUnavailable=1), app(replicas=3, pod=apart("preferred"))],
+        *DRAINS,
+    ),
+    row(
+        "killed while it starts",
+        "KC210",
+        app(box=LIVE),
+        app(box={**LIVE, "startupProbe": PATIENT}),
+        step("slow-start", WEB),
+    ),
+    row(
+        "too little time to start",
+        "KC210",
+        app(box={**LIVE, "startupProbe": LIVE["livenessProbe"]}),
+        app(box={**LIVE, "startupProbe": PATIENT}),
+        step("slow-start", WEB),
+    ),
+    row(
+        "too slow for its livenessProbe",
+        "KC206",
+        app(box=LIVE),
+        app(box={**LIVE, "startupProbe": PATIENT}),
+        settings=SLOW_START,
+    ),
+    row(
+        "too slow for its startupProbe",
+        "KC206",
+        app(box={"startupProbe": LIVE["livenessProbe"]}),
+        app(box={"startupProbe": PATIENT}),
+        settings=SLOW_START,
+    ),
+    row(
+        "asked too late",
+        "KC206",
+        app(box={"readinessProbe": {"tcpSocket": {"port": 80}, "initialDelaySeconds": 3000}}),
+        app(),
+    ),
+    row(
+        "out of memory",
+        "KC206",
+        app(box={"resources": {"limits": {"memory": "100Mi"}}}),
+        app(box={"resources": {"limits": {"memory": "300Mi"}}}),
+        settings={"workloads": {"default/web": {"memory": "200Mi"}}},
+    ),
     row("past its deadline", "KC209", job(activeDeadlineSeconds=20), job(activeDeadlineSeconds=600), RUN, KILLED),
     row("out of tries", "KC209", job(backoffLimit=0), job(backoffLimit=1), RUN, KILLED),
-    row("an index out of tries", "KC209", job(**INDEXED, backoffLimitPerIndex=0), job(**INDEXED, backoffLimitPerIndex=1), RUN, KILLED),
-    row("a policy that fails killed pods", "KC209", job(podFailurePolicy=fails_job(0)), job(podFailurePolicy=fails_job(0, 137, 143)), RUN, KILLED),
-    row("a disk on another node", "KC209", [claim(), app(replicas=1, pod=mounted()), job(pod={**mounted(), **apart("required")})],
-        [claim(), app(replicas=1, pod=mounted()), job(pod={**mounted(), **together(HOST)})], RUN, zones=1),
+    row(
+        "an index out of tries",
+        "KC209",
+        job(**INDEXED, backoffLimitPerIndex=0),
+        job(**INDEXED, backoffLimitPerIndex=1),
+        RUN,
+        KILLED,
+    ),
+    row(
+        "a policy that fails killed pods",
+        "KC209",
+        job(podFailurePolicy=fails_job(0)),
+        job(podFailurePolicy=fails_job(0, 137, 143)),
+        RUN,
+        KILLED,
+    ),
+    row(
+        "a disk on another node",
+        "KC209",
+        [claim(), app(replicas=1, pod=mounted()), job(pod={**mounted(), **apart("required")})],
+        [claim(), app(replicas=1, pod=mounted()), job(pod={**mounted(), **together(HOST)})],
+        RUN,
+        zones=1,
+    ),
     row("held by a finalizer", "KC203", app(pod={"metadata": {"finalizers": ["example.com/hold"]}}), app(), DRAIN),
-    machines("behind a broken pod", "KC204", app("StatefulSet", 1, serviceName="web"), {"steps": (BROKEN,)},
-             {"steps": (BROKEN, Step(do="delete", args={"target": "Pod/default/web-0"}, when=At(240.0)))}),
-    row("deleted without asking", "KC025", app("StatefulSet", 1, {"lifecycle": None}, {"terminationGracePeriodSeconds": 0}, serviceName="web"),
-        app("StatefulSet", 1, {"lifecycle": None}, serviceName="web"), step("network-partition", "node-of(StatefulSet/default/web)")),
-    row("asked about its own pods", "KC208", guarded(), guarded(namespaceSelector={"matchExpressions": [WITHOUT]}), LOST_GUARD),
-    row("a webhook that stays away", "KC208", [webhook("Fail"), app()], [webhook("Ignore"), app()], step("pod-kill", WEB), settings=TIMEOUT),
-    row("a webhook of one pod", "KC208", guarded(namespaceSelector={"matchExpressions": [WITHOUT]}),
-        guarded(2, namespaceSelector={"matchExpressions": [WITHOUT]}), LOST_GUARD, Step(do="rollout", args={"target": WEB}, when=At(60.0))),
-    row("data in its pod", "KC213", app(replicas=1, box={"image": "postgres:16"}), [claim(), app(replicas=1, box=DATA, pod=mounted())], DRAIN),
-    row("a cache", "KC213", app(replicas=1, box={"image": "redis:7"}),
-        [claim(), app(replicas=1, box={"image": "redis:7", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}, pod=mounted())], DRAIN),
-    row("members side by side", "KC214", [member(name, **together(HOST)) for name in "abc"], [member(name, **together(HOST), **spread(HOST)) for name in "abc"],
-        step("node-power-loss", "node-of(Deployment/default/a)"), settings={"workloads": {"default/a": {"quorum_with": ["default/b", "default/c"]}}}),
+    machines(
+        "behind a broken pod",
+        "KC204",
+        app("StatefulSet", 1, serviceName="web"),
+        {"steps": (BROKEN,)},
+        {"steps": (BROKEN, Step(do="delete", args={"target": "Pod/default/web-0"}, when=At(240.0)))},
+    ),
+    row(
+        "deleted without asking",
+        "KC025",
+        app("StatefulSet", 1, {"lifecycle": None}, {"terminationGracePeriodSeconds": 0}, serviceName="web"),
+        app("StatefulSet", 1, {"lifecycle": None}, serviceName="web"),
+        step("network-partition", "node-of(StatefulSet/default/web)"),
+    ),
+    row(
+        "asked about its own pods",
+        "KC208",
+        guarded(),
+        guarded(namespaceSelector={"matchExpressions": [WITHOUT]}),
+        LOST_GUARD,
+    ),
+    row(
+        "a webhook that stays away",
+        "KC208",
+        [webhook("Fail"), app()],
+        [webhook("Ignore"), app()],
+        step("pod-kill", WEB),
+        settings=TIMEOUT,
+    ),
+    row(
+        "a webhook of one pod",
+        "KC208",
+        guarded(namespaceSelector={"matchExpressions": [WITHOUT]}),
+        guarded(2, namespaceSelector={"matchExpressions": [WITHOUT]}),
+        LOST_GUARD,
+        Step(do="rollout", args={"target": WEB}, when=At(60.0)),
+    ),
+    row(
+        "data in its pod",
+        "KC213",
+        app(replicas=1, box={"image": "postgres:16"}),
+        [claim(), app(replicas=1, box=DATA, pod=mounted())],
+        DRAIN,
+    ),
+    row(
+        "a cache",
+        "KC213",
+        app(replicas=1, box={"image": "redis:7"}),
+        [
+            claim(),
+            app(
+                replicas=1,
+                box={"image": "redis:7", "volumeMounts": [{"name": "data", "mountPath": "/data"}]},
+                pod=mounted(),
+            ),
+        ],
+        DRAIN,
+    ),
+    row(
+        "members side by side",
+        "KC214",
+        [member(name, **together(HOST)) for name in "abc"],
+        [member(name, **together(HOST), **spread(HOST)) for name in "abc"],
+        step("node-power-loss", "node-of(Deployment/default/a)"),
+        settings={"workloads": {"default/a": {"quorum_with": ["default/b", "default/c"]}}},
+    ),
     row("a call without a right", "KC207", app(), [app(), *MAY_READ], settings=READS),
-    machines("no such account", "KC207", [ROBOT, *HIS_PODS], {"steps": (GONE,)}, {"steps": (GONE, BACK, ROLLED)}, settings=READS),
-    machines("an account made anew", "KC207", [ROBOT, *HIS_PODS], {"steps": (GONE, BACK)}, {"steps": (GONE, BACK, ROLLED)}, settings=READS),
-    row("asks for what is not there", "KC207", [app(), *MAY_READ], [app(), *MAY_READ, obj("ConfigMap", "more")],
-        settings={"workloads": {"default/web": {"calls": [{"verb": "get", "resource": "configmaps", "name": "more", "needed": True}]}}}),
-    row("waits for a dead node", "KC211", app("DaemonSet", None), app("DaemonSet", None, updateStrategy={"rollingUpdate": {"maxUnavailable": 2}}),
-        step("node-power-loss", "node-1"), Step(do="rollout", args={"target": "DaemonSet/default/web"}, when=At(20.0)), nodes=6),
-)  # fmt: skip
+    machines(
+        "no such account",
+        "KC207",
+        [ROBOT, *HIS_PODS],
+        {"steps": (GONE,)},
+        {"steps": (GONE, BACK, ROLLED)},
+        settings=READS,
+    ),
+    machines(
+        "an account made anew",
+        "KC207",
+        [ROBOT, *HIS_PODS],
+        {"steps": (GONE, BACK)},
+        {"steps": (GONE, BACK, ROLLED)},
+        settings=READS,
+    ),
+    row(
+        "asks for what is not there",
+        "KC207",
+        [app(), *MAY_READ],
+        [app(), *MAY_READ, obj("ConfigMap", "more")],
+        settings={
+            "workloads": {
+                "default/web": {"calls": [{"verb": "get", "resource": "configmaps", "name": "more", "needed": True}]}
+            }
+        },
+    ),
+    row(
+        "waits for a dead node",
+        "KC211",
+        app("DaemonSet", None),
+        app("DaemonSet", None, updateStrategy={"rollingUpdate": {"maxUnavailable": 2}}),
+        step("node-power-loss", "node-1"),
+        Step(do="rollout", args={"target": "DaemonSet/default/web"}, when=At(20.0)),
+        nodes=6,
+    ),
+)
 
 
 @pytest.mark.parametrize("row", ROWS, ids=[row.cause for row in ROWS])
@@ -355,8 +776,14 @@ def test_what_is_advised_ends_the_finding(row: Row) -> None:
     fixed = [part for part in _parts(REMEDIES[row.cause].advice) if part]
     told = [found for found in row.bad.found(row.rule) if all(part in found.advice for part in fixed)]
     assert told, (fixed, [(found.summary, found.advice) for found in row.bad.found(row.rule)])
-    after = [found for found in row.good.found(row.rule) if found.severity is not Severity.INFO or told[0].severity is Severity.INFO]
-    assert told[0].root not in [found.root for found in after if not _ended(told[0], found)], [found.summary for found in after]
+    after = [
+        found
+        for found in row.good.found(row.rule)
+        if found.severity is not Severity.INFO or told[0].severity is Severity.INFO
+    ]
+    assert told[0].root not in [found.root for found in after if not _ended(told[0], found)], [
+        found.summary for found in after
+    ]
 
 
 def _ended(before: Violation, after: Violation) -> bool:
@@ -377,14 +804,18 @@ def test_every_row_is_tried() -> None:
 
 def test_a_drain_of_the_only_node_that_pods_may_use() -> None:
     """More replicas do not help: the budget keeps the last one, which has nowhere to go."""
-    (found,) = Side((budget(minAvailable=1), app(pod={"nodeSelector": {HOST: "node-1"}})), (step("drain", "node-1"),)).found("KC203")
+    (found,) = Side(
+        (budget(minAvailable=1), app(pod={"nodeSelector": {HOST: "node-1"}})), (step("drain", "node-1"),)
+    ).found("KC203")
     assert "allows only one node: let it run elsewhere" in found.advice and "replicas" not in found.advice
 
 
 @pytest.mark.parametrize(("nodes", "severity"), [(2, Severity.INFO), (3, Severity.WARNING)])
 def test_whoever_drains_all_nodes_leaves_nowhere_to_go(nodes: int, severity: Severity) -> None:
     """That is no weakness of an application; two drains that never end while a node is left are one."""
-    found = Side((budget(maxUnavailable=1), app(replicas=nodes, pod=apart("required"))), DRAINS, nodes=nodes).found("KC203")
+    found = Side((budget(maxUnavailable=1), app(replicas=nodes, pod=apart("required"))), DRAINS, nodes=nodes).found(
+        "KC203"
+    )
     assert {one.severity for one in found} == {severity}
 
 

@@ -36,9 +36,17 @@ subjects: [{kind: ServiceAccount, name: default, namespace: default}]
 def call(state: str, **data: Any) -> Obj:
     """Return what a mark tells of a call of pod web-0."""
     base = {
-        "pod": "shop/web-0", "uid": "Pod-web-0", "call": 0, "account": "shop/robot", "verb": "list", "group": "", "resource": "pods",
-        "namespace": "shop", "name": "", "needed": False,
-    }  # fmt: skip
+        "pod": "shop/web-0",
+        "uid": "Pod-web-0",
+        "call": 0,
+        "account": "shop/robot",
+        "verb": "list",
+        "group": "",
+        "resource": "pods",
+        "namespace": "shop",
+        "name": "",
+        "needed": False,
+    }
     return {**base, "state": state, **data}
 
 
@@ -109,14 +117,22 @@ ASKED = Asked("update", "", "configmaps", "shop", "leader")
 def binding(kind: str = "Role", name: str = "r", space: str = "shop", account: str = "shop") -> Obj:
     """Return a RoleBinding of robot in a namespace."""
     subject = {"kind": "ServiceAccount", "name": "robot", "namespace": account}
-    return {**obj(RBAC, "RoleBinding", "b", space=space), "roleRef": {"kind": kind, "name": name}, "subjects": [subject]}
+    return {
+        **obj(RBAC, "RoleBinding", "b", space=space),
+        "roleRef": {"kind": kind, "name": name},
+        "subjects": [subject],
+    }
 
 
 @pytest.mark.parametrize(
     ("rule", "bound", "says"),
     [
         (None, None, "no role is bound to it"),
-        ({}, binding(account="prod"), "RoleBinding shop/b binds the service account robot of namespace prod, not of shop"),
+        (
+            {},
+            binding(account="prod"),
+            "RoleBinding shop/b binds the service account robot of namespace prod, not of shop",
+        ),
         (None, binding(name="gone"), "RoleBinding shop/b names Role gone, which does not exist"),
         ({"verbs": ["get"]}, binding(), "Role shop/r allows get of configmaps, not update"),
         ({"apiGroups": ["apps"]}, binding(), 'Role shop/r names configmaps in the group apps, they are in ""'),
@@ -124,7 +140,7 @@ def binding(kind: str = "Role", name: str = "r", space: str = "shop", account: s
         ({"resources": ["pods"]}, binding(), "none of its roles names configmaps (Role r)"),
         ({}, binding(space="kube-system"), "RoleBinding kube-system/b allows it in namespace kube-system only"),
     ],
-)  # fmt: skip
+)
 def test_the_cause(rule: Obj | None, bound: Obj | None, says: str) -> None:
     """What is nearest to allowing it."""
     view = View()
@@ -141,7 +157,12 @@ def test_the_cause(rule: Obj | None, bound: Obj | None, says: str) -> None:
 
 def test_the_smallest_rules() -> None:
     """Verbs of one object are one rule; a creation can't be narrowed by name; the cluster's are apart."""
-    calls = [ASKED, ASKED._replace(verb="get"), ASKED._replace(verb="create"), Asked("list", "apps", "deployments", "", "")]
+    calls = [
+        ASKED,
+        ASKED._replace(verb="get"),
+        ASKED._replace(verb="create"),
+        Asked("list", "apps", "deployments", "", ""),
+    ]
     assert rules_for(calls) == (
         'a Role in namespace shop with {apiGroups: [""], resources: [configmaps], resourceNames: [leader], verbs: [update, get]}'
         ' and {apiGroups: [""], resources: [configmaps], verbs: [create]};'

@@ -115,7 +115,9 @@ def removed_before_its_finalizer(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 @CASES.bug("KC006", "finalizers")
 def a_namespace_removed_before_it_is_empty(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Namespaces keep their finalizer in spec; the namespace controller takes it out when all is gone."""
-    shop = deleted(obj("v1", "Namespace", "shop", {"finalizers": ["kubernetes"]}, {"phase": "Terminating"}, space=""), 90, 0)
+    shop = deleted(
+        obj("v1", "Namespace", "shop", {"finalizers": ["kubernetes"]}, {"phase": "Terminating"}, space=""), 90, 0
+    )
     history = History(shop)
     history.remove(shop if bad else put(shop, [], "spec", "finalizers"), by="namespace-controller")
     return history.end()

@@ -18,9 +18,15 @@ Count = tuple[float, int, int]
 
 
 def _members(
-    *counts: Count, faults: tuple[str, ...] = ("node-power-loss",), workload: str = WEB, owner: Obj | None = None, replicas: int = 3,
-    heal_s: float = 60.0, facts: Obj | None = None, **settings: Any,
-) -> Found:  # fmt: skip
+    *counts: Count,
+    faults: tuple[str, ...] = ("node-power-loss",),
+    workload: str = WEB,
+    owner: Obj | None = None,
+    replicas: int = 3,
+    heal_s: float = 60.0,
+    facts: Obj | None = None,
+    **settings: Any,
+) -> Found:
     """Tell of one workload under faults; all its pods serve when chaos begins."""
     made = owner or (stateful_set(replicas=replicas) if workload == DB else deployment(replicas=replicas))
     told = {"workloads": {workload.partition("/")[2]: settings}}
@@ -30,7 +36,9 @@ def _members(
     begun = history.t
     for index, name in enumerate(faults):
         planned = name in ("drain", "rollout", "scale-down")
-        history.mark("fault", step=index, name=name, action="injected", args={"target": f"node-{index}"}, planned=planned)
+        history.mark(
+            "fault", step=index, name=name, action="injected", args={"target": f"node-{index}"}, planned=planned
+        )
     healed = False
     for at, serving, ready in counts:
         if at >= heal_s and not healed:
@@ -113,29 +121,47 @@ def the_only_member_stays_away_until_healing(bad: bool, patch: pytest.MonkeyPatc
 @CASES.bug("KC202", "one pod", Severity.WARNING)
 def the_only_member_comes_back_by_itself(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Nobody has to act: one more pod is what it lacks."""
-    return _members((10.0, 0, 0), (30.0, 1, 1), replicas=1, workload=DB, faults=("out-of-service",), outage_s=0.0 if bad else 30.0)
+    return _members(
+        (10.0, 0, 0), (30.0, 1, 1), replicas=1, workload=DB, faults=("out-of-service",), outage_s=0.0 if bad else 30.0
+    )
 
 
 @CASES.bug("KC202", "one pod", Severity.WARNING)
 def the_only_member_crashes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _members((10.0, 0, 0), (15.0, 1, 1), replicas=1, workload=DB, faults=("pod-kill",), outage_s=0.0 if bad else 30.0)
+    return _members(
+        (10.0, 0, 0), (15.0, 1, 1), replicas=1, workload=DB, faults=("pod-kill",), outage_s=0.0 if bad else 30.0
+    )
 
 
 @CASES.bug("KC202", "one pod", Severity.WARNING)
 def the_only_member_has_no_image(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """No node is down: that nothing replaces its pods there is beside the point."""
-    return _members((10.0, 0, 0), (70.0, 1, 1), replicas=1, workload=DB, faults=("image-pull-failure",), outage_s=0.0 if bad else 60.0)
+    return _members(
+        (10.0, 0, 0),
+        (70.0, 1, 1),
+        replicas=1,
+        workload=DB,
+        faults=("image-pull-failure",),
+        outage_s=0.0 if bad else 60.0,
+    )
 
 
 @CASES.bug("KC202", "a rollout takes all pods", Severity.WARNING)
 def a_rollout_takes_the_only_pod_first(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     owner = deployment(replicas=1, spec={"strategy": {"type": "Recreate"}})
-    return _members((10.0, 0, 0), (20.0, 1, 1), replicas=1, owner=owner, faults=("rollout",), outage_s=0.0 if bad else 30.0)
+    return _members(
+        (10.0, 0, 0), (20.0, 1, 1), replicas=1, owner=owner, faults=("rollout",), outage_s=0.0 if bad else 30.0
+    )
 
 
 @pytest.mark.parametrize(
     ("fault", "back_s", "held"),
-    [("node-power-loss", 60.0, True), ("node-power-loss", 50.0, False), ("slow-start", 60.5, False), ("slow-start", 65.0, True)],
+    [
+        ("node-power-loss", 60.0, True),
+        ("node-power-loss", 50.0, False),
+        ("slow-start", 60.5, False),
+        ("slow-start", 65.0, True),
+    ],
 )
 def test_until_when(fault: str, back_s: float, held: bool) -> None:
     """What ends with the healing has no end of its own; but a slow start that happens to end then has."""
@@ -215,9 +241,15 @@ def all_pods_on_one_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 def _traffic(
-    lost: float = 0.2, seconds: float = 10.0, planned: bool = True, replicas: int = 3, faults: int = 1, phase: str = "chaos",
-    behind: int = 3, up: int = 3,
-) -> Found:  # fmt: skip
+    lost: float = 0.2,
+    seconds: float = 10.0,
+    planned: bool = True,
+    replicas: int = 3,
+    faults: int = 1,
+    phase: str = "chaos",
+    behind: int = 3,
+    up: int = 3,
+) -> Found:
     settings = {"backing": {"shop/web": (WEB,)}, "pods_behind": {"shop/web": behind}, "rates": {"shop/web": 5.0}}
     history = History(deployment(replicas=replicas), settings=settings, facts={"ready_before": {WEB: up}})
     history.mark("phase", name="chaos")
@@ -226,7 +258,14 @@ def _traffic(
     history.mark("phase", name=phase)
     begun = history.t
     history.wait(seconds)
-    history.mark("traffic", service="shop/web", start=begun, end=history.t, lost={"refused": lost} if lost else {}, ready=replicas)
+    history.mark(
+        "traffic",
+        service="shop/web",
+        start=begun,
+        end=history.t,
+        lost={"refused": lost} if lost else {},
+        ready=replicas,
+    )
     return about(history.end(), "KC205")
 
 

@@ -204,7 +204,9 @@ def a_namespace_never_goes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 @CASES.bug("KC044", "quota")
 def more_pods_than_the_quota_whatever_its_status(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Pods that have ended don't count."""
-    limits = obj("v1", "ResourceQuota", "small", {"hard": {"pods": "1"}}, {"hard": {"pods": "1"}, "used": {"pods": "0"}})
+    limits = obj(
+        "v1", "ResourceQuota", "small", {"hard": {"pods": "1"}}, {"hard": {"pods": "1"}, "used": {"pods": "0"}}
+    )
     history = History(limits, pod("web-0", "node-1", status={"phase": "Running" if bad else "Succeeded"}))
     history.put(pod("web-1"))
     return about(history.end(), "KC044")

@@ -54,7 +54,14 @@ def nobody_is_to_repair_what_users_write(bad: bool, patch: pytest.MonkeyPatch) -
     history = History(deployment(replicas=3))
     owner = "its controller" if bad else ""
     history.mark(
-        "corruption", state="begun", fault="corrupt-replicas", target="Deployment/shop/web", repairs=owner, before=3, after=2, **FIELD
+        "corruption",
+        state="begun",
+        fault="corrupt-replicas",
+        target="Deployment/shop/web",
+        repairs=owner,
+        before=3,
+        after=2,
+        **FIELD,
     )
     history.wait(60.0)
     history.mark("corruption", state="restored", target="Deployment/shop/web", repairs=owner, **FIELD)

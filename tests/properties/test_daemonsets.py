@@ -37,7 +37,9 @@ def two_daemons_on_one_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 # -- updates -----------------------------------------------------------------------------------------------------------
 
 
-def _update(down: int, most: int = 1, ill: bool = False, of: str = "new", up_s: float = 0.0, silent: bool = False) -> Found:
+def _update(
+    down: int, most: int = 1, ill: bool = False, of: str = "new", up_s: float = 0.0, silent: bool = False
+) -> Found:
     """Take the daemon of node-1 away for an update while ``down`` others have long been not ready.
 
     ``ill``: it has just become so itself; ``of``: the revision of those that are down; ``up_s``: it was down itself until so long ago;
@@ -46,11 +48,15 @@ def _update(down: int, most: int = 1, ill: bool = False, of: str = "new", up_s: 
     spec = {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": most}}}
     daemon = obj("apps/v1", "DaemonSet", "agent", spec, {"desiredNumberScheduled": 4, "currentNumberScheduled": 4})
     owned = {"ownerReferences": [owner_reference(daemon)]}
-    new = {**obj("apps/v1", "ControllerRevision", "agent-new", labels={"controller-revision-hash": "new"}, **owned), "revision": 2}
+    new = {
+        **obj("apps/v1", "ControllerRevision", "agent-new", labels={"controller-revision-hash": "new"}, **owned),
+        "revision": 2,
+    }
     old = {"controller-revision-hash": "old"}
     others = {"controller-revision-hash": of}
     pods = [
-        pod(f"agent-{i}", f"node-{i}", i > down + 1 or i == 1, daemon, labels=others if 1 < i <= down + 1 else old) for i in range(1, 5)
+        pod(f"agent-{i}", f"node-{i}", i > down + 1 or i == 1, daemon, labels=others if 1 < i <= down + 1 else old)
+        for i in range(1, 5)
     ]
     nodes = [node(f"node-{i}") for i in range(1, 5)]
     if silent:
@@ -62,7 +68,10 @@ def _update(down: int, most: int = 1, ill: bool = False, of: str = "new", up_s: 
         first = history.put(first, by="kubelet")
         history.wait(up_s)
     if ill:
-        first = history.put(put(first, [condition("Ready", False, since_s=history.t - 1.0)], "status", "conditions"), by="node-controller")
+        first = history.put(
+            put(first, [condition("Ready", False, since_s=history.t - 1.0)], "status", "conditions"),
+            by="node-controller",
+        )
     history.put(deleted(first, history.t), by="daemon-set-controller")
     return about(history.end(), "KC131")
 
@@ -104,9 +113,14 @@ def nodes_where_none_is_made_do_not_count(bad: bool, patch: pytest.MonkeyPatch) 
 @CASES.bug("KC131", "daemon tolerations")
 def a_daemon_that_leaves_with_its_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     daemon = obj("apps/v1", "DaemonSet", "agent", {}, {})
-    known = [{"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": effect} for key, effect in TOLERATED.items()]
+    known = [
+        {"key": f"node.kubernetes.io/{key}", "operator": "Exists", "effect": effect}
+        for key, effect in TOLERATED.items()
+    ]
     history = History(daemon, node())
-    history.put(pod("agent-1", owner=daemon, spec={"tolerations": known[1:] if bad else known}), by="daemon-set-controller")
+    history.put(
+        pod("agent-1", owner=daemon, spec={"tolerations": known[1:] if bad else known}), by="daemon-set-controller"
+    )
     return about(history.end(), "KC131")
 
 

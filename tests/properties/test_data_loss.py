@@ -46,7 +46,9 @@ def a_database_crashes_without_a_volume(bad: bool, patch: pytest.MonkeyPatch) ->
     history = History(*objects)
     history.mark("phase", name="chaos")
     meta = objects[-1]["metadata"]
-    history.mark("container", pod=f"shop/{meta['name']}", uid=meta["uid"], node="node-1", container="db", event="started")
+    history.mark(
+        "container", pod=f"shop/{meta['name']}", uid=meta["uid"], node="node-1", container="db", event="started"
+    )
     return about(history.end(), "KC213")
 
 
@@ -94,7 +96,11 @@ def test_each_way_to_lose_a_pod_loses_the_data(fault: str) -> None:
     (found,) = _told(_text("mongo:7"), (fault, target))
     assert found.severity is Severity.WARNING
     assert "loses all its data" in found.summary and "/data/db is on no volume" in found.summary
-    assert "PersistentVolumeClaim db-data" in found.advice and "at /data/db in container db" in found.advice and "Recreate" in found.advice
+    assert (
+        "PersistentVolumeClaim db-data" in found.advice
+        and "at /data/db in container db" in found.advice
+        and "Recreate" in found.advice
+    )
 
 
 def test_a_replicated_store_copies_its_data_back_unless_all_go() -> None:
@@ -110,5 +116,8 @@ def test_a_replicated_store_copies_its_data_back_unless_all_go() -> None:
 def test_many_databases_without_volumes_are_one_finding() -> None:
     """An application for demonstrations is told so once."""
     names = ["users", "carts", "orders", "stock"]
-    found = _told("".join(_text("mysql:8", name=name) for name in names), *(("rollout", f"Deployment/default/{name}") for name in names))
+    found = _told(
+        "".join(_text("mysql:8", name=name) for name in names),
+        *(("rollout", f"Deployment/default/{name}") for name in names),
+    )
     assert {one.root for one in found} == {"data of many"} and len(found) == len(names)

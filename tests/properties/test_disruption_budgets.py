@@ -14,11 +14,16 @@ CASES = Cases()
 BUDGET = (SITUATIONS / "budget-blocks-drain.yaml").read_text(encoding="utf-8")
 
 
-def _budget(allowed: int = 0, healthy: int = 2, desired: int = 2, disrupted: tuple[str, ...] = (), policy: str = "") -> Obj:
+def _budget(
+    allowed: int = 0, healthy: int = 2, desired: int = 2, disrupted: tuple[str, ...] = (), policy: str = ""
+) -> Obj:
     status = {
-        "disruptionsAllowed": allowed, "currentHealthy": healthy, "desiredHealthy": desired, "expectedPods": 2,
+        "disruptionsAllowed": allowed,
+        "currentHealthy": healthy,
+        "desiredHealthy": desired,
+        "expectedPods": 2,
         "disruptedPods": dict.fromkeys(disrupted, "2026-01-01T00:01:40Z"),
-    }  # fmt: skip
+    }
     spec = {"selector": {"matchLabels": {"app": "web"}}, **({"unhealthyPodEvictionPolicy": policy} if policy else {})}
     return obj("policy/v1", "PodDisruptionBudget", "web", spec, status)
 
@@ -121,7 +126,10 @@ def evictions_ignore_budgets(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 def _recounted(healthy: int, allowed: int, since_s: float = 0.0) -> Found:
     """Let the controller count two pods of which one has not been ready since then."""
-    pods = [pod("web-0", "node-1", True, labels={"app": "web"}), pod("web-1", "node-1", False, since_s=since_s, labels={"app": "web"})]
+    pods = [
+        pod("web-0", "node-1", True, labels={"app": "web"}),
+        pod("web-1", "node-1", False, since_s=since_s, labels={"app": "web"}),
+    ]
     history = History(_budget(), *pods)
     history.put(_budget(allowed=allowed, healthy=healthy, desired=1), by="disruption-controller")
     return about(history.end(), "KC137")

@@ -35,7 +35,9 @@ def _slow_starter(bad: bool, probe: dict[str, object]) -> Found:
     slow = pod("web-1-a", "node-1", False, owner, spec=spec, status=status)
     history = History(owner, slow, node("node-1"), facts={"ready_before": {"ReplicaSet/shop/web-1": 1}})
     history.mark("phase", name="chaos")
-    history.mark("fault", step=0, name="slow-start", action="injected", args={"target": "ReplicaSet/shop/web-1"}, planned=False)
+    history.mark(
+        "fault", step=0, name="slow-start", action="injected", args={"target": "ReplicaSet/shop/web-1"}, planned=False
+    )
     history.mark("phase", name="heal")
     return [(prop, violation) for prop, violation in history.end() if prop.id == "KC210"]
 
@@ -50,7 +52,9 @@ def an_update_that_waits_for_a_dead_node(bad: bool, patch: pytest.MonkeyPatch) -
     history = History(agent, dead, node("node-2"), node("node-3"), *pods)
     history.mark("phase", name="chaos")
     history.mark("fault", step=0, name="node-power-loss", action="injected", args={"target": "node-1"}, planned=False)
-    history.mark("fault", step=1, name="rollout", action="injected", args={"target": "DaemonSet/shop/agent"}, planned=True)
+    history.mark(
+        "fault", step=1, name="rollout", action="injected", args={"target": "DaemonSet/shop/agent"}, planned=True
+    )
     history.mark("phase", name="heal")
     return [(prop, violation) for prop, violation in history.end() if prop.id == "KC211"]
 
@@ -85,10 +89,13 @@ LONG = "startupProbe: {tcpSocket: {port: 80}, periodSeconds: 10, failureThreshol
 @pytest.mark.parametrize(
     ("kind", "replicas", "more"),
     [
-        ("Deployment", 3, ""), ("Deployment", 1, ""), ("StatefulSet", 3, ""), ("StatefulSet", 1, ""),
+        ("Deployment", 3, ""),
+        ("Deployment", 1, ""),
+        ("StatefulSet", 3, ""),
+        ("StatefulSet", 1, ""),
         ("Deployment", 3, "\n  strategy: {type: Recreate}"),
     ],
-)  # fmt: skip
+)
 def test_a_liveness_probe_that_kills_slow_starters_is_one_finding(kind: str, replicas: int, more: str) -> None:
     """Whatever it costs the workload, the probe is the cause; with a startupProbe as advised nothing is killed."""
     found = _slow(kind, replicas, READY, more)

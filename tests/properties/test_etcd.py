@@ -358,7 +358,10 @@ def a_member_does_not_come_back(story: Story) -> None:
 
 @bug("KC410", "no-answer")
 def nobody_comes_back(story: Story) -> None:
-    story.more += [(1.95, "member", {"member": "m3", "event": "killed"}), (1.96, "status", {"member": "m3", "error": "connection refused"})]
+    story.more += [
+        (1.95, "member", {"member": "m3", "event": "killed"}),
+        (1.96, "status", {"member": "m3", "error": "connection refused"}),
+    ]
     story.finals = {member: {"reachable": False} for member in MEMBERS}
 
 
@@ -401,4 +404,7 @@ def test_witnesses_are_shown(case: Case, monkeypatch: pytest.MonkeyPatch) -> Non
             continue  # a sentence of its own, beside the finding that proves it
         assert 2 <= len(set(violation.figures["witness"])) == len(violation.figures["witness"]) <= 4, violation
         assert ALONE not in violation.summary
-        assert all(any(name in words for name in ("process", *MEMBERS, "watcher", "history")) for words in violation.figures["witness"]), violation
+        assert all(
+            any(name in words for name in ("process", *MEMBERS, "watcher", "history"))
+            for words in violation.figures["witness"]
+        ), violation

@@ -16,7 +16,10 @@ def test_a_restart_may_set_a_member_back() -> None:
     story = Story()
     story.change("late", revision=5)
     story.change("late", seen=(Seen(K9, "d", 5, 2, 3),))
-    story.more += [(1.71, "member", {"member": "m3", "event": "killed"}), (1.72, "member", {"member": "m3", "event": "restarted"})]
+    story.more += [
+        (1.71, "member", {"member": "m3", "event": "killed"}),
+        (1.72, "member", {"member": "m3", "event": "restarted"}),
+    ]
     assert story.judged("KC408") == []
 
 
@@ -62,7 +65,10 @@ def two_statuses_come_in_another_order_than_they_were_asked_for(story: Story) ->
 def a_restart_sets_a_member_back(story: Story) -> None:
     """To what was last committed to its disk; its term is that of what it has applied."""
     story.status(1.7, "m2", 6, 3)
-    story.more += [(1.71, "member", {"member": "m2", "event": "killed"}), (1.75, "member", {"member": "m2", "event": "restarted"})]
+    story.more += [
+        (1.71, "member", {"member": "m2", "event": "killed"}),
+        (1.75, "member", {"member": "m2", "event": "restarted"}),
+    ]
     story.status(1.78, "m2", 4, 0, leader="")
     story.status(1.9, "m2", 6, 3)
 
@@ -76,7 +82,9 @@ def a_new_leader_is_named_beside_the_old_term(story: Story) -> None:
 
 def one_of_two_calls_without_an_answer_was_called_in_time(story: Story) -> None:
     _applied_7(story)
-    story.operations["again"] = Operation(10, "m2", "put", 1.95, 1.99, Outcome.UNKNOWN, writes=((K7, "e"),), error="timeout")
+    story.operations["again"] = Operation(
+        10, "m2", "put", 1.95, 1.99, Outcome.UNKNOWN, writes=((K7, "e"),), error="timeout"
+    )
     story.watch[9] = (1.9, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
     story.change("late", revision=7, reads=(K7,), seen=(Seen(K7, "e", 7, 4, 2),))
 
@@ -89,10 +97,16 @@ def a_run_has_no_final_reads(story: Story) -> None:
 
 
 HEALTHY = (
-    a_write_surfaces_while_a_read_is_under_way, a_write_surfaces_after_the_histories_were_read, a_member_lags_behind_what_others_tell,
-    a_watcher_is_told_right_before_its_members_store_moves, two_statuses_come_in_another_order_than_they_were_asked_for, a_restart_sets_a_member_back,
-    a_new_leader_is_named_beside_the_old_term, one_of_two_calls_without_an_answer_was_called_in_time, a_run_has_no_final_reads,
-)  # fmt: skip
+    a_write_surfaces_while_a_read_is_under_way,
+    a_write_surfaces_after_the_histories_were_read,
+    a_member_lags_behind_what_others_tell,
+    a_watcher_is_told_right_before_its_members_store_moves,
+    two_statuses_come_in_another_order_than_they_were_asked_for,
+    a_restart_sets_a_member_back,
+    a_new_leader_is_named_beside_the_old_term,
+    one_of_two_calls_without_an_answer_was_called_in_time,
+    a_run_has_no_final_reads,
+)
 
 
 @pytest.mark.parametrize("change", HEALTHY)
@@ -108,5 +122,7 @@ def test_a_run_that_does_not_say_when_a_status_was_asked_for_is_judged_up_to_its
     for t, found in ((1.9, ["member-went-back"]), (2.4, [])):
         story = Story()
         for after, revision in ((0.0, 6), (0.01, 5)):
-            story.more.append((t + after, "status", {"member": "m2", "revision": revision, "raft_term": 2, "leader": "m1"}))
+            story.more.append(
+                (t + after, "status", {"member": "m2", "revision": revision, "raft_term": 2, "leader": "m1"})
+            )
         assert [violation.root for _, violation in story.judged("KC408")] == found

@@ -82,7 +82,9 @@ def test_what_a_member_would_not_tell_leaves_it_undecided(ident: str, what: str)
 
 def test_a_watcher_of_one_key_is_not_told_of_keys_that_begin_alike() -> None:
     story = Story()
-    story.watch.append((0.9, "watch", {"watcher": "one", "member": "m1", "prefix": "k", "from_revision": 1, "single": True}))
+    story.watch.append(
+        (0.9, "watch", {"watcher": "one", "member": "m1", "prefix": "k", "from_revision": 1, "single": True})
+    )
     story.watch.append((1.9, "progress", {"watcher": "one", "revision": 6}))
     assert story.judged(*ETCD) == []
 
@@ -91,7 +93,9 @@ def _ambiguous() -> Run:
     """Many unanswered writes of which none explains what was read: only all possibilities show that."""
     entries = []
     for number in range(12):
-        one = Operation(number, "m1", "put", 1.0, 2.0, Outcome.UNKNOWN, writes=((f"k{number % 4}", f"v{number}"),), error="timeout")
+        one = Operation(
+            number, "m1", "put", 1.0, 2.0, Outcome.UNKNOWN, writes=((f"k{number % 4}", f"v{number}"),), error="timeout"
+        )
         entries.append(Mark(2.0, "op", mark_data(one)))
     for number in range(4):
         seen = Seen(f"k{number}", f"v{number + 4}", 6 + number, 3, 2 + number)
@@ -102,11 +106,13 @@ def _ambiguous() -> Run:
 @pytest.mark.parametrize(
     ("what", "data", "match"),
     [
-        ("op", {"process": 1}, "`op` entry at 1.0 s"), ("op", {"nonsense": 1}, "has no `nonsense`"), ("watched", {"watcher": "w"}, "no `events`"),
+        ("op", {"process": 1}, "`op` entry at 1.0 s"),
+        ("op", {"nonsense": 1}, "has no `nonsense`"),
+        ("watched", {"watcher": "w"}, "no `events`"),
         ("watched", {"watcher": "w", "revision": 2, "events": []}, "before it had asked"),
         ("log", {"member": "m1", "from_revision": 1, "revision": "x", "events": []}, "no revision"),
     ],
-)  # fmt: skip
+)
 def test_a_run_that_was_edited_is_refused(what: str, data: dict[str, Any], match: str) -> None:
     """In one sentence that names the entry."""
     with pytest.raises(InvalidScenario, match=match):

@@ -34,7 +34,9 @@ def worker(name: str, owner: Obj, index: int | None = None, **status: Any) -> Ob
 @CASES.bug("KC032", "parallelism")
 def one_pod_too_many(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     owner = job()
-    history = History(owner, worker("work-0", owner), *([worker("work-1", owner)] if bad else []), worker("work-2", owner, **DONE))
+    history = History(
+        owner, worker("work-0", owner), *([worker("work-1", owner)] if bad else []), worker("work-2", owner, **DONE)
+    )
     history.put(worker("work-3", owner), by=BY)
     return about(history.end(), "KC032")
 
@@ -83,7 +85,9 @@ def given_up_too_early(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Through the engine: the first failure is taken for the last."""
     if bad:
         real = job_decide.verdict
-        patch.setattr(jobs, "verdict", lambda job, pods, failed, now_s: real(job, pods, failed + 9 if failed else 0, now_s))
+        patch.setattr(
+            jobs, "verdict", lambda job, pods, failed, now_s: real(job, pods, failed + 9 if failed else 0, now_s)
+        )
     steps = (step("run-job", "Job/default/migrate"), step("pod-kill", "Job/default/migrate"))
     late = steps[1].__class__(do="pod-kill", args=steps[1].args, when=steps[0].when.__class__(3.0))
     return about(one(system_of(JOB), steps[0], late).violations, "KC033")
@@ -116,7 +120,9 @@ def on_an_old_view_it_may_overlap(bad: bool, patch: pytest.MonkeyPatch) -> Found
     """The controller does not know of the run before."""
     history = History(obj("batch/v1", "CronJob", "nightly", {"concurrencyPolicy": "Forbid"}), run_of("nightly-1", 1))
     if not bad:
-        history.mark("fault", step=0, name="stale-apiserver", action="injected", args={"target": "master-0"}, planned=False)
+        history.mark(
+            "fault", step=0, name="stale-apiserver", action="injected", args={"target": "master-0"}, planned=False
+        )
     history.put(run_of("nightly-2", 2), by="cronjob-controller")
     return about(history.end(), "KC034")
 
@@ -134,7 +140,10 @@ def a_run_that_fails_without_a_fault(bad: bool, patch: pytest.MonkeyPatch) -> Fo
     history = History()
     history.put(run_of("nightly-1", 1))
     kind = "Failed" if bad else "Complete"
-    history.put(run_of("nightly-1", 1, {"conditions": [condition(kind, True, reason="DeadlineExceeded", message="too slow")]}), by=BY)
+    history.put(
+        run_of("nightly-1", 1, {"conditions": [condition(kind, True, reason="DeadlineExceeded", message="too slow")]}),
+        by=BY,
+    )
     return about(history.end(), "KC209")
 
 
@@ -157,7 +166,9 @@ def test_a_pod_made_on_an_older_view_of_an_ended_job_stays_uncounted() -> None:
     over = {**condition("Complete", True), "lastTransitionTime": "2026-01-01T00:05:13Z"}
     job = obj("batch/v1", "Job", "work", {"parallelism": 1, "completions": 1}, {"succeeded": 1, "conditions": [over]})
     late = {"finalizers": ["batch.kubernetes.io/job-tracking"], "creationTimestamp": "2026-01-01T00:05:14Z"}
-    assert not about(History(job, pod("work-2", "node-1", owner=job, status={"phase": "Succeeded"}, **late)).end(), "KC032")
+    assert not about(
+        History(job, pod("work-2", "node-1", owner=job, status={"phase": "Succeeded"}, **late)).end(), "KC032"
+    )
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)

@@ -13,7 +13,13 @@ CASES = Cases()
 
 def _service(name: str = "web", ip: str = "10.96.0.1", node_port: int = 0, policy: str = "Cluster") -> Obj:
     port: Obj = {"port": 80, "protocol": "TCP", **({"nodePort": node_port} if node_port else {})}
-    return obj("v1", "Service", name, {"clusterIP": ip, "clusterIPs": [ip], "ports": [port], "externalTrafficPolicy": policy}, {})
+    return obj(
+        "v1",
+        "Service",
+        name,
+        {"clusterIP": ip, "clusterIPs": [ip], "ports": [port], "externalTrafficPolicy": policy},
+        {},
+    )
 
 
 # -- 48: traffic to pods that are not ready ----------------------------------------------------------------------------
@@ -94,12 +100,21 @@ def a_node_port_used_again_before_it_is_free(bad: bool, patch: pytest.MonkeyPatc
     return about(history.end(), "KC049")
 
 
-def _node_port(local: bool = True, nodes: tuple[str, ...] = ("node-1",), sources: tuple[str, ...] = ("192.168.255.1",)) -> Found:
+def _node_port(
+    local: bool = True, nodes: tuple[str, ...] = ("node-1",), sources: tuple[str, ...] = ("192.168.255.1",)
+) -> Found:
     history = History(_service(node_port=30000))
     history.mark(
-        "packet", path="node port", service="shop/web", node="node-1", local=local, by=["shop/web-0"], nodes=list(nodes),
-        sources=list(sources), address="192.168.255.1",
-    )  # fmt: skip
+        "packet",
+        path="node port",
+        service="shop/web",
+        node="node-1",
+        local=local,
+        by=["shop/web-0"],
+        nodes=list(nodes),
+        sources=list(sources),
+        address="192.168.255.1",
+    )
     return about(history.end(), "KC049")
 
 
@@ -124,9 +139,17 @@ def external_local_hides_the_client(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 def _packet(verdict: str = "answered", source: str = "10.244.0.2") -> Found:
     history = History()
     history.mark(
-        "packet", path="pod", client="shop/a", address="10.244.0.2", node="node-1", to="10.244.1.2", target="node-2", verdict=verdict,
-        source=source, reason="" if verdict == "answered" else "no FDB entry",
-    )  # fmt: skip
+        "packet",
+        path="pod",
+        client="shop/a",
+        address="10.244.0.2",
+        node="node-1",
+        to="10.244.1.2",
+        target="node-2",
+        verdict=verdict,
+        source=source,
+        reason="" if verdict == "answered" else "no FDB entry",
+    )
     return about(history.end(), "KC050")
 
 
@@ -223,13 +246,23 @@ def _asked(spec: Obj, forbidden: bool, app: str = "web", port: int = 80) -> Foun
     history = History(server, client, _policy(spec))
     verdict = "timeout" if forbidden else "answered"
     history.mark(
-        "packet", path="policy", client="shop/web-0", to="shop/db-0", protocol="TCP", port=port, forbidden=forbidden, verdict=verdict
+        "packet",
+        path="policy",
+        client="shop/web-0",
+        to="shop/db-0",
+        protocol="TCP",
+        port=port,
+        forbidden=forbidden,
+        verdict=verdict,
     )
     return about(history.end(), "KC054")
 
 
 DENY: Obj = {"podSelector": {"matchLabels": {"app": "db"}}, "policyTypes": ["Ingress"]}
-WEB: Obj = {**DENY, "ingress": [{"from": [{"podSelector": {"matchLabels": {"app": "web"}}}], "ports": [{"port": 80, "endPort": 90}]}]}
+WEB: Obj = {
+    **DENY,
+    "ingress": [{"from": [{"podSelector": {"matchLabels": {"app": "web"}}}], "ports": [{"port": 80, "endPort": 90}]}],
+}
 
 
 @CASES.bug("KC054", "let through")

@@ -68,7 +68,9 @@ def nobody_notices_until_it_is_back(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 
 
 UNREACHABLE = {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}
-STAYS = {"tolerations": [{"key": UNREACHABLE["key"], "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}]}
+STAYS = {
+    "tolerations": [{"key": UNREACHABLE["key"], "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}]
+}
 BY = "node-controller"
 
 

@@ -47,7 +47,11 @@ def found(text: str, ident: str, nodes: int = 3, **assumed: Any) -> list[Violati
             "the liveness probe gives up after 10 s, the container needs 90 s to start (assumed): add a startupProbe",
             "add a startupProbe",
         ),
-        (STARTUP, "the startup probe gives up after 15 s, the container needs 90 s to start (assumed)", "failureThreshold * periodSeconds"),
+        (
+            STARTUP,
+            "the startup probe gives up after 15 s, the container needs 90 s to start (assumed)",
+            "failureThreshold * periodSeconds",
+        ),
     ],
 )
 def test_a_probe_that_gives_up_before_the_container_is_up(probe: str, words: str, advice: str) -> None:
@@ -76,7 +80,10 @@ def test_pods_of_higher_priority_have_the_room() -> None:
     """Named with their priority; no word of it if all are equal, or if it would not fit either."""
     big = app("big", 6, "4", more="priorityClassName: high")
     text = next(iter(found(CLASS + big + "---" + app("small", 2), "KC201"))).summary
-    assert "Insufficient cpu" in text and "higher priority have the room: Deployment default/big (100000); its own priority is 0" in text
+    assert (
+        "Insufficient cpu" in text
+        and "higher priority have the room: Deployment default/big (100000); its own priority is 0" in text
+    )
     equal = found(CLASS + app("big", 6, "4") + "---" + app("small", 8), "KC201")
     assert equal and not any("priority" in one.summary.replace("No preemption", "") for one in equal)
     huge = found(CLASS + app("big", 2, "1", more="priorityClassName: high") + "---" + app("huge", 1, "100"), "KC201")

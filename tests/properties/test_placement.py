@@ -97,7 +97,12 @@ TAINT = {"key": "example.com/gpu", "value": "yes", "effect": "NoSchedule"}
 
 @CASES.bug("KC038", "taint")
 def bound_against_a_taint(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    tolerated = {"tolerations": [{"key": "example.com/gpu", "value": "no" if bad else "yes"}, {"key": "example.com/other", "value": "yes"}]}
+    tolerated = {
+        "tolerations": [
+            {"key": "example.com/gpu", "value": "no" if bad else "yes"},
+            {"key": "example.com/other", "value": "yes"},
+        ]
+    }
     return _bound({**_asks("1"), **tolerated}, on=node(taints=[TAINT]))
 
 
@@ -134,7 +139,9 @@ def the_scheduler_does_not_count(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 def _settled(spec: Obj, *others: Obj, marks: Obj | None = None) -> Found:
     """Bind a pod to node-1 of two nodes, ten seconds after anything else happened."""
-    fast = put(node("node-1"), {"topology.kubernetes.io/zone": "zone-a", "disk": "fast", **(marks or {})}, "metadata", "labels")
+    fast = put(
+        node("node-1"), {"topology.kubernetes.io/zone": "zone-a", "disk": "fast", **(marks or {})}, "metadata", "labels"
+    )
     slow = put(node("node-2"), {"topology.kubernetes.io/zone": "zone-b"}, "metadata", "labels")
     web = pod("web-0", spec={**_asks("1"), **spec}, labels={"app": "web"})
     history = History(fast, slow, web, *others)
@@ -165,16 +172,24 @@ def bound_near_what_it_avoids(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 @CASES.bug("KC138", "spread")
 def bound_where_most_are_already(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     spread = {
-        "maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone", "whenUnsatisfiable": "DoNotSchedule" if bad else "ScheduleAnyway",
+        "maxSkew": 1,
+        "topologyKey": "topology.kubernetes.io/zone",
+        "whenUnsatisfiable": "DoNotSchedule" if bad else "ScheduleAnyway",
         "labelSelector": {"matchLabels": {"app": "web"}},
-    }  # fmt: skip
+    }
     return _settled({"topologySpreadConstraints": [spread]}, pod("other", "node-1", labels={"app": "web"}))
 
 
 @CASES.bug("KC138", "volume")
 def bound_away_from_its_volume(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    term = {"matchExpressions": [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["zone-b" if bad else "zone-a"]}]}
-    disk = obj("v1", "PersistentVolume", "disk", {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}, space="")
+    term = {
+        "matchExpressions": [
+            {"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["zone-b" if bad else "zone-a"]}
+        ]
+    }
+    disk = obj(
+        "v1", "PersistentVolume", "disk", {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}, space=""
+    )
     claim = obj("v1", "PersistentVolumeClaim", "data", {"volumeName": "disk"})
     return _settled({"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}, disk, claim)
 

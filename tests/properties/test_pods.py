@@ -113,7 +113,9 @@ def _stop(*events: tuple[float, str]) -> Found:
     start = history.t
     for at, event in events:
         history.t = start + at
-        history.mark("container", pod="shop/web-0", uid="Pod-web-0", container="app", node="node-1", event=event, grace_s=30.0)
+        history.mark(
+            "container", pod="shop/web-0", uid="Pod-web-0", container="app", node="node-1", event=event, grace_s=30.0
+        )
     return history.end()
 
 
@@ -150,7 +152,13 @@ def killed_before_its_grace_is_over(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 @CASES.bug("KC013", "grace")
 def the_hook_counts_as_grace(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Grace begins with the hook, not with SIGTERM; but it does not begin before."""
-    return _stop((0.0, "started"), (5.0, "prestop"), (15.0, "prestop-done"), (15.0, "sigterm"), (34.0 if bad else 35.0, "sigkill"))
+    return _stop(
+        (0.0, "started"),
+        (5.0, "prestop"),
+        (15.0, "prestop-done"),
+        (15.0, "sigterm"),
+        (34.0 if bad else 35.0, "sigkill"),
+    )
 
 
 @CASES.bug("KC013", "grace")
@@ -199,7 +207,10 @@ def the_app_runs_beside_init(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history = History()
     app = container(ready=False, state={"running": {"startedAt": MADE}} if bad else {"waiting": {}})
     init = container("init", state={"running": {}})
-    history.put(pod(node="node-1", ready=False, status={"containerStatuses": [app], "initContainerStatuses": [init]}), by="kubelet")
+    history.put(
+        pod(node="node-1", ready=False, status={"containerStatuses": [app], "initContainerStatuses": [init]}),
+        by="kubelet",
+    )
     return history.end("KC206")
 
 
@@ -216,14 +227,19 @@ def the_app_starts_beside_an_init_container(bad: bool, patch: pytest.MonkeyPatch
     """A sidecar (an init container with restartPolicy Always) runs on beside the app; no other may."""
     history = History()
     spec: dict[str, Any] = {"initContainers": [{"name": "init", **({} if bad else {"restartPolicy": "Always"})}]}
-    history.put(pod(node="node-1", ready=True, spec=spec, status={"initContainerStatuses": [container("init")]}), by="kubelet")
+    history.put(
+        pod(node="node-1", ready=True, spec=spec, status={"initContainerStatuses": [container("init")]}), by="kubelet"
+    )
     return history.end()
 
 
 @CASES.bug("KC016", "ready")
 def ready_with_a_container_that_is_not(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history = History()
-    history.put(pod(node="node-1", ready=True, status={"containerStatuses": [container(), container("side", ready=not bad)]}), by="kubelet")
+    history.put(
+        pod(node="node-1", ready=True, status={"containerStatuses": [container(), container("side", ready=not bad)]}),
+        by="kubelet",
+    )
     return history.end()
 
 
@@ -233,7 +249,9 @@ def ready_with_a_closed_gate(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     gate = "example.com/in-load-balancer"
     up = [condition(kind, True) for kind in ("Ready", "ContainersReady")]
     spec = {"readinessGates": [{"conditionType": gate}]}
-    history.put(pod(node="node-1", ready=True, spec=spec, status={"conditions": [*up, condition(gate, not bad)]}), by="kubelet")
+    history.put(
+        pod(node="node-1", ready=True, spec=spec, status={"conditions": [*up, condition(gate, not bad)]}), by="kubelet"
+    )
     return history.end()
 
 

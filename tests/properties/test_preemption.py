@@ -17,12 +17,26 @@ CASES = Cases()
 def a_preempted_pod_without_room(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """In the twin its replacement finds a node."""
     api, report = replica_set("api", 1), replica_set("report", 1)
-    victim, other = pod("api-1", "node-1", True, api), pod("report-1", owner=report, spec={"priority": 1000, "priorityClassName": "important"})
+    victim, other = (
+        pod("api-1", "node-1", True, api),
+        pod("report-1", owner=report, spec={"priority": 1000, "priorityClassName": "important"}),
+    )
     history = History(api, report, victim, other, facts={"ready_before": {"ReplicaSet/shop/api": 1}})
     history.mark("phase", name="chaos")
-    history.mark("fault", step=0, name="rollout", action="injected", args={"target": "ReplicaSet/shop/report"}, planned=True)
+    history.mark(
+        "fault", step=0, name="rollout", action="injected", args={"target": "ReplicaSet/shop/report"}, planned=True
+    )
     message = f"Preempted by pod {history.view.table('pods')['shop/report-1']['metadata']['uid']} on node node-1"
-    history.mark("event", by="kube-scheduler", kind="Pod", namespace="shop", name="api-1", type="Normal", reason="Preempted", message=message)
+    history.mark(
+        "event",
+        by="kube-scheduler",
+        kind="Pod",
+        namespace="shop",
+        name="api-1",
+        type="Normal",
+        reason="Preempted",
+        message=message,
+    )
     history.remove(victim)
     history.put(pod("api-2", "" if bad else "node-2", owner=api))
     history.mark("phase", name="heal")

@@ -31,13 +31,17 @@ def _faults(history: History, *faults: str, planned: bool = False) -> None:
     """Begin chaos and inject faults."""
     history.mark("phase", name="chaos")
     for index, name in enumerate(faults):
-        history.mark("fault", step=index, name=name, action="injected", args={"target": f"node-{index + 1}"}, planned=planned)
+        history.mark(
+            "fault", step=index, name=name, action="injected", args={"target": f"node-{index + 1}"}, planned=planned
+        )
 
 
 # -- places for pods ---------------------------------------------------------------------------------------------------
 
 
-def _waiting(placed: bool, replicas: int = 1, faults: tuple[str, ...] = (), message: str = "", healed: bool = True) -> Found:
+def _waiting(
+    placed: bool, replicas: int = 1, faults: tuple[str, ...] = (), message: str = "", healed: bool = True
+) -> Found:
     web = deployment(replicas=replicas)
     owner = replica_set("web-1", replicas, web)
     lost = pod("web-1-a", "node-2" if placed else "", ready=placed or None, owner=owner)
@@ -67,7 +71,9 @@ def a_replacement_that_its_volume_keeps_away(bad: bool, patch: pytest.MonkeyPatc
 def a_replacement_that_a_rule_keeps_away(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Two faults at once are more than is claimed."""
     faults = ("node-power-loss",) if bad else ("node-power-loss", "node-pause")
-    return _waiting(placed=False, replicas=2, faults=faults, message="3 node(s) didn't match pod topology spread constraints.")
+    return _waiting(
+        placed=False, replicas=2, faults=faults, message="3 node(s) didn't match pod topology spread constraints."
+    )
 
 
 @CASES.bug("KC201", f"forgotten {WEB}")
@@ -122,7 +128,9 @@ def test_why_pods_are_refused() -> None:
     owner = replica_set("web-1", 2, web)
     history = History(web, owner)
     says = 'Error creating: pods "web-1-x" is forbidden: exceeded quota: q, requested: pods=1, used: pods=0, limited: pods=0'
-    history.mark("event", type="Warning", reason="FailedCreate", kind="ReplicaSet", namespace="shop", name="web-1", message=says)
+    history.mark(
+        "event", type="Warning", reason="FailedCreate", kind="ReplicaSet", namespace="shop", name="web-1", message=says
+    )
     found = [violation for _, violation in about(history.end(), "KC206")]
     assert [(one.object, one.summary.partition(": ")[2][:22]) for one in found] == [(WEB, "exceeded quota: q, req")]
     assert "raise the ResourceQuota" in found[0].advice
@@ -144,7 +152,15 @@ def _drain(ending: str, *faults: str, stuck_s: float | None = None, blocked: boo
     _faults(history, *faults, planned=True)
     history.mark("operation", what="drain", target="node-1", state="begun")
     if blocked:
-        history.mark("operation", what="drain", target="node-1", state="blocked", pod="shop/web-1-a", owner=WEB, why="no disruption")
+        history.mark(
+            "operation",
+            what="drain",
+            target="node-1",
+            state="blocked",
+            pod="shop/web-1-a",
+            owner=WEB,
+            why="no disruption",
+        )
     if stuck_s is not None:
         old = pod("web-0-a", "node-1", True, owner)
         history.put(old, by="replicaset-controller")
@@ -183,7 +199,14 @@ def _rolled(what: str, target: str, owner: Obj, before: int = 1, earlier: tuple[
     for each in (*earlier, what):
         history.mark("operation", what=each, target=target, state="begun")
     history.mark(
-        "event", by="x", kind="ReplicaSet", namespace="shop", name="web-1", type="Warning", reason="FailedCreate", message="exceeded quota"
+        "event",
+        by="x",
+        kind="ReplicaSet",
+        namespace="shop",
+        name="web-1",
+        type="Warning",
+        reason="FailedCreate",
+        message="exceeded quota",
     )
     return about(history.end(), "KC204")
 

@@ -27,11 +27,22 @@ def binding(to: str = "reader", user: str = "ann", name: str = "readers", kind: 
     return {**obj(API, "RoleBinding", name), "roleRef": ref, "subjects": [subject]}
 
 
-def audit(history: History, verb: str, resource: str, name: str = "", code: int = 200, stage: str = "complete", **more: Any) -> None:
+def audit(
+    history: History, verb: str, resource: str, name: str = "", code: int = 200, stage: str = "complete", **more: Any
+) -> None:
     data = {
-        "user": "ann", "actor": "ann", "groups": ["red", "system:authenticated"], "verb": verb, "group": "", "resource": resource,
-        "namespace": "shop", "name": name, "stage": stage, "code": code, **more,
-    }  # fmt: skip
+        "user": "ann",
+        "actor": "ann",
+        "groups": ["red", "system:authenticated"],
+        "verb": verb,
+        "group": "",
+        "resource": resource,
+        "namespace": "shop",
+        "name": name,
+        "stage": stage,
+        "code": code,
+        **more,
+    }
     history.mark("audit", **data)
 
 
@@ -89,7 +100,12 @@ def a_role_widened(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 def a_binding_beyond_its_author(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """With the verb bind it is allowed."""
     strong = role(rule("*", "secrets"), name="strong")
-    may = role(rule("get"), rule("create", "rolebindings", GROUP), rule("get" if bad else "bind", "roles", GROUP), name="writer")
+    may = role(
+        rule("get"),
+        rule("create", "rolebindings", GROUP),
+        rule("get" if bad else "bind", "roles", GROUP),
+        name="writer",
+    )
     history = History(may, AS_WRITER, strong)
     history.put(binding("strong", "ben", "b"), by="ann")
     audit(history, "create", "rolebindings", group=GROUP, code=201)

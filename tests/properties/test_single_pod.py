@@ -17,15 +17,31 @@ CLAIMS = {"shop/data": {"spec": {"accessModes": ["ReadWriteOnce"]}}}
 def why(one: dict[str, Any], fault: str, held: bool = False) -> Cause:
     one["spec"]["replicas"] = 1
     context = Context(View({"deployments": {"shop/web": one}, "persistentvolumeclaims": CLAIMS}), {}, {})
-    return of_single(context, "Deployment/shop/web", [{"name": fault, "args": {}, "planned": fault in ("drain", "rollout")}], held)
+    return of_single(
+        context, "Deployment/shop/web", [{"name": fault, "args": {}, "planned": fault in ("drain", "rollout")}], held
+    )
 
 
 @pytest.mark.parametrize(
     ("strategy", "container", "claim", "fault", "words", "root"),
     [
         ({"type": "Recreate"}, PROBE, "", "rollout", "use RollingUpdate", "a rollout takes all pods"),
-        ({"rollingUpdate": {"maxUnavailable": 1}}, PROBE, "", "rollout", "lets a rollout take its only pod before", "a rollout takes all pods"),
-        ({"rollingUpdate": {"maxSurge": 0}}, PROBE, "", "rollout", "maxSurge: 0 lets a rollout take its only pod before", "a rollout takes all pods"),
+        (
+            {"rollingUpdate": {"maxUnavailable": 1}},
+            PROBE,
+            "",
+            "rollout",
+            "lets a rollout take its only pod before",
+            "a rollout takes all pods",
+        ),
+        (
+            {"rollingUpdate": {"maxSurge": 0}},
+            PROBE,
+            "",
+            "rollout",
+            "maxSurge: 0 lets a rollout take its only pod before",
+            "a rollout takes all pods",
+        ),
         ({"type": "Recreate"}, PROBE, "data", "rollout", "ReadWriteOnce claim data", "one pod with a disk"),
         ({"type": "Recreate"}, PROBE, "", "node-power-loss", "two or more replicas", "one pod"),
         ({}, {"livenessProbe": {}}, "", "slow-start", "add a readinessProbe", "ready too early"),
@@ -35,7 +51,9 @@ def why(one: dict[str, Any], fault: str, held: bool = False) -> Cause:
         ({}, {"image": "postgres:16"}, "data", "drain", "would be two databases", "one database"),
     ],
 )
-def test_a_cause_for_each_change(strategy: dict[str, Any], container: dict[str, Any], claim: str, fault: str, words: str, root: str) -> None:
+def test_a_cause_for_each_change(
+    strategy: dict[str, Any], container: dict[str, Any], claim: str, fault: str, words: str, root: str
+) -> None:
     """The strategy is to blame only where a rollout could have kept the pod: not where its volume can't be on two nodes."""
     found = why(deployment(strategy, container, claim), fault)
     assert words in found.advice and found.root == root
@@ -45,7 +63,11 @@ def test_one_cause_whatever_the_fault() -> None:
     """Earlier versions told planned faults from others."""
     found = [why(deployment({}, PROBE), fault) for fault in ("drain", "node-power-loss", "pod-kill")]
     assert len({(one.root, one.advice) for one in found}) == 1
-    assert [one.earlier for one in found] == ["single replica planned", "single replica unplanned", "single replica unplanned"]
+    assert [one.earlier for one in found] == [
+        "single replica planned",
+        "single replica unplanned",
+        "single replica unplanned",
+    ]
 
 
 @pytest.mark.parametrize("fault", ["node-power-loss", "out-of-service"])
@@ -56,20 +78,38 @@ def test_a_pod_that_tolerates_everything_stays_on_its_dead_node(fault: str) -> N
     assert why(deployment({}, PROBE), fault, held=True).root == "one pod"
 
 
-NODES = {name: {"metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}}, "spec": {}} for name in ("a", "b")}
+NODES = {
+    name: {"metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}}, "spec": {}} for name in ("a", "b")
+}
 
 
 @pytest.mark.parametrize("why", ["hostPort", "hostNetwork", "anti-affinity"])
-@pytest.mark.parametrize(("selector", "replicas", "words"), [
-    ({"kubernetes.io/hostname": "a"}, 1, "allows only one node"), ({}, 1, "write maxUnavailable: 0 and maxSurge: 1"), ({}, 2, "at once: write maxUnavailable: 1"),
-])  # fmt: skip
-def test_pods_that_keep_apart_need_a_node_more_to_surge(why: str, selector: dict[str, str], replicas: int, words: str) -> None:
+@pytest.mark.parametrize(
+    ("selector", "replicas", "words"),
+    [
+        ({"kubernetes.io/hostname": "a"}, 1, "allows only one node"),
+        ({}, 1, "write maxUnavailable: 0 and maxSurge: 1"),
+        ({}, 2, "at once: write maxUnavailable: 1"),
+    ],
+)
+def test_pods_that_keep_apart_need_a_node_more_to_surge(
+    why: str, selector: dict[str, str], replicas: int, words: str
+) -> None:
     """Where there is none, an update that waits for the new pod before it takes the old one never ends."""
-    one = deployment({"rollingUpdate": {"maxUnavailable": "100%"}}, {**PROBE, "ports": [{"hostPort": 80} if why == "hostPort" else {"containerPort": 80}]})
+    one = deployment(
+        {"rollingUpdate": {"maxUnavailable": "100%"}},
+        {**PROBE, "ports": [{"hostPort": 80} if why == "hostPort" else {"containerPort": 80}]},
+    )
     term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}}
-    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term] if why == "anti-affinity" else []}}
+    affinity = {
+        "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term] if why == "anti-affinity" else []}
+    }
     one["spec"]["template"]["metadata"] = {"labels": {"app": "web"}}
-    one["spec"]["template"]["spec"] |= {"nodeSelector": selector, "affinity": affinity, "hostNetwork": why == "hostNetwork"}
+    one["spec"]["template"]["spec"] |= {
+        "nodeSelector": selector,
+        "affinity": affinity,
+        "hostNetwork": why == "hostNetwork",
+    }
     one["spec"]["replicas"] = replicas
     context = Context(View({"deployments": {"shop/web": one}, "nodes": NODES}), {}, {})
     rollout = [{"name": "rollout", "args": {}, "planned": True}]
@@ -82,7 +122,10 @@ def test_who_must_go_first_is_not_told_to_roll() -> None:
     one["spec"]["template"]["spec"] |= {"nodeSelector": {"kubernetes.io/hostname": "a"}, "hostNetwork": True}
     one["spec"]["replicas"] = 1
     context = Context(View({"deployments": {"shop/web": one}, "nodes": NODES}), {}, {})
-    found = [of_single(context, "Deployment/shop/web", [{"name": name, "planned": True}], held=False) for name in ("rollout", "drain", "pod-kill")]
+    found = [
+        of_single(context, "Deployment/shop/web", [{"name": name, "planned": True}], held=False)
+        for name in ("rollout", "drain", "pod-kill")
+    ]
     assert {one.root for one in found} == {"kept in one place"} and len({one.advice for one in found}) == 1
 
 
@@ -91,5 +134,11 @@ def test_what_a_person_must_start_says_so() -> None:
     one = deployment({}, PROBE)
     context = Context(View({"deployments": {"shop/web": one}}), {}, {})
     for fault in ("drain", "node-power-loss"):
-        found = of_single(context, "Deployment/shop/web", [{"name": fault, "args": {}, "planned": False}], held=True, by_hand=True)
-        assert found.root == "started by hand" and "waits for a person" in found.says and "somebody on call" in found.advice
+        found = of_single(
+            context, "Deployment/shop/web", [{"name": fault, "args": {}, "planned": False}], held=True, by_hand=True
+        )
+        assert (
+            found.root == "started by hand"
+            and "waits for a person" in found.says
+            and "somebody on call" in found.advice
+        )

@@ -42,7 +42,9 @@ def _member(owner: Obj, index: int, ready: bool = True, revision: str = "new", s
 # -- identity ----------------------------------------------------------------------------------------------------------
 
 
-def _moved(first: bool, stopped: bool, fault: tuple[str, str] = ("", ""), deleted_by: str = "", taint: bool = False) -> Found:
+def _moved(
+    first: bool, stopped: bool, fault: tuple[str, str] = ("", ""), deleted_by: str = "", taint: bool = False
+) -> Found:
     """db-0 runs on node-1 (``first``: since before the history), something happens to it, and a new db-0 starts on node-2."""
     db = stateful_set(replicas=1)
     old = {**_member(db, 0), "spec": {"nodeName": "node-1", "containers": []}}
@@ -109,10 +111,14 @@ def a_node_that_does_not_answer_is_taken_for_dead(bad: bool, patch: pytest.Monke
 def test_who_is_to_blame_for_two_of_one_ordinal(grace: int) -> None:
     """The finding is of the StatefulSet, which stands in a file; a grace of 0 deletes without asking the node."""
     db = stateful_set(replicas=1, spec={"template": {"spec": {"terminationGracePeriodSeconds": grace}}})
-    history = History(db, node("node-1"), node("node-2"), {**_member(db, 0), "spec": {"nodeName": "node-1", "containers": []}})
+    history = History(
+        db, node("node-1"), node("node-2"), {**_member(db, 0), "spec": {"nodeName": "node-1", "containers": []}}
+    )
     history.mark("pod", pod="shop/db-0", owner="StatefulSet", event="started", uid="another", node="node-2")
     found = about(history.end(), "KC025")
-    assert [(one.object, "terminationGracePeriodSeconds: 30" in one.advice) for _, one in found] == [("StatefulSet/shop/db", grace == 0)]
+    assert [(one.object, "terminationGracePeriodSeconds: 30" in one.advice) for _, one in found] == [
+        ("StatefulSet/shop/db", grace == 0)
+    ]
 
 
 # -- order -------------------------------------------------------------------------------------------------------------
@@ -179,7 +185,9 @@ def scaled_down_two_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """The one above must be gone, not just going; a stranger's pod of such a name does not count."""
     db = stateful_set(replicas=1)
     above = deleted(_member(db, 2), 95.0)
-    history = History(db, _member(db, 0), _member(db, 1), above if bad else put(above, [], "metadata", "ownerReferences"))
+    history = History(
+        db, _member(db, 0), _member(db, 1), above if bad else put(above, [], "metadata", "ownerReferences")
+    )
     history.put(deleted(history.view.get("pods", "shop/db-1"), history.t), by=BY)
     return about(history.end(), "KC026")
 
@@ -202,7 +210,9 @@ def all_members_are_made_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     if bad:
         _decided(patch, eager)
     power = [step("node-power-loss", f"node-{index}") for index in range(1, 7)]
-    return about(one(system_of(STORE), *power, Step(do="rollout", args={"target": TARGET}, when=At(1.0))).violations, "KC026")
+    return about(
+        one(system_of(STORE), *power, Step(do="rollout", args={"target": TARGET}, when=At(1.0))).violations, "KC026"
+    )
 
 
 @CASES.bug("KC027", "extra ordinals")
@@ -237,14 +247,24 @@ def _update(*pods: Obj, db: Obj, take: int) -> Found:
 @CASES.bug("KC028", "update order")
 def updated_from_below(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     db = stateful_set()
-    pods = [_member(db, 0, revision="old"), _member(db, 1, revision="old"), _member(db, 2, revision="old" if bad else "new")]
+    pods = [
+        _member(db, 0, revision="old"),
+        _member(db, 1, revision="old"),
+        _member(db, 2, revision="old" if bad else "new"),
+    ]
     return _update(*pods, db=db, take=1)
 
 
 @CASES.bug("KC028", "update order")
 def updated_while_the_one_above_is_away(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     db = stateful_set()
-    return _update(_member(db, 0, revision="old"), _member(db, 1, revision="old"), *([] if bad else [_member(db, 2)]), db=db, take=1)
+    return _update(
+        _member(db, 0, revision="old"),
+        _member(db, 1, revision="old"),
+        *([] if bad else [_member(db, 2)]),
+        db=db,
+        take=1,
+    )
 
 
 @CASES.bug("KC028", "update order")
@@ -271,7 +291,14 @@ def updated_before_the_one_above(bad: bool, patch: pytest.MonkeyPatch) -> Found:
         {**obj("apps/v1", "ControllerRevision", name, ownerReferences=[owner_reference(db)]), "revision": number}
         for name, number in (("old", 1), ("new", 2 if bad else 0))
     ]
-    return _update(_member(db, 0, revision="new"), _member(db, 1, revision="new"), _member(db, 2, revision="old"), *made, db=db, take=1)
+    return _update(
+        _member(db, 0, revision="new"),
+        _member(db, 1, revision="new"),
+        _member(db, 2, revision="old"),
+        *made,
+        db=db,
+        take=1,
+    )
 
 
 @CASES.bug("KC028", "partition")

@@ -16,7 +16,15 @@ BY = "statefulset-controller"
 
 
 def _claim(**meta: object) -> Obj:
-    return obj("v1", "PersistentVolumeClaim", "data-db-0", {}, {"phase": "Bound"}, finalizers=["kubernetes.io/pvc-protection"], **meta)
+    return obj(
+        "v1",
+        "PersistentVolumeClaim",
+        "data-db-0",
+        {},
+        {"phase": "Bound"},
+        finalizers=["kubernetes.io/pvc-protection"],
+        **meta,
+    )
 
 
 @CASES.bug("KC029", "claims")
@@ -45,7 +53,9 @@ def a_claim_is_made_to_go_with_its_set(bad: bool, patch: pytest.MonkeyPatch) -> 
 
 @CASES.bug("KC029", "claims")
 def a_claim_is_made_to_go_with_its_pod(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _owned("whenScaled", "Retain" if bad else "Delete", lambda db: owner_reference(pod("db-0", "node-0", True, db)))
+    return _owned(
+        "whenScaled", "Retain" if bad else "Delete", lambda db: owner_reference(pod("db-0", "node-0", True, db))
+    )
 
 
 def _owned(field: str, policy: str, ref: Callable[[Obj], Obj]) -> Found:

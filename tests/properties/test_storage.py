@@ -32,7 +32,9 @@ def two_claims_share_a_volume(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 @CASES.bug("KC045", "rebound")
 def a_volume_changes_its_claim(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """A volume whose claim is gone must be released by hand before another may have it."""
-    volume = obj("v1", "PersistentVolume", "pv-1", {"claimRef": {"name": "data", "uid": "one"}}, {"phase": "Released"}, space="")
+    volume = obj(
+        "v1", "PersistentVolume", "pv-1", {"claimRef": {"name": "data", "uid": "one"}}, {"phase": "Released"}, space=""
+    )
     history = History(volume)
     if not bad:
         volume = history.put(drop(volume, "spec", "claimRef"))
@@ -41,7 +43,9 @@ def a_volume_changes_its_claim(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 def _disk(policy: str = "Delete", mode: str = "ReadWriteOnce") -> Obj:
-    return obj("v1", "PersistentVolume", "disk", {"accessModes": [mode], "persistentVolumeReclaimPolicy": policy}, space="")
+    return obj(
+        "v1", "PersistentVolume", "disk", {"accessModes": [mode], "persistentVolumeReclaimPolicy": policy}, space=""
+    )
 
 
 @CASES.bug("KC145", "attached twice")

@@ -98,7 +98,12 @@ def cluster_of(text: str, **said: Any) -> Cluster:
 
 def create(cluster: Cluster) -> Any:
     """Create a pod at once; return it, or why not."""
-    body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+    body = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": "p"},
+        "spec": {"containers": [{"name": "c", "image": "i"}]},
+    }
     try:
         return cluster.execute(Request("create", "pods", "default", body=body, identity=USER))
     except ApiError as error:
@@ -143,7 +148,12 @@ def test_latency_delays_the_answer() -> None:
     cluster = cluster_of(URL, latency_s=3)
     answers: list[float] = []
     begun = cluster.world.loop.time()
-    body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+    body = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": "p"},
+        "spec": {"containers": [{"name": "c", "image": "i"}]},
+    }
     request = Request("create", "pods", "default", body=body, identity=USER)
     cluster.user.client.call(request, lambda obj, error: answers.append(cluster.world.loop.time() - begun))
     cluster.run_for(5.0)
@@ -154,7 +164,11 @@ def test_latency_delays_the_answer() -> None:
     ("text", "settings", "says"),
     [
         (URL, Settings(), "may refuse or change workloads, and fails closed"),
-        (GUARDED.replace("name: guard, namespace: guard, path", "name: other, namespace: guard, path"), Settings(), "fails closed"),
+        (
+            GUARDED.replace("name: guard, namespace: guard, path", "name: other, namespace: guard, path"),
+            Settings(),
+            "fails closed",
+        ),
     ],
 )
 def test_unknown_where_nothing_is_known(text: str, settings: Settings, says: str) -> None:
@@ -170,8 +184,18 @@ def test_unknown_where_nothing_is_known(text: str, settings: Settings, says: str
 @pytest.mark.parametrize(
     ("name", "own", "says", "hint"),
     [
-        ("pods.guard.example.org", {}, "names the webhook pods.guard.example.org, which is not in the input", f"did you mean {NAME}?"),
-        (NAME, {"patch": [{"op": "remove", "path": "/x"}]}, "a validating webhook changes nothing", "take the patch out"),
+        (
+            "pods.guard.example.org",
+            {},
+            "names the webhook pods.guard.example.org, which is not in the input",
+            f"did you mean {NAME}?",
+        ),
+        (
+            NAME,
+            {"patch": [{"op": "remove", "path": "/x"}]},
+            "a validating webhook changes nothing",
+            "take the patch out",
+        ),
         (NAME, {"down_with": "Deployment/guard/gaurd"}, "it is never answered", "did you mean Deployment/guard/guard?"),
     ],
 )

@@ -42,7 +42,10 @@ def one_pod_too_few(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 def one_pod_too_many(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Those that have ended or are going don't count."""
     owner = replica_set(replicas=1)
-    going = [deleted(pod("web-1", "node-1", True, owner), 90.0), pod("web-2", "node-1", owner=owner, status={"phase": "Failed"})]
+    going = [
+        deleted(pod("web-1", "node-1", True, owner), 90.0),
+        pod("web-2", "node-1", owner=owner, status={"phase": "Failed"}),
+    ]
     more = [pod("web-3", "node-1", True, owner)] if bad else []
     return History(owner, pod("web-0", "node-1", True, owner), *going, *more).end()
 

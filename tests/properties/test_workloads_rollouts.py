@@ -41,7 +41,9 @@ ROLLING = {"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1
 
 def _sets(old: int, new: int, new_up: int, **facts: Any) -> tuple[History, Obj, Obj]:
     """Return a history in the middle of a rollout of three pods, and its old and new set."""
-    web = deployment(replicas=3, spec=ROLLING, status={"replicas": old + new, "updatedReplicas": new, "observedGeneration": 1})
+    web = deployment(
+        replicas=3, spec=ROLLING, status={"replicas": old + new, "updatedReplicas": new, "observedGeneration": 1}
+    )
     sets = [
         replica_set("web-1", old, web),
         replica_set("web-2", new, web, status={"replicas": new, "availableReplicas": new_up, "observedGeneration": 1}),
@@ -50,7 +52,9 @@ def _sets(old: int, new: int, new_up: int, **facts: Any) -> tuple[History, Obj, 
 
 
 def _resize(history: History, one: Obj, to: int) -> Obj:
-    return history.put(put(put(one, to, "spec", "replicas"), one["metadata"]["generation"] + 1, "metadata", "generation"), by=BY)
+    return history.put(
+        put(put(one, to, "spec", "replicas"), one["metadata"]["generation"] + 1, "metadata", "generation"), by=BY
+    )
 
 
 @CASES.bug("KC021", "floor")
@@ -231,9 +235,10 @@ def nobody_cleans_up(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 def _stuck(progressing: Obj, t: float) -> Found:
     web = deployment(
-        replicas=1, spec={"progressDeadlineSeconds": 600},
+        replicas=1,
+        spec={"progressDeadlineSeconds": 600},
         status={"updatedReplicas": 1, "availableReplicas": 0, "conditions": [progressing]},
-    )  # fmt: skip
+    )
     history = History(web)
     history.t = t
     return about(history.end(), "KC024")
@@ -241,13 +246,16 @@ def _stuck(progressing: Obj, t: float) -> Found:
 
 @CASES.bug("KC024", "deadline")
 def a_stuck_rollout_is_called_progress(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _stuck(condition("Progressing", bad, lastUpdateTime="2026-01-01T00:00:00Z", reason="ReplicaSetUpdated"), 700.0)
+    return _stuck(
+        condition("Progressing", bad, lastUpdateTime="2026-01-01T00:00:00Z", reason="ReplicaSetUpdated"), 700.0
+    )
 
 
 @CASES.bug("KC024", "deadline")
 def no_progress_past_the_deadline(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _stuck(
-        condition("Progressing", True, lastUpdateTime="2026-01-01T00:00:00Z", reason="ReplicaSetUpdated"), 700.0 if bad else 600.0
+        condition("Progressing", True, lastUpdateTime="2026-01-01T00:00:00Z", reason="ReplicaSetUpdated"),
+        700.0 if bad else 600.0,
     )
 
 
@@ -260,7 +268,9 @@ def no_progress_past_the_deadline_until_it_is_undone(bad: bool, patch: pytest.Mo
         "reason": "ReplicaSetUpdated",
         "lastUpdateTime": stamp(EPOCH_S + (0.0 if bad else 90.0)),
     }
-    web = deployment(spec={"progressDeadlineSeconds": 60}, status={"replicas": 3, "updatedReplicas": 1, "conditions": [late]})
+    web = deployment(
+        spec={"progressDeadlineSeconds": 60}, status={"replicas": 3, "updatedReplicas": 1, "conditions": [late]}
+    )
     history = History(web)
     history.put({**web, "status": {**web["status"], "updatedReplicas": 3, "availableReplicas": 3}}, by=BY)
     return about(history.end(), "KC024")

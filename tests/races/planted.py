@@ -101,7 +101,10 @@ def informer_keeps_what_vanished(patch: Patch) -> None:
     def listed(self: Informer, answer: Obj | None, error: ApiError | None) -> None:
         if answer is not None:
             there = {key_of(obj) for obj in answer["items"]}
-            answer = {**answer, "items": [*answer["items"], *(obj for key, obj in self.items.items() if key not in there)]}
+            answer = {
+                **answer,
+                "items": [*answer["items"], *(obj for key, obj in self.items.items() if key not in there)],
+            }
         original(self, answer, error)
 
     patch.setattr(Informer, "_listed", listed)
@@ -195,19 +198,73 @@ ROLL_WEB = (step("rollout", "Deployment/default/web"),)
 KILL_WEB = (step("pod-kill", "Deployment/default/web"),)
 TWO_DRAINS = (step("drain", "node-1"), Step(do="drain", args={"target": "node-5"}, when=At(1.0)))
 RACES = (
-    Race("replicaset-waits-for-what-failed", replicaset_waits_for_what_failed, WEB, ROLL_WEB, ("request-refused",), "KC017"),
-    Race("daemonset-waits-for-what-failed", daemonset_waits_for_what_failed, AGENT, (step("rollout", "DaemonSet/default/agent"),),
-         ("request-refused",), "KC031"),
-    Race("scheduler-forgets-what-is-bound", scheduler_forgets_what_is_bound, TIGHT, (step("rollout", "Deployment/default/tight"),),
-         ("answer-lost",), "KC038"),
-    Race("scheduler-drops-what-it-could-not-bind", scheduler_drops_what_it_could_not_bind, WEB, ROLL_WEB, ("request-refused",), "KC201"),
-    Race("informer-keeps-what-vanished", informer_keeps_what_vanished, WEB, KILL_WEB, ("events-missed", "events-reordered"), "KC047"),
+    Race(
+        "replicaset-waits-for-what-failed",
+        replicaset_waits_for_what_failed,
+        WEB,
+        ROLL_WEB,
+        ("request-refused",),
+        "KC017",
+    ),
+    Race(
+        "daemonset-waits-for-what-failed",
+        daemonset_waits_for_what_failed,
+        AGENT,
+        (step("rollout", "DaemonSet/default/agent"),),
+        ("request-refused",),
+        "KC031",
+    ),
+    Race(
+        "scheduler-forgets-what-is-bound",
+        scheduler_forgets_what_is_bound,
+        TIGHT,
+        (step("rollout", "Deployment/default/tight"),),
+        ("answer-lost",),
+        "KC038",
+    ),
+    Race(
+        "scheduler-drops-what-it-could-not-bind",
+        scheduler_drops_what_it_could_not_bind,
+        WEB,
+        ROLL_WEB,
+        ("request-refused",),
+        "KC201",
+    ),
+    Race(
+        "informer-keeps-what-vanished",
+        informer_keeps_what_vanished,
+        WEB,
+        KILL_WEB,
+        ("events-missed", "events-reordered"),
+        "KC047",
+    ),
     Race("informer-resumes-at-the-newest", informer_resumes_at_the_newest, WEB, ROLL_WEB, ("watch-closed",), "KC017"),
-    Race("deployment-takes-its-own-set-for-a-collision", deployment_takes_its_own_set_for_a_collision, WEB, ROLL_WEB,
-         ("watch-closed",), "KC021"),
+    Race(
+        "deployment-takes-its-own-set-for-a-collision",
+        deployment_takes_its_own_set_for_a_collision,
+        WEB,
+        ROLL_WEB,
+        ("watch-closed",),
+        "KC021",
+    ),
     Race("endpoints-swallow-a-conflict", endpoints_swallow_a_conflict, WEB, KILL_WEB, ("request-conflict",), "KC047"),
-    Race("budget-forgets-what-was-granted", budget_forgets_what_was_granted, PAIR, TWO_DRAINS, ("events-held",), "KC202"),
-    Race("binder-writes-over-others", binder_writes_over_others, VOLUMES, (step("scale-up", "StatefulSet/default/store", by=2),),
-         ("events-held",), "KC045"),
-    Race("attacher-gives-up", attacher_gives_up, STORE, (step("rollout", "StatefulSet/default/store"),), ("request-refused",), "KC204"),
-)  # fmt: skip
+    Race(
+        "budget-forgets-what-was-granted", budget_forgets_what_was_granted, PAIR, TWO_DRAINS, ("events-held",), "KC202"
+    ),
+    Race(
+        "binder-writes-over-others",
+        binder_writes_over_others,
+        VOLUMES,
+        (step("scale-up", "StatefulSet/default/store", by=2),),
+        ("events-held",),
+        "KC045",
+    ),
+    Race(
+        "attacher-gives-up",
+        attacher_gives_up,
+        STORE,
+        (step("rollout", "StatefulSet/default/store"),),
+        ("request-refused",),
+        "KC204",
+    ),
+)

@@ -43,7 +43,9 @@ def find(race: Race, patch: pytest.MonkeyPatch, faults: Iterable[str] | None) ->
         alone = run(system, booted, Scenario(steps=race.operation))
     assert not caught(race, alone), "the operation alone shows it: no fault is needed"
     words = vocabulary(alone.run)
-    one_fault: Iterable[tuple[Step, ...]] = ((found,) for found in triggered(words, None if faults is None else list(faults)))
+    one_fault: Iterable[tuple[Step, ...]] = (
+        (found,) for found in triggered(words, None if faults is None else list(faults))
+    )
     for steps in itertools.chain(one_fault, together(words) if faults is None else ()):
         scenario = Scenario(steps=(*race.operation, *steps))
         with pytest.MonkeyPatch.context() as planted:

@@ -37,20 +37,26 @@ finally:
 
 def refusing(test: Any) -> Any:
     """Mark a test in which Docker refuses connections: docker-py 7 does not close a socket whose connect() fails."""
-    mark = pytest.mark.filterwarnings("ignore:Exception ignored in.*socket.socket:pytest.PytestUnraisableExceptionWarning")
+    mark = pytest.mark.filterwarnings(
+        "ignore:Exception ignored in.*socket.socket:pytest.PytestUnraisableExceptionWarning"
+    )
     return mark(pytest.mark.usefixtures("collected")(test))
 
 
 def docker(*words: str) -> list[str]:
-    return subprocess.run(["docker", *words], capture_output=True, text=True, encoding="utf-8", check=True).stdout.split()
+    return subprocess.run(
+        ["docker", *words], capture_output=True, text=True, encoding="utf-8", check=True
+    ).stdout.split()
 
 
 def left(run: str) -> list[str]:
     """Return the ids of the containers, networks and volumes that a run has in Docker."""
     label = f"label={RUN}={run}"
     return [
-        *docker("ps", "-aq", "--filter", label), *docker("network", "ls", "-q", "--filter", label), *docker("volume", "ls", "-q", "--filter", label)
-    ]  # fmt: skip
+        *docker("ps", "-aq", "--filter", label),
+        *docker("network", "ls", "-q", "--filter", label),
+        *docker("volume", "ls", "-q", "--filter", label),
+    ]
 
 
 def owned() -> list[str]:
@@ -66,7 +72,14 @@ def runs(home: Path) -> list[str]:
 @contextmanager
 def started_program(home: Path) -> Iterator[subprocess.Popen[str]]:
     environ = {**os.environ, "XDG_STATE_HOME": str(home.parent.parent)}
-    program = subprocess.Popen([sys.executable, "-c", PROGRAM], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, encoding="utf-8", env=environ)
+    program = subprocess.Popen(
+        [sys.executable, "-c", PROGRAM],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        text=True,
+        encoding="utf-8",
+        env=environ,
+    )
     try:
         yield program
     finally:

@@ -112,4 +112,6 @@ def test_what_a_killed_run_left_is_removed_by_the_next_though_its_lease_is_not_w
 def owner_of(run: str) -> int:
     """Return the pid that a run's containers name."""
     (container, *_) = docker("ps", "-aq", "--filter", f"label={RUN}={run}")
-    return int(docker("inspect", "--format", f'{{{{index .Config.Labels "{OWNER}"}}}}', container)[0].rpartition(":")[2])
+    return int(
+        docker("inspect", "--format", f'{{{{index .Config.Labels "{OWNER}"}}}}', container)[0].rpartition(":")[2]
+    )

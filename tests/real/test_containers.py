@@ -23,9 +23,12 @@ def test_stop_leaves_nothing(home: Path) -> None:
     (run,) = runs(home)
     assert len(left(run)) == 7  # three members, three proxies, one network
     assert dict(cluster.versions) == {
-        "backend": "containers", "etcd": images.ETCD.rpartition(":v")[2], "image": images.ETCD,
-        "toxiproxy": images.TOXIPROXY.rpartition(":")[2], "docker": cluster.versions["docker"],
-    }  # fmt: skip
+        "backend": "containers",
+        "etcd": images.ETCD.rpartition(":v")[2],
+        "image": images.ETCD,
+        "toxiproxy": images.TOXIPROXY.rpartition(":")[2],
+        "docker": cluster.versions["docker"],
+    }
     cluster.stop()
     cluster.stop()
     assert (left(run), runs(home)) == ([], [])
@@ -75,7 +78,10 @@ def test_a_paused_member_answers_nobody_until_it_is_resumed(one: ContainerCluste
 def test_a_port_that_was_taken_while_a_member_was_down_is_named(one: ContainerCluster) -> None:
     one.kill("m1")
     host, _, port = one.endpoint("m1").partition(":")
-    with socket.create_server((host, int(port))), pytest.raises(HarnessError, match=rf"taken by another program.*{port}"):
+    with (
+        socket.create_server((host, int(port))),
+        pytest.raises(HarnessError, match=rf"taken by another program.*{port}"),
+    ):
         one.restart("m1")
     one.restart("m1")
     assert one.state("m1") == "running"
@@ -98,16 +104,26 @@ def test_containers_that_someone_else_removes_are_missed(home: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "error", "told"),
     [
-        ({"image": ABSENT}, HarnessError, rf"the image {ABSENT} is not on this machine.*`docker pull {ABSENT}`.*`make tools`"),
+        (
+            {"image": ABSENT},
+            HarnessError,
+            rf"the image {ABSENT} is not on this machine.*`docker pull {ABSENT}`.*`make tools`",
+        ),
         ({"toxiproxy": ABSENT}, HarnessError, f"the image {ABSENT} is not on this machine"),
         ({"image": images.TOXIPROXY}, HarnessError, "holds no such program; is it an image of etcd"),
         ({"toxiproxy": images.ETCD}, HarnessError, "holds no such program"),
         ({"image": "No Image"}, InvalidScenario, "'No Image' is no name of an image"),
-        ({"flags": ["--no-such-flag"]}, HarnessError, "etcd m[123] has ended: flag provided but not defined: -no-such-flag"),
+        (
+            {"flags": ["--no-such-flag"]},
+            HarnessError,
+            "etcd m[123] has ended: flag provided but not defined: -no-such-flag",
+        ),
     ],
     ids=["absent", "toxiproxy-absent", "no-etcd", "no-toxiproxy", "no-name", "flag"],
 )
-def test_a_start_that_fails_says_why_and_leaves_nothing(home: Path, arguments: dict[str, Any], error: type[Exception], told: str) -> None:
+def test_a_start_that_fails_says_why_and_leaves_nothing(
+    home: Path, arguments: dict[str, Any], error: type[Exception], told: str
+) -> None:
     cluster = ContainerCluster(3, **arguments)
     with pytest.raises(error, match=told):
         cluster.start()
@@ -131,7 +147,12 @@ def test_an_etcd_that_is_too_old_is_refused() -> None:
 
 def test_nothing_can_be_asked_before_the_start(home: Path) -> None:
     cluster = ContainerCluster(3)
-    for call in (lambda: cluster.links, lambda: cluster.endpoint("m1"), lambda: cluster.state("m1"), lambda: cluster.keep_logs(home)):
+    for call in (
+        lambda: cluster.links,
+        lambda: cluster.endpoint("m1"),
+        lambda: cluster.state("m1"),
+        lambda: cluster.keep_logs(home),
+    ):
         with pytest.raises(HarnessError, match="the cluster is not started"):
             call()
     with pytest.raises(InvalidScenario, match="there is no member m9"):

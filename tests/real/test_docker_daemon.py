@@ -53,7 +53,9 @@ def test_a_daemon_that_hangs_is_given_up(home: Path, way: docker_socket.Way, mon
     cluster.start()
     (run,) = runs(home)
     way.hold()
-    with pytest.raises(HarnessError, match=r"the Docker daemon no longer answers: it could not list containers .*timed out"):
+    with pytest.raises(
+        HarnessError, match=r"the Docker daemon no longer answers: it could not list containers .*timed out"
+    ):
         cluster.kill("m1")
     way.cut()
     with pytest.raises(HarnessError, match="the Docker daemon no longer answers"):
@@ -65,7 +67,9 @@ def test_a_daemon_that_hangs_is_given_up(home: Path, way: docker_socket.Way, mon
 
 @refusing
 @real
-def test_a_daemon_that_stops_while_the_cluster_starts_is_named(home: Path, way: docker_socket.Way, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_daemon_that_stops_while_the_cluster_starts_is_named(
+    home: Path, way: docker_socket.Way, monkeypatch: pytest.MonkeyPatch
+) -> None:
     before = docker_daemon.Daemon.network
 
     def network(self: docker_daemon.Daemon, name: str) -> str:
@@ -84,7 +88,8 @@ def test_a_daemon_that_stops_while_the_cluster_starts_is_named(home: Path, way: 
 def test_no_daemon_is_one_sentence(home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
     with pytest.raises(
-        HarnessError, match=r"none\.sock does not answer \(its socket does not exist\): see that DOCKER_HOST is right; --backend process"
+        HarnessError,
+        match=r"none\.sock does not answer \(its socket does not exist\): see that DOCKER_HOST is right; --backend process",
     ):
         ContainerCluster(1).start()
     assert runs(home) == []
@@ -108,7 +113,12 @@ def test_a_daemon_on_another_host_is_refused(home: Path, monkeypatch: pytest.Mon
             "",
             "may not be used by this user: run as root, or join the group docker",
         ),
-        ("('Connection aborted.', FileNotFoundError(2, 'No such file'))", False, "", "Docker is not installed: install Docker Engine"),
+        (
+            "('Connection aborted.', FileNotFoundError(2, 'No such file'))",
+            False,
+            "",
+            "Docker is not installed: install Docker Engine",
+        ),
         (
             "('Connection aborted.', FileNotFoundError(2, 'No such file'))",
             True,
@@ -143,7 +153,10 @@ def test_why_docker_cannot_be_had_is_told(words: str, installed: bool, host: str
             "Bind for 127.0.0.1:20001 failed: port is already allocated",
             "a port that it publishes is taken by another program (Bind for 127.0.0.1:20001",
         ),
-        ("listen tcp4 127.0.0.1:20001: bind: address already in use", "a port that it publishes is taken by another program"),
+        (
+            "listen tcp4 127.0.0.1:20001: bind: address already in use",
+            "a port that it publishes is taken by another program",
+        ),
     ],
 )
 def test_common_errors_of_the_daemon_are_told_in_words_that_say_what_to_do(words: str, told: str) -> None:

@@ -26,7 +26,10 @@ BACKENDS = [
 
 @pytest.fixture(params=BACKENDS)
 def one(request: pytest.FixtureRequest, home: Path) -> Iterator[Cluster]:
-    backend = {"process": lambda: ProcessCluster(1, str(tool("etcd")), toxiproxy=str(tool("toxiproxy"))), "containers": lambda: ContainerCluster(1)}
+    backend = {
+        "process": lambda: ProcessCluster(1, str(tool("etcd")), toxiproxy=str(tool("toxiproxy"))),
+        "containers": lambda: ContainerCluster(1),
+    }
     cluster: Cluster = backend[request.param]()
     try:
         cluster.start()
@@ -44,7 +47,9 @@ def end(cluster: Cluster, home: Path, number: signal.Signals) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
-def test_a_member_that_someone_else_ends_is_told_from_one_that_a_fault_kills(one: Cluster, home: Path, number: signal.Signals) -> None:
+def test_a_member_that_someone_else_ends_is_told_from_one_that_a_fault_kills(
+    one: Cluster, home: Path, number: signal.Signals
+) -> None:
     assert one.disturbed("m1") == ""
     one.kill("m1")
     assert one.disturbed("m1") == ""
@@ -76,7 +81,9 @@ def _etcd() -> psutil.Process:
 
 
 def test_only_signals_that_no_program_sends_itself_come_from_outside() -> None:
-    assert "by SIGKILL: someone else than kchaos did so, or the kernel for lack of memory" in from_outside("m1", -signal.SIGKILL)
+    assert "by SIGKILL: someone else than kchaos did so, or the kernel for lack of memory" in from_outside(
+        "m1", -signal.SIGKILL
+    )
     assert "kernel" not in from_outside("m1", -signal.SIGTERM) != ""
     for own in (1, 2, -signal.SIGSEGV, -signal.SIGABRT):
         assert from_outside("m1", own) == ""

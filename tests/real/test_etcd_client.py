@@ -27,7 +27,9 @@ from kchaos.real.messages import (
 from kchaos.real.processes import ProcessCluster
 from tests.conftest import tool
 
-SERVERS = [pytest.param(name, marks=pytest.mark.needs(name, "toxiproxy")) for name in ("etcd", "etcd-3.5.1", "etcd-3.4")]
+SERVERS = [
+    pytest.param(name, marks=pytest.mark.needs(name, "toxiproxy")) for name in ("etcd", "etcd-3.5.1", "etcd-3.4")
+]
 REFUSED = "failed to connect to all addresses; last error: UNKNOWN: ipv4:127.0.0.1:1: Failed to connect to remote host: Connection refused"
 
 
@@ -89,7 +91,11 @@ async def _requests(endpoint: str) -> None:
         old = await client.get(Get("a", revision=first.revision))
         assert old.found[0][0].value == "ä1" and old.revision == second.revision
 
-        changed = await client.txn([Compare("a", Target.MOD, second.revision)], [Get("a"), Put("b", "x"), Delete("a", previous=True)], [Get("a")])
+        changed = await client.txn(
+            [Compare("a", Target.MOD, second.revision)],
+            [Get("a"), Put("b", "x"), Delete("a", previous=True)],
+            [Get("a")],
+        )
         assert changed.succeeded and changed.deleted == 1
         assert changed.found == ((there,), (), (there,))
         kept = await client.txn([Compare("a", Target.MOD, second.revision)], [Put("b", "y")], [Get("a"), Get("b")])
@@ -141,7 +147,10 @@ async def _watches(endpoint: str) -> None:
     async with Client(endpoint) as client:
         first = (await client.put(Put("w/1", "a"))).revision
         both = (await client.txn([], [Put("w/1", "b"), Put("w/2", "c")])).revision
-        async with asyncio.timeout(20), client.watch("w/", prefix_end("w/"), from_revision=first, previous=True) as watch:
+        async with (
+            asyncio.timeout(20),
+            client.watch("w/", prefix_end("w/"), from_revision=first, previous=True) as watch,
+        ):
             created = await anext(watch)
             assert created.created and created.revision == both and not created.progress
             events = []

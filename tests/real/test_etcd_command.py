@@ -58,7 +58,9 @@ def left(place: Path) -> list[str]:
 
 def start(*arguments: str) -> subprocess.Popen[str]:
     command = [sys.executable, "-m", "kchaos.cli", "etcd", *arguments]
-    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, encoding="utf-8", env=dict(os.environ))
+    return subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, encoding="utf-8", env=dict(os.environ)
+    )
 
 
 def etcds(run: subprocess.Popen[str]) -> list[psutil.Process]:
@@ -87,7 +89,9 @@ def of_containers(_run: subprocess.Popen[str]) -> set[str]:
     return set(re.findall(r"(127\.0\.0\.1:\d+)->2379", " ".join(told)))
 
 
-def in_chaos(run: subprocess.Popen[str], members: int = 3, where: Callable[[subprocess.Popen[str]], set[str]] = of_processes) -> None:
+def in_chaos(
+    run: subprocess.Popen[str], members: int = 3, where: Callable[[subprocess.Popen[str]], set[str]] = of_processes
+) -> None:
     """Wait until each member has told of many writes of the workload, which begins when faults do."""
     until = time.monotonic() + 120
     working: set[str] = set()
@@ -105,13 +109,23 @@ def in_chaos(run: subprocess.Popen[str], members: int = 3, where: Callable[[subp
 
 @REAL
 @pytest.mark.parametrize("backend", ["process", pytest.param("containers", marks=DOCKER)])
-def test_a_short_run_has_a_verdict_and_can_be_judged_again(backend: str, place: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_short_run_has_a_verdict_and_can_be_judged_again(
+    backend: str, place: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     """The result is the document of docs/etcd.md; the saved run gives the same."""
-    assert run_cli(["etcd", "--backend", backend, "--faults", "isolate", "--budget", "6s", "--seed", "1", "--json", "-q"]) == 0
+    assert (
+        run_cli(["etcd", "--backend", backend, "--faults", "isolate", "--budget", "6s", "--seed", "1", "--json", "-q"])
+        == 0
+    )
     result = json.loads(capfd.readouterr().out)
-    assert result["verdict"] == "pass" and result["operations"] == result["ok"] + result["failed"] + result["unknown"] > 200
+    assert (
+        result["verdict"] == "pass"
+        and result["operations"] == result["ok"] + result["failed"] + result["unknown"] > 200
+    )
     assert result["versions"]["backend"] == backend and result["versions"]["etcd"] and result["versions"]["toxiproxy"]
-    assert [one["name"] for one in result["faults"]] == ["isolate"] * len(result["faults"]) and result["faults"][0]["bit"] is True
+    assert [one["name"] for one in result["faults"]] == ["isolate"] * len(result["faults"]) and result["faults"][0][
+        "bit"
+    ] is True
     assert set(result["coverage"]["properties"].values()) == {"held"} and result["findings"] == []
     folder = place / ".kchaos" / "etcd"
     assert {"etcd.run.jsonl", "report.html", "result.json"} <= {one.name for one in folder.iterdir()}
@@ -125,7 +139,9 @@ def test_a_short_run_has_a_verdict_and_can_be_judged_again(backend: str, place: 
 @pytest.mark.needs("etcd-3.4")
 def test_the_oldest_version_is_run_and_judged_like_the_newest(place: Path) -> None:
     """Debian's etcd 3.4 hands out progress notifications too early (https://github.com/etcd-io/etcd/issues/15220), and is found out now and then."""
-    code = run_cli(["etcd", "--binary", str(tool("etcd-3.4")), "--faults", "kill,isolate", "--budget", "8s", "--seed", "2", "-q"])
+    code = run_cli(
+        ["etcd", "--binary", str(tool("etcd-3.4")), "--faults", "kill,isolate", "--budget", "8s", "--seed", "2", "-q"]
+    )
     result = json.loads((place / ".kchaos" / "etcd" / "result.json").read_bytes())
     assert result["versions"]["etcd"].startswith("3.4.") and any(one["bit"] for one in result["faults"])
     found = {one["id"] for one in result["findings"]}
@@ -138,7 +154,9 @@ def _events(run: Path) -> list[dict[str, Any]]:
 
 
 @REAL
-def test_a_lost_write_in_a_saved_run_is_found_with_its_witnesses(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_lost_write_in_a_saved_run_is_found_with_its_witnesses(
+    place: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     """What every member's history no longer holds was acknowledged: exit 1, the operation is named, and the report shows it."""
     assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s", "-q"]) == 0
     run = place / ".kchaos" / "etcd" / "etcd.run.jsonl"
@@ -157,7 +175,9 @@ def test_a_lost_write_in_a_saved_run_is_found_with_its_witnesses(place: Path, ca
 
 @REAL
 @pytest.mark.parametrize("number, code", [(signal.SIGINT, 130), (signal.SIGTERM, 143), (signal.SIGHUP, 143)])
-def test_an_interrupted_run_keeps_what_it_has_and_leaves_nothing(number: signal.Signals, code: int, place: Path) -> None:
+def test_an_interrupted_run_keeps_what_it_has_and_leaves_nothing(
+    number: signal.Signals, code: int, place: Path
+) -> None:
     with start("--budget", "60s", "--faults", "kill-loop,rolling-restart,isolate") as process:
         in_chaos(process)
         process.send_signal(number)
@@ -169,7 +189,9 @@ def test_an_interrupted_run_keeps_what_it_has_and_leaves_nothing(number: signal.
 
 
 @REAL
-def test_who_interrupts_a_run_because_a_member_has_crashed_keeps_the_finding(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_who_interrupts_a_run_because_a_member_has_crashed_keeps_the_finding(
+    place: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     """A Go program that gets SIGABRT prints its stacks and exits, as one that panics does; with --keep its log is there, too."""
     with start("--budget", "60s", "--faults", "isolate", "--keep") as process:
         in_chaos(process)
@@ -185,8 +207,9 @@ def test_who_interrupts_a_run_because_a_member_has_crashed_keeps_the_finding(pla
     result = json.loads(capfd.readouterr().out)
     assert [one["id"] for one in result["findings"]] == ["KC409", "KC409"]
     assert [one["summary"].split(",")[0].split(";")[0] for one in result["findings"]] == [
-        "m2 has exited", "the log of m2 holds a panic or a fatal error",
-    ]  # fmt: skip
+        "m2 has exited",
+        "the log of m2 holds a panic or a fatal error",
+    ]
     assert result["coverage"]["properties"]["KC409"] == "violated"
 
 
@@ -213,7 +236,10 @@ def test_a_named_fault_that_did_not_come_is_no_verdict(place: Path, capfd: pytes
     """A second has no room for a kill loop: exit 3 and why, then and when the run is judged again; all faults may be few."""
     assert run_cli(["etcd", "--members", "1", "--faults", "kill-loop", "--budget", "1s"]) == 3
     said = capfd.readouterr().out
-    assert said.startswith("UNKNOWN: kill-loop (never came) never bit, though --faults asks for it") and "a longer --budget" in said
+    assert (
+        said.startswith("UNKNOWN: kill-loop (never came) never bit, though --faults asks for it")
+        and "a longer --budget" in said
+    )
     assert run_cli(["etcd", "check", str(place / ".kchaos" / "etcd" / "etcd.run.jsonl"), "-q"]) == 3
     assert run_cli(["etcd", "--members", "1", "--budget", "1s", "-q"]) == 0
 
@@ -224,7 +250,10 @@ def test_two_runs_do_not_share_a_folder(place: Path, capfd: pytest.CaptureFixtur
     with start("--budget", "60s", "--faults", "isolate") as process:
         in_chaos(process)
         assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s"]) == 2
-        assert "another run is writing to .kchaos/etcd (wait until it has ended, or name another folder by --out)" in capfd.readouterr().err
+        assert (
+            "another run is writing to .kchaos/etcd (wait until it has ended, or name another folder by --out)"
+            in capfd.readouterr().err
+        )
         assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s", "-q", "--out", "other"]) == 0
         process.send_signal(signal.SIGINT)
         process.communicate(timeout=60)
@@ -239,13 +268,19 @@ def test_an_environment_that_breaks_in_the_middle_is_one_sentence_and_loses_noth
     """Toxiproxy is killed under a run: exit 4, what was recorded and the logs are kept, nothing else is left."""
     with start("--budget", "60s", "--faults", "isolate,latency") as process:
         in_chaos(process)
-        servers = [one for one in psutil.Process(process.pid).children(recursive=True) if "toxiproxy-server" in one.cmdline()[0]]
+        servers = [
+            one
+            for one in psutil.Process(process.pid).children(recursive=True)
+            if "toxiproxy-server" in one.cmdline()[0]
+        ]
         assert len(servers) == 1
         servers[0].kill()
         _, errors = process.communicate(timeout=90)
     assert process.returncode == 4 and "Traceback" not in errors
     assert errors.splitlines()[-1].startswith("error: ") and "oxiproxy" in errors.splitlines()[-1]
-    assert (place / ".kchaos" / "etcd" / "etcd.run.jsonl").is_file() and (place / ".kchaos" / "etcd" / "logs" / "m1.log").is_file()
+    assert (place / ".kchaos" / "etcd" / "etcd.run.jsonl").is_file() and (
+        place / ".kchaos" / "etcd" / "logs" / "m1.log"
+    ).is_file()
     assert left(place) == []
 
 
@@ -283,31 +318,36 @@ def test_a_disk_that_fills_up_in_the_middle_is_no_finding(faults: str, place: Pa
         assert left(place) == []
     assert process.returncode == 4 and "Traceback" not in errors
     said = errors.splitlines()[-1]
-    assert said.startswith("error: etcd m1 ") and "the disk that holds its data is full (no space left on device)" in said
+    assert (
+        said.startswith("error: etcd m1 ") and "the disk that holds its data is full (no space left on device)" in said
+    )
     run = place / ".kchaos" / "etcd" / "etcd.run.jsonl"
     assert run.is_file() and run_cli(["etcd", "check", str(run), "-q"]) == 3
 
 
-@pytest.mark.parametrize("arguments, code, said", [
-    (("--faults", "isolat"), 2, "no such fault: isolat (did you mean isolate"),
-    (("--faults", " , "), 2, "--faults names no fault"),
-    (("--faults", "partition-ring"), 2, "partition-ring can't happen with 3 members"),
-    (("--faults", "isolate", "--members", "1"), 2, "isolate can't happen with 1 member"),
-    (("--budget", "20"), 2, "--budget 20 is no time (write for example 60s or 10m)"),
-    (("--budget", "soon"), 2, "not a budget: soon"),
-    (("--rate", "nan"), 2, "--rate nan is no rate"),
-    (("--binary", "./no-etcd"), 4, "etcd ./no-etcd was not found: "),
-    (("--binary", "./text"), 2, "is no etcd server: "),
-    (("--binary", "./old"), 2, "is etcd 3.3.27; kchaos needs 3.4 or newer"),
-    (("--image", "x"), 2, "--image is for containers"),
-    (("--backend", "containers", "--binary", "x"), 2, "--binary is for processes"),
-    (("--members", "4"), 2, "'4' is not one of"),
-    (("check", "no-such-file"), 2, "can't read the run: No such file"),
-    (("check", "cut.jsonl"), 2, "the run is incomplete: its last line is missing"),
-    (("check", "half.jsonl"), 2, "half.jsonl:2: not JSON"),
-    (("check", "kubernetes.jsonl"), 2, "is not a run of etcd"),
-    (("--seed", "2", "check", "cut.jsonl"), 2, "--seed stands before check"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    "arguments, code, said",
+    [
+        (("--faults", "isolat"), 2, "no such fault: isolat (did you mean isolate"),
+        (("--faults", " , "), 2, "--faults names no fault"),
+        (("--faults", "partition-ring"), 2, "partition-ring can't happen with 3 members"),
+        (("--faults", "isolate", "--members", "1"), 2, "isolate can't happen with 1 member"),
+        (("--budget", "20"), 2, "--budget 20 is no time (write for example 60s or 10m)"),
+        (("--budget", "soon"), 2, "not a budget: soon"),
+        (("--rate", "nan"), 2, "--rate nan is no rate"),
+        (("--binary", "./no-etcd"), 4, "etcd ./no-etcd was not found: "),
+        (("--binary", "./text"), 2, "is no etcd server: "),
+        (("--binary", "./old"), 2, "is etcd 3.3.27; kchaos needs 3.4 or newer"),
+        (("--image", "x"), 2, "--image is for containers"),
+        (("--backend", "containers", "--binary", "x"), 2, "--binary is for processes"),
+        (("--members", "4"), 2, "'4' is not one of"),
+        (("check", "no-such-file"), 2, "can't read the run: No such file"),
+        (("check", "cut.jsonl"), 2, "the run is incomplete: its last line is missing"),
+        (("check", "half.jsonl"), 2, "half.jsonl:2: not JSON"),
+        (("check", "kubernetes.jsonl"), 2, "is not a run of etcd"),
+        (("--seed", "2", "check", "cut.jsonl"), 2, "--seed stands before check"),
+    ],
+)
 def test_what_is_wrong_is_one_sentence(
     arguments: tuple[str, ...], code: int, said: str, place: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -319,14 +359,19 @@ def test_what_is_wrong_is_one_sentence(
     (place / "cut.jsonl").write_text(f'{header}\n{{"e": "phase", "name": "boot", "t": 0.0}}\n', encoding="utf-8")
     (place / "half.jsonl").write_text(f'{header}\n{{"e": "phase", "na', encoding="utf-8")
     end = '{"end": {"digest": "x", "entries": 0}}'
-    (place / "kubernetes.jsonl").write_text(f'{header.replace("etcd", "kubernetes")}\n{end}\n', encoding="utf-8")
+    (place / "kubernetes.jsonl").write_text(f"{header.replace('etcd', 'kubernetes')}\n{end}\n", encoding="utf-8")
     assert run_cli(["etcd", *arguments]) == code
     errors = capfd.readouterr().err
     assert said in errors and "Traceback" not in errors
     assert left(place) == [] and not (place / ".kchaos").exists()
 
 
-def test_libraries_that_are_missing_are_named(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+def test_libraries_that_are_missing_are_named(
+    monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setattr("kchaos.commands.extras.find_spec", lambda name: None if name == "grpc" else object())
     assert run_cli(["etcd"]) == 4
-    assert f"packages that are not installed (grpc): {sys.executable} -m pip install 'kchaos[etcd]'" in capfd.readouterr().err
+    assert (
+        f"packages that are not installed (grpc): {sys.executable} -m pip install 'kchaos[etcd]'"
+        in capfd.readouterr().err
+    )

@@ -66,24 +66,49 @@ def evidence(cluster: Cluster, steps: Sequence[Step], chaos_s: float) -> list[tu
     """Run steps under load; return name, status and what is not zero of each."""
     budget = Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=30.0)
     scenario = Scenario(
-        name="etcd", system="etcd", seed=1, topology={"backend": "process", "members": list(MEMBERS)}, inputs={"faults": []}, steps=tuple(steps), budget=budget,
-    )  # fmt: skip
+        name="etcd",
+        system="etcd",
+        seed=1,
+        topology={"backend": "process", "members": list(MEMBERS)},
+        inputs={"faults": []},
+        steps=tuple(steps),
+        budget=budget,
+    )
     run = drive(cluster, scenario, Load(8, 300.0))
-    return [(one.data["name"], one.data["status"], {k: v for k, v in one.data["evidence"].items() if v}) for one in run.marks("evidence")]
+    return [
+        (one.data["name"], one.data["status"], {k: v for k, v in one.data["evidence"].items() if v})
+        for one in run.marks("evidence")
+    ]
 
 
-BEFORE = (("kill", "leader()"), ("isolate", "leader()"), ("pause", "leader()"), ("reset", "leader()"), ("kill-all", "cluster"), ("one-way-from", "leader()"))
+BEFORE = (
+    ("kill", "leader()"),
+    ("isolate", "leader()"),
+    ("pause", "leader()"),
+    ("reset", "leader()"),
+    ("kill-all", "cluster"),
+    ("one-way-from", "leader()"),
+)
 
 
 @pytest.mark.parametrize("waits", [True, False])
-def test_nothing_right_after_a_fault_has_never_bitten(cluster: Cluster, waits: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nothing_right_after_a_fault_has_never_bitten(
+    cluster: Cluster, waits: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Half a second after the undo; also if nobody waits until the cluster is calm, so that all of the aftermath falls into it."""
     if not waits:
         monkeypatch.setattr(Target, "await_calm", lambda target: False)
     steps, at_s = [], 1.0
     for index, (name, who) in enumerate(BEFORE):
         steps.append(step(name, who, at_s, 1.3))
-        steps.append(step(("nothing", "nothing-slow")[index % 2], "follower()" if index % 3 else "leader()", at_s + 1.3 + GAP_S, 2.0))
+        steps.append(
+            step(
+                ("nothing", "nothing-slow")[index % 2],
+                "follower()" if index % 3 else "leader()",
+                at_s + 1.3 + GAP_S,
+                2.0,
+            )
+        )
         at_s += 1.3 + GAP_S + 2.0 + GAP_S
     found = evidence(cluster, steps, at_s + (12.0 if waits else 1.0))
     done = [one for one in found if one[0].startswith("nothing")]
@@ -97,7 +122,9 @@ def test_nothing_right_after_a_fault_has_never_bitten(cluster: Cluster, waits: b
 def test_nothing_beside_a_fault_of_processes_has_never_bitten(cluster: Cluster, first: bool) -> None:
     """Its own member or another, the leader or a follower is killed or paused meanwhile; whichever of the two came first."""
     steps, at_s = [], 1.0
-    for index, (name, who) in enumerate((("pause", "m2"), ("kill", "m1"), ("pause", "leader()"), ("kill", "leader()"), ("kill-all", "cluster"))):
+    for index, (name, who) in enumerate(
+        (("pause", "m2"), ("kill", "m1"), ("pause", "leader()"), ("kill", "leader()"), ("kill-all", "cluster"))
+    ):
         early, late = (at_s, at_s + 0.7)
         steps.append(step(name, who, late if first else early, 2.0))
         steps.append(step(("nothing-slow", "nothing")[index % 2], "m2", early if first else late, 4.0))

@@ -70,7 +70,11 @@ def test_each_of_two_panics_counts() -> None:
 
 @pytest.mark.parametrize(
     "line",
-    ["panic: runtime error: invalid memory address or nil pointer dereference", "fatal error: concurrent map writes", "SIGSEGV: segmentation violation"],
+    [
+        "panic: runtime error: invalid memory address or nil pointer dereference",
+        "fatal error: concurrent map writes",
+        "SIGSEGV: segmentation violation",
+    ],
 )
 def test_what_the_go_runtime_prints_is_an_alarm(line: str) -> None:
     assert list(alarms(text(line, "", "goroutine 7 [running]:", "main.main()"))) == [line]
@@ -95,7 +99,10 @@ def test_elections_are_those_that_this_member_won() -> None:
     [
         (f"{LEADER}\n{TAKEN}", "127.0.0.1:2380 is taken by another program"),
         (f"{DATABASE}\n{DATABASE_RAW}", "failed to open database: invalid database"),
-        (f"{LOST}\n{LOST_RAW}", "tocommit(58) is out of range [lastIndex(37)]. Was the raft log corrupted, truncated, or lost?"),
+        (
+            f"{LOST}\n{LOST_RAW}",
+            "tocommit(58) is out of range [lastIndex(37)]. Was the raft log corrupted, truncated, or lost?",
+        ),
         (LEADER, "fd85b89d8ba5e17d became leader at term 2"),
         ("flag provided but not defined: -gravity", "flag provided but not defined: -gravity"),
         ("", "it wrote nothing"),

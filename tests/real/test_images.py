@@ -21,7 +21,9 @@ def test_built_etcd_is_the_version_of_the_image() -> None:
 
 
 @pytest.mark.needs("etcd-3.4", "etcd-3.5.1", "etcd")
-@pytest.mark.parametrize(("name", "version"), [("etcd-3.4", "3.4."), ("etcd-3.5.1", "3.5.1"), ("etcd", images.ETCD.rpartition(":v")[2])])
+@pytest.mark.parametrize(
+    ("name", "version"), [("etcd-3.4", "3.4."), ("etcd-3.5.1", "3.5.1"), ("etcd", images.ETCD.rpartition(":v")[2])]
+)
 def test_each_version_of_etcd_is_what_its_name_says(name: str, version: str) -> None:
     program = tool(name)
     assert program is not None

@@ -271,8 +271,16 @@ def test_slow_close_lets_a_dead_member_seem_alive(three: Cluster) -> None:
     three.kill(victim)
 
     def noticed() -> list[float]:
-        lines = [json.loads(line) for line in three.log(leads).splitlines()[known:] if line.startswith("{") and line.endswith("}")]
-        lost = [one["ts"] for one in lines if one["msg"].startswith("lost TCP streaming connection") and "stream-reader-type" in one]
+        lines = [
+            json.loads(line)
+            for line in three.log(leads).splitlines()[known:]
+            if line.startswith("{") and line.endswith("}")
+        ]
+        lost = [
+            one["ts"]
+            for one in lines
+            if one["msg"].startswith("lost TCP streaming connection") and "stream-reader-type" in one
+        ]
         return [datetime.fromisoformat(one).timestamp() for one in lost]
 
     until(lambda: len(noticed()) >= 2, "both streams are lost")  # stream MsgApp v2, and stream Message

@@ -58,7 +58,9 @@ def test_processes_and_folders_of_a_dead_run_are_removed(tmp_path: Path, spawn: 
     (data / "deep").mkdir(parents=True)
     leases = tmp_path / "leases"
     leases.mkdir()
-    path = dies(leases, {"folder": str(data)}, {"pid": process.pid, "created": psutil.Process(process.pid).create_time()})
+    path = dies(
+        leases, {"folder": str(data)}, {"pid": process.pid, "created": psutil.Process(process.pid).create_time()}
+    )
     assert sweep(leases) == ["0123"]
     assert gone(process)
     assert not data.exists()
@@ -113,7 +115,9 @@ def test_children_do_not_keep_the_lock_of_their_parent(tmp_path: Path, spawn: Sp
     script = "import sys, subprocess; from pathlib import Path; from kchaos.real.leases import Lease; lease = Lease(Path(sys.argv[1]));"
     script += "p = subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(600)'], stdout=-3, env=lease.environment()); lease.own_process(p.pid);"
     script += "print(p.pid, flush=True); import os, signal; os.kill(os.getpid(), signal.SIGKILL)"
-    parent = subprocess.run([sys.executable, "-c", script, str(tmp_path)], stdout=subprocess.PIPE, encoding="utf-8", check=False, timeout=30)
+    parent = subprocess.run(
+        [sys.executable, "-c", script, str(tmp_path)], stdout=subprocess.PIPE, encoding="utf-8", check=False, timeout=30
+    )
     child = psutil.Process(int(parent.stdout))
     assert len(sweep(tmp_path)) == 1
     assert not child.is_running() or child.status() == psutil.STATUS_ZOMBIE
@@ -216,7 +220,12 @@ for _ in range(int(sys.argv[2])):
 
 
 def test_processes_that_make_and_sweep_leases_at_the_same_time_never_take_each_others(tmp_path: Path) -> None:
-    makers = [subprocess.Popen([sys.executable, "-c", MAKER, str(tmp_path), "200"], stderr=subprocess.PIPE, text=True, encoding="utf-8") for _ in range(3)]
+    makers = [
+        subprocess.Popen(
+            [sys.executable, "-c", MAKER, str(tmp_path), "200"], stderr=subprocess.PIPE, text=True, encoding="utf-8"
+        )
+        for _ in range(3)
+    ]
     ends = [(maker.communicate(timeout=120)[1], maker.returncode) for maker in makers]
     assert ends == [("", 0)] * 3
     assert [*tmp_path.iterdir()] == []
@@ -226,20 +235,29 @@ def test_removing_what_is_gone_is_no_error(tmp_path: Path) -> None:
     remove(tmp_path / "nothing")
 
 
-def test_what_is_another_users_stays_and_is_told(tmp_path: Path, spawn: Spawn, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+def test_what_is_another_users_stays_and_is_told(
+    tmp_path: Path, spawn: Spawn, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
     """As after `sudo kchaos etcd` that was killed: it keeps nobody from working, and what is ours goes all the same."""
     theirs, ours = spawn(), spawn()
-    monkeypatch.setattr(psutil.Process, "kill", lambda self: denied(self.pid) if self.pid == theirs.pid else psutil.Process.terminate(self))
+    monkeypatch.setattr(
+        psutil.Process,
+        "kill",
+        lambda self: denied(self.pid) if self.pid == theirs.pid else psutil.Process.terminate(self),
+    )
 
     def denied(pid: int) -> None:
         raise psutil.AccessDenied(pid)
 
-    path = dies(tmp_path, *({"pid": one.pid, "created": psutil.Process(one.pid).create_time()} for one in (theirs, ours)))
+    path = dies(
+        tmp_path, *({"pid": one.pid, "created": psutil.Process(one.pid).create_time()} for one in (theirs, ours))
+    )
     assert sweep(tmp_path) == [] and path.exists()
     assert gone(ours) and theirs.poll() is None
-    assert [(record.levelname, f"process {theirs.pid} of an earlier run is another user's" in record.message) for record in caplog.records] == [
-        ("WARNING", True)
-    ]
+    assert [
+        (record.levelname, f"process {theirs.pid} of an earlier run is another user's" in record.message)
+        for record in caplog.records
+    ] == [("WARNING", True)]
 
 
 def test_a_lease_that_is_not_ours_to_read_keeps_nobody_from_working(

@@ -73,7 +73,11 @@ class Recorder:
         self.calls.append(f"{proxy} {enabled}")
 
     def passed(self) -> Mapping[tuple[str, str], Passed]:
-        return {("a-b", "upstream"): Passed(10, 9), ("b-a", "downstream"): Passed(5, 3), ("a-b", "downstream"): Passed(100, 100)}
+        return {
+            ("a-b", "upstream"): Passed(10, 9),
+            ("b-a", "downstream"): Passed(5, 3),
+            ("a-b", "downstream"): Passed(100, 100),
+        }
 
 
 def linked() -> tuple[Recorder, ToxicLinks]:
@@ -92,8 +96,9 @@ def has(server: Recorder) -> dict[Spot, Toxic]:
 
 def test_the_data_from_a_to_b_passes_upstream_of_one_proxy_and_downstream_of_the_other() -> None:
     assert wanted([Layer((("a", "b"),), "timeout", CUT)]) == {
-        Spot(("a", "b"), "upstream"): NOTHING_PASSES, Spot(("b", "a"), "downstream"): NOTHING_PASSES,
-    }  # fmt: skip
+        Spot(("a", "b"), "upstream"): NOTHING_PASSES,
+        Spot(("b", "a"), "downstream"): NOTHING_PASSES,
+    }
 
 
 def test_of_two_latencies_at_a_spot_the_later_one_counts() -> None:
@@ -259,8 +264,17 @@ KINDS = st.sampled_from(["cut", "latency", "bandwidth", "reset_peer", "slow_clos
 TAKES = {"latency": "latency", "bandwidth": "rate", "reset_peer": "timeout", "slow_close": "delay"}
 
 
-@given(st.lists(st.tuples(KINDS, st.lists(st.sampled_from(PAIRS), min_size=1, unique=True), st.integers(0, 9), st.integers(0, 20)), max_size=25))
-def test_after_any_history_the_proxies_have_what_the_layers_that_are_left_want(steps: list[tuple[str, list[tuple[str, str]], int, int]]) -> None:
+@given(
+    st.lists(
+        st.tuples(
+            KINDS, st.lists(st.sampled_from(PAIRS), min_size=1, unique=True), st.integers(0, 9), st.integers(0, 20)
+        ),
+        max_size=25,
+    )
+)
+def test_after_any_history_the_proxies_have_what_the_layers_that_are_left_want(
+    steps: list[tuple[str, list[tuple[str, str]], int, int]],
+) -> None:
     server, links = linked()
     laid: dict[int, tuple[Layer, Callable[[], None]]] = {}
     for number, (kind, pairs, value, ends) in enumerate(steps):

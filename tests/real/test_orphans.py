@@ -28,13 +28,23 @@ def test_a_run_is_judged_once_by_the_labels_of_all_that_it_has() -> None:
 
 @pytest.mark.parametrize(
     "changed",
-    [{"place": "elsewhere"}, {"place": ""}, {"lease": "ab.lease"}, {"lease": "/x/other.lease"}, {"lease": "/home"}, {"owner": "host"}, {"run": "cd"}],
-)  # fmt: skip
+    [
+        {"place": "elsewhere"},
+        {"place": ""},
+        {"lease": "ab.lease"},
+        {"lease": "/x/other.lease"},
+        {"lease": "/home"},
+        {"owner": "host"},
+        {"run": "cd"},
+    ],
+)
 def test_what_tells_another_place_or_no_file_of_its_own_is_not_judged(changed: dict[str, str]) -> None:
     assert found(**changed) == []
 
 
-def test_where_the_system_does_not_tell_the_place_nothing_is_judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_where_the_system_does_not_tell_the_place_nothing_is_judged(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(orphans, "_BOOT", tmp_path / "none")
     assert place() == ""
     assert candidates([GOOD | {PLACE: ""}], "run", "owner", place()) == []
@@ -43,7 +53,10 @@ def test_where_the_system_does_not_tell_the_place_nothing_is_judged(tmp_path: Pa
 @pytest.mark.skipif(sys.platform != "linux", reason="namespaces are Linux's")
 def test_a_place_is_the_same_for_all_processes_beside_each_other() -> None:
     told = subprocess.run(
-        [sys.executable, "-c", "from kchaos.real.orphans import place; print(place())"], stdout=subprocess.PIPE, encoding="utf-8", check=True
+        [sys.executable, "-c", "from kchaos.real.orphans import place; print(place())"],
+        stdout=subprocess.PIPE,
+        encoding="utf-8",
+        check=True,
     )
     assert told.stdout.strip() == place() != ""
 

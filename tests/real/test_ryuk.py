@@ -41,8 +41,22 @@ def test_ryuk_watches_where_its_image_is_here(home: Path, monkeypatch: pytest.Mo
     try:
         with ContainerCluster(1):
             (run,) = runs(home)
-            assert docker("ps", "--filter", f"name=testcontainers-ryuk-{SESSION_ID}", "--format", "{{.State}}") == ["running"]
-            assert len(docker("ps", "-q", "--filter", f"label={RUN}={run}", "--filter", f"label={LABEL_SESSION_ID}={SESSION_ID}")) == 1
+            assert docker("ps", "--filter", f"name=testcontainers-ryuk-{SESSION_ID}", "--format", "{{.State}}") == [
+                "running"
+            ]
+            assert (
+                len(
+                    docker(
+                        "ps",
+                        "-q",
+                        "--filter",
+                        f"label={RUN}={run}",
+                        "--filter",
+                        f"label={LABEL_SESSION_ID}={SESSION_ID}",
+                    )
+                )
+                == 1
+            )
     finally:
         Reaper.delete_instance()
         docker("rm", container)
@@ -56,7 +70,12 @@ def test_a_ryuk_that_does_not_start_is_not_left_half_started(home: Path, monkeyp
     from testcontainers.core.labels import SESSION_ID
 
     broken = f"kchaos.test/ryuk:{os.getpid()}"
-    subprocess.run(["docker", "import", "--change", 'CMD ["/nothing"]', "-", broken], input=_empty_tar(), capture_output=True, check=True)
+    subprocess.run(
+        ["docker", "import", "--change", 'CMD ["/nothing"]', "-", broken],
+        input=_empty_tar(),
+        capture_output=True,
+        check=True,
+    )
     monkeypatch.setattr(testcontainers_config, "ryuk_image", broken)
     monkeypatch.setattr(testcontainers_config, "_ryuk_disabled", False)
     try:

@@ -23,7 +23,9 @@ HELLO = b"\x05\x01\x00"
 
 class Front:
     def __init__(self, target: int, opened: bool = True) -> None:
-        self.process = subprocess.Popen([sys.executable, "-m", "kchaos.real.socks"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.process = subprocess.Popen(
+            [sys.executable, "-m", "kchaos.real.socks"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
         assert self.process.stdin is not None
         assert self.process.stdout is not None
         self.tell(json.dumps({"m1": {"192.0.2.2:2380": target}, "m2": {}}))

@@ -53,6 +53,13 @@ def test_a_second_start_is_refused_and_the_first_stays_in_hand(place: Path) -> N
 
 def test_it_ends_with_a_program_that_forgets_it(place: Path) -> None:
     script = "import sys; from kchaos.real.standalone import ToxiproxyServer; server = ToxiproxyServer(sys.argv[1]); server.start(); print('up')"
-    done = subprocess.run([sys.executable, "-c", script, str(tool("toxiproxy"))], capture_output=True, text=True, encoding="utf-8", timeout=60, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", script, str(tool("toxiproxy"))],
+        capture_output=True,
+        text=True,
+        encoding="utf-8",
+        timeout=60,
+        check=False,
+    )
     assert (done.stdout, done.stderr) == ("up\n", "")
     assert running(place) == [] and list(home().iterdir()) == []

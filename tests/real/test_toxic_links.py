@@ -69,8 +69,9 @@ def linked(api: Toxiproxy) -> ToxicLinks:
 def has(api: Toxiproxy) -> dict[Spot, Toxic]:
     return {
         Spot(pair, one.stream): Toxic(one.type, tuple(one.attributes.items()))
-        for pair in (A, B) for one in api.toxics("-".join(pair)).values()
-    }  # fmt: skip
+        for pair in (A, B)
+        for one in api.toxics("-".join(pair)).values()
+    }
 
 
 class Hammer:
@@ -103,7 +104,9 @@ class Hammer:
             thread.join()
 
 
-def test_nothing_passes_a_cut_while_its_proxy_is_made_anew(api: Toxiproxy, sink: Sink, proxies: dict[tuple[str, str], int]) -> None:
+def test_nothing_passes_a_cut_while_its_proxy_is_made_anew(
+    api: Toxiproxy, sink: Sink, proxies: dict[tuple[str, str], int]
+) -> None:
     """A latency on the way back goes, so the proxy is made anew; the cut of the way there stays."""
     links = linked(api)
     undo = links.cut([A])
@@ -121,8 +124,14 @@ def test_nothing_passes_a_cut_while_its_proxy_is_made_anew(api: Toxiproxy, sink:
 @pytest.mark.parametrize("arrives", [True, False], ids=["arrives", "lost"])
 @pytest.mark.parametrize(
     ("verb", "part"),
-    [("DELETE", "/proxies/a-b"), ("POST", "/proxies"), ("POST", "/toxics"), ("PATCH", "/proxies/a-b"), ("GET", "/proxies")],
-)  # fmt: skip
+    [
+        ("DELETE", "/proxies/a-b"),
+        ("POST", "/proxies"),
+        ("POST", "/toxics"),
+        ("PATCH", "/proxies/a-b"),
+        ("GET", "/proxies"),
+    ],
+)
 def test_an_answer_that_is_lost_while_a_proxy_is_made_anew_is_made_good_by_the_next_change(
     api: Toxiproxy, sink: Sink, proxies: dict[tuple[str, str], int], verb: str, part: str, arrives: bool
 ) -> None:
@@ -137,7 +146,11 @@ def test_an_answer_that_is_lost_while_a_proxy_is_made_anew_is_made_good_by_the_n
             links.toxic([B], "reset_peer", timeout=50)
         assert sink.arrived == 0
         assert has(api) == wanted([CUT, Layer((B,), "reset_peer", (("timeout", 50),))])
-        assert all(proxy.enabled and proxy.listen == f"{HOST}:{proxies[pair]}" for pair in (A, B) for proxy in [api.proxies()["-".join(pair)]])
+        assert all(
+            proxy.enabled and proxy.listen == f"{HOST}:{proxies[pair]}"
+            for pair in (A, B)
+            for proxy in [api.proxies()["-".join(pair)]]
+        )
         links.heal()
         assert has(api) == {}
 

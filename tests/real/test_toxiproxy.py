@@ -106,7 +106,9 @@ def test_a_disabled_proxy_drops_its_connections_and_refuses_new_ones(proxied: tu
         echoed(connection)
 
 
-def test_latency_is_felt_changed_and_taken_away(proxied: tuple[Toxiproxy, Proxy], servers: tuple[Server, Server]) -> None:
+def test_latency_is_felt_changed_and_taken_away(
+    proxied: tuple[Toxiproxy, Proxy], servers: tuple[Server, Server]
+) -> None:
     api, proxy = proxied
     with dialled(proxy) as connection:
         api.add_toxic("p", "late", "latency", "upstream", {"latency": 120, "jitter": 0})
@@ -117,7 +119,9 @@ def test_latency_is_felt_changed_and_taken_away(proxied: tuple[Toxiproxy, Proxy]
         api.remove_toxic("p", "late")
         assert api.toxics("p") == {}
         until(lambda: echoed(connection) < 0.12, "no latency")
-    assert "deprecated" not in servers[0].log.read_text(encoding="utf-8").lower().replace("depercated", "deprecated")  # its own spelling; POST would say so
+    assert "deprecated" not in servers[0].log.read_text(encoding="utf-8").lower().replace(
+        "depercated", "deprecated"
+    )  # its own spelling; POST would say so
 
 
 def test_a_reset_is_felt_as_one(proxied: tuple[Toxiproxy, Proxy]) -> None:
@@ -155,7 +159,9 @@ def test_bytes_of_a_connection_count_when_it_ends(proxied: tuple[Toxiproxy, Prox
     with dialled(proxy) as connection:
         echoed(connection, b"x" * 1000)
         assert api.passed().get(("p", "upstream"), Passed(0, 0)) == before
-    until(lambda: api.passed().get(("p", "upstream")) == (before.received + 1000, before.sent + 1000), "they are counted")
+    until(
+        lambda: api.passed().get(("p", "upstream")) == (before.received + 1000, before.sent + 1000), "they are counted"
+    )
 
 
 def test_what_a_timeout_toxic_drops_was_received_and_not_sent(proxied: tuple[Toxiproxy, Proxy]) -> None:
@@ -174,7 +180,10 @@ def test_what_a_timeout_toxic_drops_was_received_and_not_sent(proxied: tuple[Tox
     ("call", "says"),
     [
         (lambda api: api.enable("nobody"), "refused PATCH /proxies/nobody: proxy not found"),
-        (lambda api: api.add_toxic("p", "x", "gravity", "upstream", {}), "refused POST /proxies/p/toxics: invalid toxic type"),
+        (
+            lambda api: api.add_toxic("p", "x", "gravity", "upstream", {}),
+            "refused POST /proxies/p/toxics: invalid toxic type",
+        ),
         (lambda api: api.add_toxic("p", "x", "latency", "sideways", {}), "stream was invalid"),
         (lambda api: api.create("p", "127.0.0.1:0", "127.0.0.1:9"), "proxy already exists"),
         (lambda api: api.create("q", api.address, "127.0.0.1:9"), "address already in use"),
@@ -193,13 +202,21 @@ def test_nobody_at_the_address_is_one_sentence() -> None:
 
 
 def test_a_server_that_never_answers_is_given_up() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(HarnessError, match=r"did not answer GET /proxies within 0.1 s"):
+    with (
+        socket.create_server(("127.0.0.1", 0)) as silent,
+        pytest.raises(HarnessError, match=r"did not answer GET /proxies within 0.1 s"),
+    ):
         Toxiproxy("127.0.0.1", silent.getsockname()[1], timeout_s=0.1).proxies()
 
 
 @pytest.mark.parametrize(
     ("body", "says"),
-    [(b"2.5.0", "2.5.0 at .* is too old"), (b"hello", "no Toxiproxy"), (b'{"version": "git"}', None), (b'{"version": "2.12.0"}', None)],
+    [
+        (b"2.5.0", "2.5.0 at .* is too old"),
+        (b"hello", "no Toxiproxy"),
+        (b'{"version": "git"}', None),
+        (b'{"version": "2.12.0"}', None),
+    ],
 )
 def test_what_is_too_old_or_something_else_is_refused(body: bytes, says: str | None) -> None:
     with answering(200, body) as port:
@@ -211,11 +228,16 @@ def test_what_is_too_old_or_something_else_is_refused(body: bytes, says: str | N
 
 
 def test_an_error_of_the_server_is_not_taken_for_an_answer() -> None:
-    with answering(500, b'{"error": "out of sockets", "status": 500}') as port, pytest.raises(HarnessError, match=r"out of sockets \(HTTP 500\)"):
+    with (
+        answering(500, b'{"error": "out of sockets", "status": 500}') as port,
+        pytest.raises(HarnessError, match=r"out of sockets \(HTTP 500\)"),
+    ):
         Toxiproxy("127.0.0.1", port).create("p", "127.0.0.1:0", "127.0.0.1:9")
 
 
-def test_a_proxy_of_the_users_environment_is_not_asked(servers: tuple[Server, Server], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_proxy_of_the_users_environment_is_not_asked(
+    servers: tuple[Server, Server], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("HTTP_PROXY", "http://127.0.0.1:9")
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")
     monkeypatch.delenv("NO_PROXY", raising=False)

@@ -18,7 +18,14 @@ class Browser:
         self._folder = folder
         found = tool("browser")
         assert found is not None
-        self._base = [found, "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", f"--user-data-dir={folder / 'profile'}"]
+        self._base = [
+            found,
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--hide-scrollbars",
+            f"--user-data-dir={folder / 'profile'}",
+        ]
 
     def picture(self, page: Path, width: int = 1200, height: int = 1600, dark: bool = False) -> bytes:
         """Return a PNG."""
@@ -32,7 +39,9 @@ class Browser:
             text = re.sub(r"<meta http-equiv[^>]*>", "", page.read_text(encoding="utf-8"))
             page = self._folder / "copy.html"
             page.write_text(text.replace("</body>", f"<script>{script}</script></body>"), encoding="utf-8")
-        done = self._run(page, f"--window-size={width},1600", "--virtual-time-budget=60000", "--dump-dom", *self._scheme(dark))
+        done = self._run(
+            page, f"--window-size={width},1600", "--virtual-time-budget=60000", "--dump-dom", *self._scheme(dark)
+        )
         return done.decode("utf-8")
 
     @staticmethod
@@ -40,4 +49,6 @@ class Browser:
         return [f"--blink-settings=preferredColorScheme={0 if dark else 1}"]
 
     def _run(self, page: Path, *options: str) -> bytes:
-        return subprocess.run([*self._base, *options, page.as_uri()], check=True, capture_output=True, timeout=PATIENCE_S).stdout
+        return subprocess.run(
+            [*self._base, *options, page.as_uri()], check=True, capture_output=True, timeout=PATIENCE_S
+        ).stdout

@@ -26,10 +26,17 @@ def pod(number: int, ready: bool, life: int) -> dict[str, Any]:
     """Return a pod of a ReplicaSet of :data:`WEB`."""
     ref = {"kind": "ReplicaSet", "name": "web-6d4b", "uid": "1", "controller": True}
     return {
-        "apiVersion": "v1", "kind": "Pod",
-        "metadata": {"name": f"web-6d4b-{number}-{life}", "namespace": "shop", "labels": {"app": "web"}, "ownerReferences": [ref]},
-        "spec": {"nodeName": f"node-{number % NODES}"}, "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": str(ready)}]},
-    }  # fmt: skip
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {
+            "name": f"web-6d4b-{number}-{life}",
+            "namespace": "shop",
+            "labels": {"app": "web"},
+            "ownerReferences": [ref],
+        },
+        "spec": {"nodeName": f"node-{number % NODES}"},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": str(ready)}]},
+    }
 
 
 def many(events: int) -> Run:
@@ -44,12 +51,31 @@ def many(events: int) -> Run:
         for n in range(NODES)
     }
     initial = {
-        "nodes": nodes, "pods": {f"shop/web-6d4b-{n}-0": pod(n, True, 0) for n in range(PODS)},
-        "replicasets": {"shop/web-6d4b": {"kind": "ReplicaSet", "metadata": {"name": "web-6d4b", "namespace": "shop", "ownerReferences": [owner]}, "spec": {}}},
-        "services": {"shop/web": {"kind": "Service", "metadata": {"name": "web", "namespace": "shop"}, "spec": {"selector": {"app": "web"}}}},
-    }  # fmt: skip
+        "nodes": nodes,
+        "pods": {f"shop/web-6d4b-{n}-0": pod(n, True, 0) for n in range(PODS)},
+        "replicasets": {
+            "shop/web-6d4b": {
+                "kind": "ReplicaSet",
+                "metadata": {"name": "web-6d4b", "namespace": "shop", "ownerReferences": [owner]},
+                "spec": {},
+            }
+        },
+        "services": {
+            "shop/web": {
+                "kind": "Service",
+                "metadata": {"name": "web", "namespace": "shop"},
+                "spec": {"selector": {"app": "web"}},
+            }
+        },
+    }
     entries: list[Entry] = [Mark(0.0, "phase", {"name": "boot"}), Mark(1.0, "phase", {"name": "chaos"})]
-    injected = {"step": 0, "action": "injected", "name": "node-power-loss", "args": {"target": "node-1"}, "planned": False}
+    injected = {
+        "step": 0,
+        "action": "injected",
+        "name": "node-power-loss",
+        "args": {"target": "node-1"},
+        "planned": False,
+    }
     entries.append(Mark(1.0, "fault", injected))
     live = {n: pod(n, True, 0) for n in range(PODS)}
     t = 1.0
@@ -62,7 +88,16 @@ def many(events: int) -> Run:
             live[number] = pod(number, False, turn)
             entries.append(Write(t, "DELETED", "pods", key, len(entries), "kubelet", old, old))
             entries.append(
-                Write(t, "ADDED", "pods", f"shop/web-6d4b-{number}-{turn}", len(entries), "replicaset-controller", live[number], None)
+                Write(
+                    t,
+                    "ADDED",
+                    "pods",
+                    f"shop/web-6d4b-{number}-{turn}",
+                    len(entries),
+                    "replicaset-controller",
+                    live[number],
+                    None,
+                )
             )
         else:
             live[number] = {**old, "status": pod(number, turn % 2 == 0, 0)["status"]}
@@ -78,18 +113,26 @@ def findings() -> list[Finding]:
     about = (WEB, "Service/shop/web", "Node/node-1", WEB, "Cluster")
     return [
         Finding(
-            id="KC202", property="no-outage", severity=Severity.ERROR, summary="nobody answers", object=name, fingerprint=f"{number:016x}", t=3.0,
+            id="KC202",
+            property="no-outage",
+            severity=Severity.ERROR,
+            summary="nobody answers",
+            object=name,
+            fingerprint=f"{number:016x}",
+            t=3.0,
             figures={"outage_s": 4.0},
         )
         for number, name in enumerate(about)
-    ]  # fmt: skip
+    ]
 
 
 def report(run: Run, beside: Result | None = None) -> str:
     """Return the page of a run that shows five findings; ``beside``: what else the result has."""
     found = findings()
     replays = {one.fingerprint: Replay("", Scenario(), run, sentences(run, one.object)) for one in found}
-    told = tuple(msgspec.structs.replace(one, story=tuple(numbered(replays[one.fingerprint].sentences))) for one in found)
+    told = tuple(
+        msgspec.structs.replace(one, story=tuple(numbered(replays[one.fingerprint].sentences))) for one in found
+    )
     pictures = timelines(told, replays, {})
     base = beside if beside is not None else large()
     return html(msgspec.structs.replace(base, findings=(*told, *base.findings), timelines=pictures))

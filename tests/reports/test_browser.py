@@ -29,7 +29,9 @@ TOLD = "const told = document.createElement('pre'); told.id = 'told'; document.b
 def report(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The report of a real application."""
     page = tmp_path_factory.mktemp("report") / "report.html"
-    page.write_text(html(ask([GUESTBOOK], faults="node-power-loss,rollout,drain", budget="30").result), encoding="utf-8")
+    page.write_text(
+        html(ask([GUESTBOOK], faults="node-power-loss,rollout,drain", budget="30").result), encoding="utf-8"
+    )
     return page
 
 
@@ -44,7 +46,9 @@ def told(document: str) -> Any:
 def test_the_report_opens(tmp_path: Path) -> None:
     """A screenshot of the page shows more than one colour, and the text is there."""
     page = tmp_path / "report.html"
-    page.write_text(html(ask([SITUATIONS / "budget-blocks-drain.yaml"], faults="drain", budget="4").result), encoding="utf-8")
+    page.write_text(
+        html(ask([SITUATIONS / "budget-blocks-drain.yaml"], faults="drain", budget="4").result), encoding="utf-8"
+    )
     browser = Browser(tmp_path)
     assert len(browser.picture(page)) > 20_000
     text = browser.document(page)
@@ -55,14 +59,21 @@ def test_the_report_opens(tmp_path: Path) -> None:
 def test_the_report_of_a_session_opens(tmp_path: Path) -> None:
     """A row for each campaign, and inside it the campaign's own report, drawn."""
     result = ask([SITUATIONS / "budget-blocks-drain.yaml"], faults="drain", budget="4").result
-    entry = {"name": "test_app.py::test_it", "tests": {"test_app.py::test_it": "failed"}, "result": msgspec.to_builtins(result)}
+    entry = {
+        "name": "test_app.py::test_it",
+        "tests": {"test_app.py::test_it": "failed"},
+        "result": msgspec.to_builtins(result),
+    }
     page, picture = tmp_path / "report.html", tmp_path / "report.png"
     page.write_bytes(render({"campaigns": [entry], "lost": ["test_app.py::test_other"]}, ".html"))
     browser = tool("browser")
     assert browser is not None
     base = [browser, "--headless", "--no-sandbox", "--disable-gpu", f"--user-data-dir={tmp_path / 'profile'}"]
     found = []
-    for document in (page.read_text(encoding="utf-8"), page.read_text(encoding="utf-8").replace("<iframe", "<template")):
+    for document in (
+        page.read_text(encoding="utf-8"),
+        page.read_text(encoding="utf-8").replace("<iframe", "<template"),
+    ):
         page.write_text(document.replace("<details>", "<details open>"), encoding="utf-8")
         shot = [*base, "--window-size=1200,1600", f"--screenshot={picture}", page.as_uri()]
         subprocess.run(shot, check=True, capture_output=True, timeout=120)
@@ -76,7 +87,9 @@ def violations(page: Path, tmp_path: Path, before: str = "", **look: Any) -> lis
     run += "found: found.violations.map((one) => one.id + ': ' + one.nodes.slice(0, 3).map((node) => node.html.slice(0, 200)"
     run += " + ' (' + (node.any[0]?.message ?? '') + ')').join(' | ')), passed: found.passes.length,"
     run += " dark: matchMedia('(prefers-color-scheme: dark)').matches}); });"
-    found = told(Browser(tmp_path).document(page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{TOLD}{run}", **look))
+    found = told(
+        Browser(tmp_path).document(page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{TOLD}{run}", **look)
+    )
     assert found["passed"] > 15 and found["dark"] == look.get("dark", False)
     problems: list[str] = found["found"]
     return problems
@@ -122,5 +135,9 @@ def test_time_can_be_stretched(report: Path, tmp_path: Path) -> None:
     told.textContent = JSON.stringify({was, now, again, wide, wider, high, higher, off: less.disabled && !more.disabled});
     """
     found = told(Browser(tmp_path).document(report, f"{TOLD}{script}"))
-    assert abs(found["now"] - 2 * found["was"]) < 0.5 and found["wider"] > 1.8 * found["wide"] and found["high"] == found["higher"]
+    assert (
+        abs(found["now"] - 2 * found["was"]) < 0.5
+        and found["wider"] > 1.8 * found["wide"]
+        and found["high"] == found["higher"]
+    )
     assert found["again"] == found["was"] and found["off"]

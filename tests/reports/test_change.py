@@ -11,13 +11,26 @@ from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.reports.change import facts, headline, markdown, show
 
 FOUND = ChangeResult(
-    edits=("Deployment default/web: spec.replicas: 1 → 2",), diff="--- a/x.yaml\n+++ b/x.yaml\n@@ -1 +1 @@\n-  replicas: 1\n+  replicas: 2\n", lines=2,
-    pods=1, passes=True, before=(1, 2), level1=(9, 9), tried=3, examples=40,
-)  # fmt: skip
+    edits=("Deployment default/web: spec.replicas: 1 → 2",),
+    diff="--- a/x.yaml\n+++ b/x.yaml\n@@ -1 +1 @@\n-  replicas: 1\n+  replicas: 2\n",
+    lines=2,
+    pods=1,
+    passes=True,
+    before=(1, 2),
+    level1=(9, 9),
+    tried=3,
+    examples=40,
+)
 COMMAND = CommandResult(
-    finding="f", rule="KC202", object="StatefulSet/default/q", fault="at 0 s: node-pause of node-1", commands=("kubectl taint nodes node-1 a=b:NoExecute",),
-    after_s=240.0, serves_s=12.0, says="only once the node is off",
-)  # fmt: skip
+    finding="f",
+    rule="KC202",
+    object="StatefulSet/default/q",
+    fault="at 0 s: node-pause of node-1",
+    commands=("kubectl taint nodes node-1 a=b:NoExecute",),
+    after_s=240.0,
+    serves_s=12.0,
+    says="only once the node is off",
+)
 
 
 def printed(change: ChangeResult) -> str:
@@ -28,9 +41,13 @@ def printed(change: ChangeResult) -> str:
 
 def test_a_sentence_says_how_far_it_gets() -> None:
     """All mended, some, none, nothing to do; and that the search was cut short."""
-    assert headline(FOUND) == "2 lines, and nothing is left to mend: level 1 passes 9/9 (tried 3 changes in 40 examples)"
+    assert (
+        headline(FOUND) == "2 lines, and nothing is left to mend: level 1 passes 9/9 (tried 3 changes in 40 examples)"
+    )
     some = msgspec.structs.replace(FOUND, after=(0, 1), stopped="budget")
-    assert headline(some).startswith("the verdict is pass: from 1 error and 2 warnings to 1 warning; level 1 passes 9/9")
+    assert headline(some).startswith(
+        "the verdict is pass: from 1 error and 2 warnings to 1 warning; level 1 passes 9/9"
+    )
     assert headline(some).endswith("; the budget was spent)")
     assert headline(msgspec.structs.replace(some, passes=False)).startswith("not enough to pass: ")
     none = ChangeResult(before=(0, 1), after=(0, 1), tried=1, examples=5, stopped="interrupted")
@@ -38,25 +55,36 @@ def test_a_sentence_says_how_far_it_gets() -> None:
     assert headline(ChangeResult(passes=True)) == "nothing to mend: no error and no warning"
     doubts = ("level 1 is unfinished",)
     assert (
-        headline(ChangeResult(passes=True, doubts=doubts)) == "what ran shows nothing to mend, but that is no pass: level 1 is unfinished"
+        headline(ChangeResult(passes=True, doubts=doubts))
+        == "what ran shows nothing to mend, but that is no pass: level 1 is unfinished"
     )
 
 
 def test_the_sentence_says_what_is_mended() -> None:
     """Also where a disk that outlasts its pod brings more warnings than there were: it weighs more than they do."""
-    data = msgspec.structs.replace(FOUND, before=(0, 3), after=(0, 4), mends=("KC213 of Deployment/d/db",), brings=("KC201 of Deployment/d/db",))
+    data = msgspec.structs.replace(
+        FOUND, before=(0, 3), after=(0, 4), mends=("KC213 of Deployment/d/db",), brings=("KC201 of Deployment/d/db",)
+    )
     assert headline(data).startswith(
         "the verdict is pass: it mends KC213 of Deployment/d/db, and brings KC201 of Deployment/d/db, which weighs less; 4 warnings are left; level 1"
     )
     many = msgspec.structs.replace(data, after=(0, 1), mends=tuple(f"KC202 of Deployment/d/{name}" for name in "abcde"))
-    assert ": from 3 warnings to 1 warning: it mends KC202 of Deployment/d/a, " in headline(many) and "/c and 2 more; level 1" in headline(many)
+    assert ": from 3 warnings to 1 warning: it mends KC202 of Deployment/d/a, " in headline(
+        many
+    ) and "/c and 2 more; level 1" in headline(many)
 
 
 def test_costs_and_doubts_are_told() -> None:
-    more = msgspec.structs.replace(FOUND, nodes=2, needs=("a class",), gives_up=("a thing",), left=("KC201 x",), refused=("an anchor",))
+    more = msgspec.structs.replace(
+        FOUND, nodes=2, needs=("a class",), gives_up=("a thing",), left=("KC201 x",), refused=("an anchor",)
+    )
     assert dict(facts(more)) == {
-        "costs": "1 more pod and 2 more nodes", "needs": "a class", "gives up": "a thing", "left": "KC201 x", "not written": "an anchor",
-    }  # fmt: skip
+        "costs": "1 more pod and 2 more nodes",
+        "needs": "a class",
+        "gives up": "a thing",
+        "left": "KC201 x",
+        "not written": "an anchor",
+    }
     assert dict(facts(FOUND)) == {"costs": "1 more pod"}
 
 

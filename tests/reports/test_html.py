@@ -22,10 +22,50 @@ from tests.support import ROOT, SITUATIONS
 
 VOID = {"meta", "br", "hr", "img", "link", "input"}
 TAGS = {
-    "html", "head", "meta", "title", "style", "body", "main", "section", "h1", "h2", "h3", "p", "code", "article", "span", "strong",
-    "details", "summary", "ol", "ul", "li", "div", "table", "thead", "tbody", "tr", "th", "td", "svg", "desc", "rect", "line", "path", "text",
-    "script", "dl", "dt", "dd", "em", "h4", "nav", "a", "pre",
-}  # fmt: skip
+    "html",
+    "head",
+    "meta",
+    "title",
+    "style",
+    "body",
+    "main",
+    "section",
+    "h1",
+    "h2",
+    "h3",
+    "p",
+    "code",
+    "article",
+    "span",
+    "strong",
+    "details",
+    "summary",
+    "ol",
+    "ul",
+    "li",
+    "div",
+    "table",
+    "thead",
+    "tbody",
+    "tr",
+    "th",
+    "td",
+    "svg",
+    "desc",
+    "rect",
+    "line",
+    "path",
+    "text",
+    "script",
+    "dl",
+    "dt",
+    "dd",
+    "em",
+    "h4",
+    "nav",
+    "a",
+    "pre",
+}
 ATTRIBUTES = {
     "lang",
     "charset",
@@ -114,7 +154,18 @@ LONG = "-".join(["name"] * 50)[:253]
 
 
 @pytest.mark.parametrize(
-    "name", ["</script><script>x()</script>", "</style>", "</title>", "' onclick='x()", "שלום עולם", "a" * 253, LONG, "é" * 63, "   "]
+    "name",
+    [
+        "</script><script>x()</script>",
+        "</style>",
+        "</title>",
+        "' onclick='x()",
+        "שלום עולם",
+        "a" * 253,
+        LONG,
+        "é" * 63,
+        "   ",
+    ],
 )
 def test_each_name_is_text(name: str) -> None:
     """Whatever closes a tag, ends an attribute, runs from right to left, or is as long as names may be."""
@@ -192,7 +243,22 @@ def test_report_renders_the_same_again(tmp_path: Path, capfd: pytest.CaptureFixt
     first, again = tmp_path / "first", tmp_path / "again"
     app = SITUATIONS / "budget-blocks-drain.yaml"
     assert (
-        run_cli(["run", str(app), "--faults", "drain", "--budget", "3", "--corpus", "none", "--out", str(first), "-o", "html,junit,json"])
+        run_cli(
+            [
+                "run",
+                str(app),
+                "--faults",
+                "drain",
+                "--budget",
+                "3",
+                "--corpus",
+                "none",
+                "--out",
+                str(first),
+                "-o",
+                "html,junit,json",
+            ]
+        )
         == 1
     )
     assert run_cli(["report", str(first / "result.json"), "-o", "html,junit", "--out", str(again)]) == 0
@@ -203,9 +269,16 @@ def test_report_renders_the_same_again(tmp_path: Path, capfd: pytest.CaptureFixt
 
 @pytest.mark.parametrize(
     ("data", "says"),
-    [(None, "can't read the result"), (b"{", "not a result"), (b'{"schema_version": 0}', "of this version"), (b"[]", "not a result")],
+    [
+        (None, "can't read the result"),
+        (b"{", "not a result"),
+        (b'{"schema_version": 0}', "of this version"),
+        (b"[]", "not a result"),
+    ],
 )
-def test_report_of_something_else(data: bytes | None, says: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_report_of_something_else(
+    data: bytes | None, says: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     """Exit code 2, the file, what is wrong; no traceback."""
     file = tmp_path / "result.json"
     if data is not None:
@@ -244,7 +317,11 @@ def test_contrast(scheme: int) -> None:
         ("warning", "bg"),
         ("pass", "bg"),
     ]
-    texts += [(front, f"{sort}-bg") for sort in ("error", "warning", "pass", "unknown") for front in ("fg", "dim", sort)]
-    drawn = [(bar, back) for bar in ("ready", "starting", "unready", "going", "error", "dim") for back in ("bg", "error-bg")]
+    texts += [
+        (front, f"{sort}-bg") for sort in ("error", "warning", "pass", "unknown") for front in ("fg", "dim", sort)
+    ]
+    drawn = [
+        (bar, back) for bar in ("ready", "starting", "unready", "going", "error", "dim") for back in ("bg", "error-bg")
+    ]
     found = {pair: ratio(*pair) for pair in texts + drawn}
     assert not {pair: value for pair, value in found.items() if value < (4.5 if pair in texts else 3.0)}

@@ -40,16 +40,29 @@ def test_every_finding_is_a_case() -> None:
     )
     root = suite(junit(msgspec.structs.replace(result(("a",)), findings=findings)))
     names = [case.get("name", "") for case in root.iter("testcase")]
-    assert names[:2] == ["KC202 served: Deployment/a/a under drain of a", "KC202 served: Deployment/a/a under drain of a (2)"]
-    assert {name.split()[0] for name in names} == set(CATALOG) and len(names) == len(set(names)) == int(root.get("tests", "0"))
+    assert names[:2] == [
+        "KC202 served: Deployment/a/a under drain of a",
+        "KC202 served: Deployment/a/a under drain of a (2)",
+    ]
+    assert {name.split()[0] for name in names} == set(CATALOG) and len(names) == len(set(names)) == int(
+        root.get("tests", "0")
+    )
     assert (root.get("failures"), root.get("skipped"), root.get("errors")) == ("2", "2", "0")
-    assert [node.get("message") for node in root.iter("skipped")] == ["accepted in kchaos.yaml: on purpose", "known: in the baseline"]
+    assert [node.get("message") for node in root.iter("skipped")] == [
+        "accepted in kchaos.yaml: on purpose",
+        "known: in the baseline",
+    ]
 
 
 def test_the_bar() -> None:
     """--fail-on warning turns warnings into failures; below the bar they are output."""
-    assert [len(list(suite(junit(large(), bar)).iter("failure"))) for bar in (Severity.ERROR, Severity.WARNING)] == [0, 500]
-    assert "application-with-a-long-name-1" in "".join(str(node.text) for node in suite(junit(large())).iter("system-out"))
+    assert [len(list(suite(junit(large(), bar)).iter("failure"))) for bar in (Severity.ERROR, Severity.WARNING)] == [
+        0,
+        500,
+    ]
+    assert "application-with-a-long-name-1" in "".join(
+        str(node.text) for node in suite(junit(large())).iter("system-out")
+    )
 
 
 def test_unknown_is_an_error() -> None:
@@ -62,4 +75,12 @@ def test_unknown_is_an_error() -> None:
 def test_where_and_what_to_change() -> None:
     """All of it is text of the element, for GitLab shows no attribute: what, where, what to change, how it came about."""
     text = str(next(suite(junit(result(("a",)))).iter("failure")).text)
-    assert text.splitlines() == ["error: Deployment/a/a: a was away", "a.yaml:3", "→ change a", "0. a", "1. a", "2. a", "The same again: kchaos replay a.json"]
+    assert text.splitlines() == [
+        "error: Deployment/a/a: a was away",
+        "a.yaml:3",
+        "→ change a",
+        "0. a",
+        "1. a",
+        "2. a",
+        "The same again: kchaos replay a.json",
+    ]

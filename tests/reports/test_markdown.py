@@ -50,7 +50,9 @@ def test_a_large_result_fits() -> None:
     one = large()
     assert "more findings, no worse than these" in markdown(one)
     worst = tuple(finding("&" * 5000, n, Severity.ERROR, lines=900) for n in range(500))
-    page = markdown(msgspec.structs.replace(one, findings=worst, reasons=("&" * 9000,) * 90, verdict="unknown", command="&" * 9000))
+    page = markdown(
+        msgspec.structs.replace(one, findings=worst, reasons=("&" * 9000,) * 90, verdict="unknown", command="&" * 9000)
+    )
     assert len(page) < LIMIT
     assert page.count("<details>") == page.count("</details>") == 1
 

@@ -23,19 +23,41 @@ from tests.support import SITUATIONS
 
 
 def _copied(page: str) -> str:
-    return unescape(page.partition('aria-label="a pytest file for this finding"><code class="copy">')[2].partition("</code>")[0])
+    return unescape(
+        page.partition('aria-label="a pytest file for this finding"><code class="copy">')[2].partition("</code>")[0]
+    )
 
 
-def test_the_pytest_file_of_a_finding_fails_until_the_files_are_mended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_pytest_file_of_a_finding_fails_until_the_files_are_mended(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Copied from the page into a file, in the folder where the command was given."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "shop.yaml").write_bytes((SITUATIONS / "budget-blocks-drain.yaml").read_bytes())
-    assert run_cli(["run", "shop.yaml", "--faults", "drain", "--budget", "10", "--corpus", "none", "--out", "out", "--quiet"]) == 1
-    (tmp_path / "test_copied.py").write_text(_copied((tmp_path / "out" / "report.html").read_text(encoding="utf-8")), encoding="utf-8")
+    assert (
+        run_cli(
+            ["run", "shop.yaml", "--faults", "drain", "--budget", "10", "--corpus", "none", "--out", "out", "--quiet"]
+        )
+        == 1
+    )
+    (tmp_path / "test_copied.py").write_text(
+        _copied((tmp_path / "out" / "report.html").read_text(encoding="utf-8")), encoding="utf-8"
+    )
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "test_copied.py"]
-    for name, code, says in (("budget-blocks-drain", 1, "AssertionError"), ("budget-blocks-drain.healthy", 0, "1 passed")):
+    for name, code, says in (
+        ("budget-blocks-drain", 1, "AssertionError"),
+        ("budget-blocks-drain.healthy", 0, "1 passed"),
+    ):
         (tmp_path / "shop.yaml").write_bytes((SITUATIONS / f"{name}.yaml").read_bytes())
-        ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, encoding="utf-8", env={**os.environ, "PYTEST_ADDOPTS": ""}, check=False)
+        ran = subprocess.run(
+            command,
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+            encoding="utf-8",
+            env={**os.environ, "PYTEST_ADDOPTS": ""},
+            check=False,
+        )
         assert ran.returncode == code and says in ran.stdout, ran.stdout
 
 
@@ -56,5 +78,9 @@ def test_each_report_has_the_command_that_tries_the_files_of_today() -> None:
     console = Console(width=200)
     with console.capture() as capture:
         show(told, console)
-    pages = {name: unescape(FORMATS[name].render(told).decode()) for name in ("html", "md", "sarif", "junit")} | {"terminal": capture.get()}
-    assert [name for name, page in pages.items() if "kchaos replay 'a b.json' --with 'my k8s' --nodes 4" not in page] == []
+    pages = {name: unescape(FORMATS[name].render(told).decode()) for name in ("html", "md", "sarif", "junit")} | {
+        "terminal": capture.get()
+    }
+    assert [
+        name for name, page in pages.items() if "kchaos replay 'a b.json' --with 'my k8s' --nodes 4" not in page
+    ] == []

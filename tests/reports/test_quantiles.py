@@ -14,7 +14,14 @@ from tests.reports.hostile import result
 
 @pytest.mark.parametrize(
     ("n", "p50", "p90", "p99"),
-    [(1, None, None, None), (4, None, None, None), (5, 3, None, None), (10, 5, 9, None), (99, 50, 90, None), (100, 50, 90, 99)],
+    [
+        (1, None, None, None),
+        (4, None, None, None),
+        (5, 3, None, None),
+        (10, 5, 9, None),
+        (99, 50, 90, None),
+        (100, 50, 90, 99),
+    ],
 )
 def test_quantiles(n: int, p50: float | None, p90: float | None, p99: float | None) -> None:
     """Of 1 s … n s."""
@@ -31,7 +38,8 @@ def with_recovery(**recovery: Recovery) -> Result:
     """Return a result of one workload."""
     own = {name.replace("_", "-"): one for name, one in recovery.items()}
     return msgspec.structs.replace(
-        result(("a",)), workloads=(WorkloadResult(workload="Deployment/default/web", replicas=3, ready=3, recovery=own),)
+        result(("a",)),
+        workloads=(WorkloadResult(workload="Deployment/default/web", replicas=3, ready=3, recovery=own),),
     )
 
 
@@ -51,8 +59,16 @@ def test_times_that_read_alike_are_one() -> None:
 
 def test_faults_of_one_sort_come_together() -> None:
     """A lost node is lost, by power or by a frozen machine; with ten times the list of them is left out."""
-    (one,) = rows(with_recovery(node_power_loss=Recovery(times=((353.0, 6),)), node_pause=Recovery(times=((400.0, 4),))))
-    assert (one.sort, one.n, one.quantiles, one.values, one.most) == ("node lost", 10, ["353 s", "400 s", "-"], "", "400 s")
+    (one,) = rows(
+        with_recovery(node_power_loss=Recovery(times=((353.0, 6),)), node_pause=Recovery(times=((400.0, 4),)))
+    )
+    assert (one.sort, one.n, one.quantiles, one.values, one.most) == (
+        "node lost",
+        10,
+        ["353 s", "400 s", "-"],
+        "",
+        "400 s",
+    )
 
 
 def test_the_page_has_them() -> None:

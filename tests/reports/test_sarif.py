@@ -27,7 +27,12 @@ ROOT = Path("/repository")
 
 def exactly(required: dict[str, Any], **optional: Any) -> dict[str, Any]:
     """Return the schema of an object with these members and no other."""
-    return {"type": "object", "properties": required | optional, "required": list(required), "additionalProperties": False}
+    return {
+        "type": "object",
+        "properties": required | optional,
+        "required": list(required),
+        "additionalProperties": False,
+    }
 
 
 def many(items: dict[str, Any], unique: bool = False) -> dict[str, Any]:
@@ -42,28 +47,61 @@ NUMBER = {"type": "integer", "minimum": 0}
 URI = {"type": "string", "pattern": r"^[A-Za-z0-9._~:/?#@!$&'()*+,;=%-]*$", "not": {"pattern": r"^/|%(?![0-9A-F]{2})"}}
 ARTIFACT = exactly({"uri": URI}, uriBaseId={"const": "SRCROOT"})
 LOCATION = exactly(
-    {"physicalLocation": exactly({"artifactLocation": ARTIFACT, "region": exactly({"startLine": {"type": "integer", "minimum": 1}})})},
+    {
+        "physicalLocation": exactly(
+            {"artifactLocation": ARTIFACT, "region": exactly({"startLine": {"type": "integer", "minimum": 1}})}
+        )
+    },
     logicalLocations=many(exactly({"fullyQualifiedName": TEXT, "kind": TEXT}), unique=True),
 )
 LEVEL = {"enum": ["none", "note", "warning", "error"]}
-RULE = exactly({"id": {"type": "string", "pattern": "^KC[0-9]{3}$"}, "name": TEXT}, shortDescription=MESSAGE, fullDescription=MESSAGE,
-               help=MESSAGE, helpUri={"type": "string", "format": "uri"}, properties=BAG)  # fmt: skip
-INVOCATION = exactly({
-    "commandLine": TEXT, "exitCode": {"type": "integer"}, "exitCodeDescription": TEXT, "executionSuccessful": {"type": "boolean"},
-    "toolExecutionNotifications": many(exactly({"level": LEVEL, "message": MESSAGE})),
-})  # fmt: skip
+RULE = exactly(
+    {"id": {"type": "string", "pattern": "^KC[0-9]{3}$"}, "name": TEXT},
+    shortDescription=MESSAGE,
+    fullDescription=MESSAGE,
+    help=MESSAGE,
+    helpUri={"type": "string", "format": "uri"},
+    properties=BAG,
+)
+INVOCATION = exactly(
+    {
+        "commandLine": TEXT,
+        "exitCode": {"type": "integer"},
+        "exitCodeDescription": TEXT,
+        "executionSuccessful": {"type": "boolean"},
+        "toolExecutionNotifications": many(exactly({"level": LEVEL, "message": MESSAGE})),
+    }
+)
 RESULT = exactly(
     {
-        "ruleId": TEXT, "ruleIndex": NUMBER, "level": LEVEL, "message": MESSAGE, "locations": many(LOCATION),
-        "partialFingerprints": exactly({"primaryLocationLineHash": TEXT, "kchaosFingerprint/v1": TEXT}), "properties": BAG,
+        "ruleId": TEXT,
+        "ruleIndex": NUMBER,
+        "level": LEVEL,
+        "message": MESSAGE,
+        "locations": many(LOCATION),
+        "partialFingerprints": exactly({"primaryLocationLineHash": TEXT, "kchaosFingerprint/v1": TEXT}),
+        "properties": BAG,
     }
-)  # fmt: skip
-RUN = exactly({
-    "tool": exactly({"driver": exactly({"name": TEXT, "version": TEXT, "semanticVersion": TEXT, "rules": many(RULE, unique=True)})}),
-    "invocations": many(INVOCATION), "originalUriBaseIds": {"type": "object", "additionalProperties": exactly({"description": MESSAGE})},
-    "artifacts": many(exactly({"location": ARTIFACT, "hashes": {"type": "object", "additionalProperties": TEXT}}), unique=True),
-    "columnKind": {"enum": ["utf16CodeUnits", "unicodeCodePoints"]}, "results": many(RESULT), "properties": BAG,
-})  # fmt: skip
+)
+RUN = exactly(
+    {
+        "tool": exactly(
+            {
+                "driver": exactly(
+                    {"name": TEXT, "version": TEXT, "semanticVersion": TEXT, "rules": many(RULE, unique=True)}
+                )
+            }
+        ),
+        "invocations": many(INVOCATION),
+        "originalUriBaseIds": {"type": "object", "additionalProperties": exactly({"description": MESSAGE})},
+        "artifacts": many(
+            exactly({"location": ARTIFACT, "hashes": {"type": "object", "additionalProperties": TEXT}}), unique=True
+        ),
+        "columnKind": {"enum": ["utf16CodeUnits", "unicodeCodePoints"]},
+        "results": many(RESULT),
+        "properties": BAG,
+    }
+)
 SCHEMA = exactly({"$schema": {"type": "string", "format": "uri"}, "version": {"const": "2.1.0"}, "runs": many(RUN)})
 
 
@@ -114,13 +152,15 @@ def test_levels() -> None:
     assert [one["level"] for one in run["results"]] == ["error", "warning", "note"]
 
 
-@pytest.mark.parametrize("settled", [{"accepted": "on purpose"}, {"known": True}, {"please_report": True}, {"file": "-"}])
+@pytest.mark.parametrize(
+    "settled", [{"accepted": "on purpose"}, {"known": True}, {"please_report": True}, {"file": "-"}]
+)
 def test_what_nobody_has_to_look_at_is_no_alert(settled: dict[str, Any]) -> None:
     """Accepted, known, a mistake of kchaos, or without a file: code scanning would show each as open."""
     found = msgspec.structs.replace(finding("a"), **settled)
-    assert run_of(msgspec.structs.replace(result(("a",)), findings=(finding("b"), found)))["results"][0]["message"]["text"].startswith(
-        "Deployment/b/b"
-    )
+    assert run_of(msgspec.structs.replace(result(("a",)), findings=(finding("b"), found)))["results"][0]["message"][
+        "text"
+    ].startswith("Deployment/b/b")
     assert run_of(msgspec.structs.replace(result(("a",)), findings=(found,)))["results"] == []
 
 
@@ -132,11 +172,16 @@ def test_fingerprints(tmp_path: Path) -> None:
         (tmp_path / "a.yaml").write_text(above + "kind: Pod\nspec: {}\n", encoding="utf-8")
         line = 1 + above.count("\n")
         findings = tuple(msgspec.structs.replace(each, line=line) for each in (one, other))
-        run = json.loads(sarif(msgspec.structs.replace(result(("a",)), findings=findings), tmp_path, tmp_path))["runs"][0]
+        run = json.loads(sarif(msgspec.structs.replace(result(("a",)), findings=findings), tmp_path, tmp_path))["runs"][
+            0
+        ]
         prints.append([each["partialFingerprints"] for each in run["results"]])
     (first, second) = prints[0]
     assert prints[0] == prints[1]
-    assert first == {"primaryLocationLineHash": line_hashes("kind: Pod\nspec: {}\n")[0], "kchaosFingerprint/v1": "0000000000000007"}
+    assert first == {
+        "primaryLocationLineHash": line_hashes("kind: Pod\nspec: {}\n")[0],
+        "kchaosFingerprint/v1": "0000000000000007",
+    }
     assert second["primaryLocationLineHash"] == first["primaryLocationLineHash"] + ":0000000000000008"
 
 
@@ -147,8 +192,13 @@ def test_places_are_relative_to_the_repository() -> None:
     assert placed("./a ü.yaml", folder=ROOT / "k8s")["physicalLocation"] == inside
     assert placed("../k8s/a ü.yaml", folder=ROOT / "src")["physicalLocation"] == inside
     assert placed("/repository/k8s/a ü.yaml", folder=Path("/elsewhere"))["physicalLocation"] == inside
-    assert placed("/etc/a.yaml", 0)["physicalLocation"] == {"artifactLocation": {"uri": "file:///etc/a.yaml"}, "region": {"startLine": 1}}
-    assert placed("")["physicalLocation"]["artifactLocation"]["uri"] == "a", "what no file declares stands at the first input"
+    assert placed("/etc/a.yaml", 0)["physicalLocation"] == {
+        "artifactLocation": {"uri": "file:///etc/a.yaml"},
+        "region": {"startLine": 1},
+    }
+    assert placed("")["physicalLocation"]["artifactLocation"]["uri"] == "a", (
+        "what no file declares stands at the first input"
+    )
 
 
 def test_the_repository(tmp_path: Path) -> None:

@@ -35,12 +35,16 @@ OVERLAYS = {
         ("", 0, "Node//node-1", ("base/web.yaml", 1)),
     ],
 )
-def test_a_finding_stands_where_people_edit(file: str, line: int, ident: str, wanted: tuple[str, int], tmp_path: Path) -> None:
+def test_a_finding_stands_where_people_edit(
+    file: str, line: int, ident: str, wanted: tuple[str, int], tmp_path: Path
+) -> None:
     """In the template, in the source of a kustomization, in the chart that a packed one is in; else in the first input."""
     for name, text in {**CHART, **OVERLAYS}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text, encoding="utf-8")
-    place = Places(tmp_path, ["-", "base/web.yaml"]).of(msgspec.structs.replace(finding("a"), file=file, line=line, object=ident))
+    place = Places(tmp_path, ["-", "base/web.yaml"]).of(
+        msgspec.structs.replace(finding("a"), file=file, line=line, object=ident)
+    )
     assert place is not None
     assert (place.path.relative_to(tmp_path).as_posix(), place.line) == wanted
     assert place.hash == line_hashes(place.path.read_text(encoding="utf-8"))[place.line - 1]

@@ -56,12 +56,17 @@ def workload(name: str) -> WorkloadResult:
     """Return a StatefulSet that was tried with everything."""
     faults = ("node-power-loss", "zone-power-loss", "drain", "rollout", "pod-kill")
     cell = Cell(outage_s=353.0, lost_requests=3500.0, examples=1, severity="warning")
-    return WorkloadResult(workload=f"StatefulSet/shop/{name}", replicas=3, ready=3, file="a", line=1, faults=dict.fromkeys(faults, cell))
+    return WorkloadResult(
+        workload=f"StatefulSet/shop/{name}", replicas=3, ready=3, file="a", line=1, faults=dict.fromkeys(faults, cell)
+    )
 
 
 @pytest.mark.parametrize(
     ("name", "shown"),
-    [("redis-sentinel-node", "sts/redis-sentinel-node "), ("a-very-long-name-of-an-application-0", "sts/a-very-lo…pplication-0")],
+    [
+        ("redis-sentinel-node", "sts/redis-sentinel-node "),
+        ("a-very-long-name-of-an-application-0", "sts/a-very-lo…pplication-0"),
+    ],
 )
 def test_names_in_80_columns(name: str, shown: str) -> None:
     """Columns give way first; what is still too long loses its middle; nothing breaks in the midst of a word."""
@@ -70,16 +75,20 @@ def test_names_in_80_columns(name: str, shown: str) -> None:
     show(one, Console(file=out, width=80))
     rows = out.getvalue().splitlines()
     first = next(index for index, row in enumerate(rows) if "sts/" in row and "353 s" in row)
-    assert rows[first].startswith(f" {shown}") and rows[first].count("353 s") == 5 and rows[first + 1].count("(3.5k)") == 5
+    assert (
+        rows[first].startswith(f" {shown}") and rows[first].count("353 s") == 5 and rows[first + 1].count("(3.5k)") == 5
+    )
     assert " pods " in rows[first - 2] and max(len(row) for row in rows[first - 2 : first + 2]) <= 80
 
 
 @pytest.mark.parametrize(
     ("severities", "says"),
     [
-        (["error"], "1 finding:"), (["error", "warning", "info"], "2 findings and 1 remark:"), (["info", "info"], "2 remarks:"),
+        (["error"], "1 finding:"),
+        (["error", "warning", "info"], "2 findings and 1 remark:"),
+        (["info", "info"], "2 remarks:"),
     ],
-)  # fmt: skip
+)
 def test_what_is_counted(severities: list[str], says: str) -> None:
     """Findings and remarks of level info, apart."""
     out = io.StringIO()
@@ -120,8 +129,14 @@ def test_columns_that_are_ok_everywhere_give_way_first() -> None:
     """In 80 columns five have room."""
     bad, fine = Cell(outage_s=353.0, examples=1, severity="warning"), Cell(examples=1)
     faults = {
-        "node-power-loss": bad, "zone-power-loss": fine, "drain": fine, "rollout": bad, "slow-start": bad, "scale-up": bad, "pod-kill": bad,
-    }  # fmt: skip
+        "node-power-loss": bad,
+        "zone-power-loss": fine,
+        "drain": fine,
+        "rollout": bad,
+        "slow-start": bad,
+        "scale-up": bad,
+        "pod-kill": bad,
+    }
     one = WorkloadResult(workload="Deployment/shop/web", replicas=3, ready=3, file="a", line=1, faults=faults)
     out = io.StringIO()
     show(msgspec.structs.replace(result(NASTY[:1]), workloads=(one,)), Console(file=out, width=80))

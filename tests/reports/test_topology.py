@@ -12,7 +12,13 @@ def moment(nodes: int, zones: int, pods: int = 1, says: str = "") -> Moment:
     """Return one with equal nodes."""
     counts = {"ready": pods} if pods else {}
     places = [
-        Place(name=f"node-{n}", zone=f"zone-{n % zones}" if zones else "", state="off" if says else "", says=says, pods=counts)
+        Place(
+            name=f"node-{n}",
+            zone=f"zone-{n % zones}" if zones else "",
+            state="off" if says else "",
+            says=says,
+            pods=counts,
+        )
         for n in range(nodes)
     ]
     return Moment(t=0.0, places=(*places, Place(name=UNPLACED, pods={"pending": 2})), elsewhere=3)
@@ -29,7 +35,10 @@ def test_all_nodes_are_drawn(nodes: int, zones: int) -> None:
         assert one.x >= 0 and one.x + one.width <= WIDTH and one.y + one.height <= found.height
         others = [two for two in boxes if two is not one]
         assert all(
-            one.x + one.width <= two.x or two.x + two.width <= one.x or one.y + one.height <= two.y or two.y + two.height <= one.y
+            one.x + one.width <= two.x
+            or two.x + two.width <= one.x
+            or one.y + one.height <= two.y
+            or two.y + two.height <= one.y
             for two in others
         )
 
@@ -44,7 +53,10 @@ def test_many_pods_are_counted() -> None:
 def test_words_say_the_same() -> None:
     """Nodes with pods or trouble, pods on no node, and how many other nodes there are."""
     (found,) = topologies([moment(2, 2, says="off")])
-    assert found.words == "node-0 (zone-0): off; 1 ready. node-1 (zone-1): off; 1 ready. on no node: 2. 3 other nodes without pods of it"
+    assert (
+        found.words
+        == "node-0 (zone-0): off; 1 ready. node-1 (zone-1): off; 1 ready. on no node: 2. 3 other nodes without pods of it"
+    )
 
 
 def test_states_differ_in_shape() -> None:

@@ -228,7 +228,9 @@ def test_another_loop_steps_aside() -> None:
         world.run(1.0)
         with pytest.raises(ValueError, match="ours"):
             world.run(10.0)
-        assert before is not None and asyncio.current_task() is before and asyncio.get_running_loop() is before.get_loop()
+        assert (
+            before is not None and asyncio.current_task() is before and asyncio.get_running_loop() is before.get_loop()
+        )
         await asyncio.sleep(0)
         got.append("on")
 

@@ -28,7 +28,11 @@ def decision(write: Write) -> str:
         return f"delete {write.resource}"
     if before.get("spec") != after.get("spec"):
         return f"update {write.resource}"
-    return f"update {write.resource}/status" if before.get("status") != after.get("status") else f"annotate {write.resource}"
+    return (
+        f"update {write.resource}/status"
+        if before.get("status") != after.get("status")
+        else f"annotate {write.resource}"
+    )
 
 
 def transitions(run: Run) -> tuple[str, ...]:
@@ -89,4 +93,6 @@ class Coverage:
         seen = tuple(sorted(self._transitions))
         never = tuple(name for name, times in self.bit.items() if not times)
         pairs = (len(self._pairs), kinds * (kinds - 1) // 2)
-        return Summary((kinds - len(never), kinds), pairs, len(seen), by_component(seen), never, tuple(sorted(self._pairs)), seen)
+        return Summary(
+            (kinds - len(never), kinds), pairs, len(seen), by_component(seen), never, tuple(sorted(self._pairs)), seen
+        )

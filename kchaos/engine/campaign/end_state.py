@@ -22,9 +22,19 @@ from kchaos.models.controllers.statefulset_decide import ordinal_of, start_of
 from kchaos.properties.common import begins_deletion
 
 COMPARED = (
-    "deployments", "replicasets", "statefulsets", "daemonsets", "jobs", "pods", "services", "endpointslices", "persistentvolumeclaims",
-    "persistentvolumes", "poddisruptionbudgets", "nodes",
-)  # fmt: skip
+    "deployments",
+    "replicasets",
+    "statefulsets",
+    "daemonsets",
+    "jobs",
+    "pods",
+    "services",
+    "endpointslices",
+    "persistentvolumeclaims",
+    "persistentvolumes",
+    "poddisruptionbudgets",
+    "nodes",
+)
 FIELDS = 3
 """That are told of an object which differs."""
 OWNERS = ("replicasets", "replicationcontrollers", "jobs", "statefulsets")
@@ -80,7 +90,9 @@ def _difference(wanted: Sequence[str], got: Sequence[str]) -> str:
     odd = [min((Counter(one) - Counter(other)).elements()) for one, other in ((wanted, got), (got, wanted))]
     before, after = (dict(leaves(msgspec.json.decode(one))) for one in odd)
     fields = [name for name in {**before, **after} if before.get(name) != after.get(name)]
-    told = [f"{name} {_words(after.get(name))} instead of {_words(before.get(name))}".strip() for name in fields[:FIELDS]]
+    told = [
+        f"{name} {_words(after.get(name))} instead of {_words(before.get(name))}".strip() for name in fields[:FIELDS]
+    ]
     return ", ".join(told) + (f" and {len(fields) - FIELDS} more" if len(fields) > FIELDS else "")
 
 
@@ -98,10 +110,17 @@ def _shape(resource: str, obj: Obj) -> Any:
         return {"taints": obj["spec"].get("taints"), "unschedulable": obj["spec"].get("unschedulable", False)}
     if resource in ("persistentvolumes", "persistentvolumeclaims"):
         return get(obj, "status", "phase")
-    history = ("collisionCount", "observedGeneration")  # generations count writes: in how many steps an end was reached does not matter
+    history = (
+        "collisionCount",
+        "observedGeneration",
+    )  # generations count writes: in how many steps an end was reached does not matter
     known = obj.get("status") or {}
     status = {name: value for name, value in known.items() if isinstance(value, int) and name not in history}
-    observed = known.get("observedGeneration", 0) == obj["metadata"].get("generation", 0) if "observedGeneration" in known else None
+    observed = (
+        known.get("observedGeneration", 0) == obj["metadata"].get("generation", 0)
+        if "observedGeneration" in known
+        else None
+    )
     return {"replicas": obj["spec"].get("replicas"), "status": status, "observed": observed}
 
 
@@ -135,7 +154,11 @@ def destructions(run: Run) -> dict[str, int]:
         if entry.type == "ADDED":
             level[role] = level.get(role, 0) + 1
         elif begins_deletion(entry):
-            if entry.t >= mixed_until and entry.actor not in NOT_CONTROLLERS and _wanted(entry.obj, owners, level.get(role, 0)):
+            if (
+                entry.t >= mixed_until
+                and entry.actor not in NOT_CONTROLLERS
+                and _wanted(entry.obj, owners, level.get(role, 0))
+            ):
                 out[role] = out.get(role, 0) + 1
             level[role] = level.get(role, 0) - 1
     return out

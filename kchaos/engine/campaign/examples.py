@@ -85,7 +85,11 @@ def label_of(steps: Sequence[Step]) -> str:
 
 def call_of(step: Step) -> str:
     """Return a step in words: ``at 3 s: scale of Deployment/default/web (replicas 1), for 5 s``."""
-    when = f"at {step.when.s:g} s" if isinstance(step.when, At) else f"at event {step.when.n} of {json.dumps(step.when.event)}"
+    when = (
+        f"at {step.when.s:g} s"
+        if isinstance(step.when, At)
+        else f"at event {step.when.n} of {json.dumps(step.when.event)}"
+    )
     more = [f"{name} {value}" for name, value in step.args.items() if name != "target" and not isinstance(value, dict)]
     lasts = f", for {step.for_s:g} s" if step.for_s is not None else ""
     return f"{when}: {step.do} of {step.args.get('target', '')}" + (f" ({', '.join(more)})" if more else "") + lasts
@@ -118,7 +122,9 @@ class Variants:
     def whole(self, case: Case) -> Scenario:
         """Return a case's scenario with topology and inputs: it can be saved and replayed anywhere."""
         system = self.system(case.masters)
-        return msgspec.structs.replace(case.scenario, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs))
+        return msgspec.structs.replace(
+            case.scenario, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
+        )
 
 
 def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outcome]:

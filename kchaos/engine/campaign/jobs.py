@@ -60,18 +60,8 @@ def _runs(job: str, given: Obj) -> dict[str, str]:
 
 def met(examples: Iterable[Example]) -> list[str]:
     """Return the Jobs and CronJobs that were made anew and met a fault in any of these examples."""
-    return list(dict.fromkeys(step.args["target"] for one in examples if len(one.steps) > 1 for step in one.steps if step.do == RUN))
-
-
-
-
-
-
-
-
-
-
-
-
-
-
+    return list(
+        dict.fromkeys(
+            step.args["target"] for one in examples if len(one.steps) > 1 for step in one.steps if step.do == RUN
+        )
+    )

@@ -64,7 +64,9 @@ class _Sharp(NamedTuple):
     for_s: float | None
 
 
-def draw_scenarios(space: Space, count: int, seed: str, *, bit: Mapping[str, int] | None = None, pool: Sequence[Drawn] = ()) -> list[Drawn]:
+def draw_scenarios(
+    space: Space, count: int, seed: str, *, bit: Mapping[str, int] | None = None, pool: Sequence[Drawn] = ()
+) -> list[Drawn]:
     """Return ``count`` scenarios. ``bit``: how often each kind has bitten so far; ``pool``: scenarios worth varying."""
     usable = [name for name, targets in space.targets.items() if targets]
     if not usable:
@@ -97,11 +99,18 @@ def _steps(space: Space, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
     events = st.sampled_from(words).flatmap(lambda word: st.integers(1, word.times).map(word.nth)) if words else times
 
     def of(name: str) -> st.SearchStrategy[Step]:
-        args = st.builds(lambda target, more: {"target": target, **more}, st.sampled_from(list(space.targets[name])), _more(space, name))
+        args = st.builds(
+            lambda target, more: {"target": target, **more},
+            st.sampled_from(list(space.targets[name])),
+            _more(space, name),
+        )
         return st.builds(
-            Step, do=st.just(name), args=args, when=times if name in space.operations else st.one_of(times, events),
+            Step,
+            do=st.just(name),
+            args=args,
+            when=times if name in space.operations else st.one_of(times, events),
             for_s=st.none() if name in space.operations else lasting,
-        )  # fmt: skip
+        )
 
     usual = st.sampled_from(list(kinds)).flatmap(of)
     sharp = [_Sharp(word, *one) for word in words for one in faults_at(word) if one[0] in kinds]
@@ -118,20 +127,28 @@ def _value(argument: Argument) -> st.SearchStrategy[Any]:
     if argument.choices:
         return st.sampled_from(argument.choices)
     low, high = argument.drawn
-    return st.integers(int(low), int(high)) if argument.whole else st.floats(low, high).map(lambda value: round(value, 2))
+    return (
+        st.integers(int(low), int(high)) if argument.whole else st.floats(low, high).map(lambda value: round(value, 2))
+    )
 
 
 def _at_event(sharp: _Sharp) -> st.SearchStrategy[Step]:
-    return st.integers(1, sharp.word.times).map(lambda n: Step(do=sharp.name, args=sharp.args, when=sharp.word.nth(n), for_s=sharp.for_s))
+    return st.integers(1, sharp.word.times).map(
+        lambda n: Step(do=sharp.name, args=sharp.args, when=sharp.word.nth(n), for_s=sharp.for_s)
+    )
 
 
 def _noise() -> st.SearchStrategy[dict[str, Any]]:
-    seeded = st.builds(lambda seed, p: {"type": "seeded", "seed": seed, "p": p}, st.integers(0, 2**16), st.sampled_from(NOISE))
+    seeded = st.builds(
+        lambda seed, p: {"type": "seeded", "seed": seed, "p": p}, st.integers(0, 2**16), st.sampled_from(NOISE)
+    )
     return st.one_of(st.just({"type": "quiet"}), seeded)
 
 
 @st.composite
-def _scenarios(pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, swarm: st.SearchStrategy[list[str]]) -> Drawn:
+def _scenarios(
+    pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, swarm: st.SearchStrategy[list[str]]
+) -> Drawn:
     kinds = pick(swarm)
     operations = [name for name in space.operations if space.targets.get(name)]
     first: list[Step] = []
@@ -143,13 +160,17 @@ def _scenarios(pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, swar
     return _made(pick, space, [*first, *steps], pick(_noise()))
 
 
-def _made(pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, steps: Sequence[Step], noise: dict[str, Any]) -> Drawn:
+def _made(
+    pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, steps: Sequence[Step], noise: dict[str, Any]
+) -> Drawn:
     variant = pick(st.sampled_from(list(space.variants)))
     return Drawn(Scenario(seed=variant.seed, steps=tuple(steps), noise=noise), variant.masters)
 
 
 @st.composite
-def _varied(pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, pool: Sequence[Drawn], kinds: Sequence[str]) -> Drawn:
+def _varied(
+    pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, pool: Sequence[Drawn], kinds: Sequence[str]
+) -> Drawn:
     """Vary a scenario that showed something new: a step more, a step less, or one step at another moment."""
     drawn: Drawn = pick(st.sampled_from(list(pool)))
     steps = list(drawn.scenario.steps)

@@ -62,11 +62,15 @@ class BudgetOption(NamedTuple):
                 return cls(int(plain), None)
         except ValueError:
             pass
-        raise InvalidScenario(f"not a budget: {text}", hint="write a number of examples, such as 200, or a time, such as 10s or 2m")
+        raise InvalidScenario(
+            f"not a budget: {text}", hint="write a number of examples, such as 200, or a time, such as 10s or 2m"
+        )
 
     def spent(self, examples: int, seconds: float) -> bool:
         """Tell whether so many examples in so much time use it up."""
-        return (self.examples is not None and examples >= self.examples) or (self.seconds is not None and seconds >= self.seconds)
+        return (self.examples is not None and examples >= self.examples) or (
+            self.seconds is not None and seconds >= self.seconds
+        )
 
 
 class Done(NamedTuple):
@@ -100,8 +104,15 @@ class _Plan:
     """Which cases come next: rounds, each planned when all before it have run."""
 
     def __init__(
-        self, plan: Sweep, seed: int, masters: int, budget: BudgetOption, corpus: Sequence[Case], space: Space | None, shard: Shard,
-    ) -> None:  # fmt: skip
+        self,
+        plan: Sweep,
+        seed: int,
+        masters: int,
+        budget: BudgetOption,
+        corpus: Sequence[Case],
+        space: Space | None,
+        shard: Shard,
+    ) -> None:
         self._sweep = plan
         self._seed = seed
         self._masters = masters
@@ -154,10 +165,16 @@ class _Plan:
 
     def _draw(self, count: int, number: int) -> list[Drawn]:
         assert self._space is not None
-        words = {name: [Word(dict(event), times) for event, times in known.items()] for name, known in self._words.items()}
+        words = {
+            name: [Word(dict(event), times) for event, times in known.items()] for name, known in self._words.items()
+        }
         space = self._space._replace(words=words)
-        skip = 0 if self._first else 1  # Hypothesis begins with the simplest of all, whatever the seed: the first shard has it
-        return draw_scenarios(space, count + skip, f"{self._stream}/{number}", bit=self.coverage.bit, pool=self._pool)[skip:]
+        skip = (
+            0 if self._first else 1
+        )  # Hypothesis begins with the simplest of all, whatever the seed: the first shard has it
+        return draw_scenarios(space, count + skip, f"{self._stream}/{number}", bit=self.coverage.bit, pool=self._pool)[
+            skip:
+        ]
 
     def learn(self, one: Example) -> None:
         """Know what an example exercised."""
@@ -186,7 +203,9 @@ def _shares(plan: Sweep, budget: BudgetOption, space: Space | None) -> tuple[int
     return first, left - first if draws else 0
 
 
-def _planned(plan: Sweep, budget: BudgetOption, space: Space | None, shard: Shard) -> tuple[Sequence[tuple[Step, ...]], Sequence[int], int]:
+def _planned(
+    plan: Sweep, budget: BudgetOption, space: Space | None, shard: Shard
+) -> tuple[Sequence[tuple[Step, ...]], Sequence[int], int]:
     """Return a shard's part of what one process would run: of level 1, of the pairs (their numbers), and how many drawn scenarios."""
     level1 = plan.level1 if budget.examples is None or budget.level1 else plan.level1[: budget.examples]
     pairs, drawn = _shares(plan, budget, space)
@@ -204,11 +223,19 @@ def planned(plan: Sweep, budget: BudgetOption, space: Space | None, shard: Shard
 
 
 def campaign(
-    system: System, booted: Boot, plan: Sweep, *, seed: int = 0, budget: BudgetOption | None = None, jobs: int = 1,
-    progress: Callable[[Example], None] | None = None, corpus: Sequence[Case] = (), space: Space | None = None,
+    system: System,
+    booted: Boot,
+    plan: Sweep,
+    *,
+    seed: int = 0,
+    budget: BudgetOption | None = None,
+    jobs: int = 1,
+    progress: Callable[[Example], None] | None = None,
+    corpus: Sequence[Case] = (),
+    space: Space | None = None,
     shard: Shard = Shard(),  # noqa: B008  # immutable
     keep: Callable[[Done], None] | None = None,
-) -> Done:  # fmt: skip
+) -> Done:
     """Run what failed before, level 1, then pairs and (with a ``space``) drawn scenarios, within the budget.
 
     An interruption (Ctrl-C, SIGTERM) keeps what is known. ``corpus`` does not count in the budget.

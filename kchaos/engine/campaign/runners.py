@@ -64,7 +64,9 @@ class Together:
     def __init__(self, alone: Alone, system: System, seed: int, jobs: int) -> None:
         self._alone = alone
         self._workers: Workers | None = None
-        with suppress(OSError, WorkerGone):  # no more processes are allowed here, or no memory is left for them: this one does it all
+        with suppress(
+            OSError, WorkerGone
+        ):  # no more processes are allowed here, or no memory is left for them: this one does it all
             self._workers = Workers(jobs, _prepare, (system, seed))
 
     def answers(self, work: Iterator[Work]) -> Generator[Example]:
@@ -122,7 +124,9 @@ class Growing:
         if self._most <= 1 or self._ran < TRIED:
             return 1
         examples, seconds = self._left()
-        return min(self._most, int(examples / EACH)) if min(seconds, examples * self._took_s / self._ran) >= WORTH_S else 1
+        return (
+            min(self._most, int(examples / EACH)) if min(seconds, examples * self._took_s / self._ran) >= WORTH_S else 1
+        )
 
     def close(self) -> None:
         """End what was started."""

@@ -28,7 +28,9 @@ class Shard(NamedTuple):
             shard = cls(int(found[1]), int(found[2]))
             if 1 <= shard.number <= shard.of <= LARGEST:
                 return shard
-        raise InvalidScenario(f"not a shard: {text}", hint=f"write NUMBER/OF, such as 1/4 for the first of four (at most {LARGEST})")
+        raise InvalidScenario(
+            f"not a shard: {text}", hint=f"write NUMBER/OF, such as 1/4 for the first of four (at most {LARGEST})"
+        )
 
     @property
     def whole(self) -> bool:

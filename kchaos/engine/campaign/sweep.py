@@ -72,7 +72,10 @@ def choose(names: str | None, kinds: Catalog[Cluster]) -> list[str]:
         elif name in groups and name not in kinds:
             out |= dict.fromkeys(kind.name for kind in kinds if kind.klass == name and not kind.level1)
         elif kinds.get(name).klass == KLASS:
-            raise InvalidScenario(f"{name} needs more than a target: no sweep can try it", hint="name it in a scenario or a ClusterMachine")
+            raise InvalidScenario(
+                f"{name} needs more than a target: no sweep can try it",
+                hint="name it in a scenario or a ClusterMachine",
+            )
         else:
             out[name] = None
     return list(out)
@@ -82,7 +85,9 @@ def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, see
     """Return all scenarios for a booted system."""
     kinds = catalog()
     names = list(faults) if faults is not None else [kind.name for kind in kinds if kind.level1]
-    singles = [Step(do=name, args={"target": target}) for name in names for target in targets_of(name, system, booted, kinds)]
+    singles = [
+        Step(do=name, args={"target": target}) for name in names for target in targets_of(name, system, booted, kinds)
+    ]
     level1: list[tuple[Step, ...]] = [(), *((step,) for step in singles)]
     pairs = [
         (i, j)
@@ -102,7 +107,9 @@ def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, see
 
 def _dead_and_rolled(first: Step, second: Step) -> bool:
     """Tell whether a node dies, and a DaemonSet, which has a pod there too, is updated."""
-    return first.do == "node-power-loss" and second.do == "rollout" and str(second.args["target"]).startswith("DaemonSet/")
+    return (
+        first.do == "node-power-loss" and second.do == "rollout" and str(second.args["target"]).startswith("DaemonSet/")
+    )
 
 
 MASTERS = (f"leader({MANAGER})", f"leader({SCHEDULER})", "server-of(user)", "minority()")
@@ -124,9 +131,3 @@ def space(system: System, booted: Boot, faults: Sequence[str], seed: int, more_s
     variants += [Variant(seed + 1 + i, masters) for i in range(more_seeds)]
     operations = [kind.name for kind in kinds if kind.operation]
     return Space(targets, {}, variants, operations, {name: kinds.get(name).arguments for name in targets})
-
-
-
-
-
-

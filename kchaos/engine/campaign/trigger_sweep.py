@@ -72,7 +72,13 @@ def vocabulary(run: Run) -> list[Word]:
     for write in commits(run):
         events = [commit(write)]
         if write.type == "ADDED":
-            create = {"on": "request", "verb": "create", "resource": write.resource, "subresource": "", "actor": write.actor}
+            create = {
+                "on": "request",
+                "verb": "create",
+                "resource": write.resource,
+                "subresource": "",
+                "actor": write.actor,
+            }
             events.insert(0, create)
         for event in events:
             key = tuple(event.items())
@@ -117,7 +123,10 @@ def together(words: Sequence[Word]) -> Iterator[tuple[Step, Step]]:
         for view in OLD_VIEWS:
             for blow in BLOWS:
                 if view in found and blow in found:
-                    first, second = (Step(do=name, args=found[name][0], when=word.nth(n), for_s=found[name][1]) for name in (view, blow))
+                    first, second = (
+                        Step(do=name, args=found[name][0], when=word.nth(n), for_s=found[name][1])
+                        for name in (view, blow)
+                    )
                     yield first, second
 
 
@@ -128,7 +137,9 @@ def _events(words: Sequence[Word]) -> Iterator[tuple[int, Word]]:
                 yield n, word
 
 
-def scenarios(alone: Sequence[tuple[tuple[Step, ...], Sequence[Word]]], faults: Sequence[str] | None = None) -> list[tuple[Step, ...]]:
+def scenarios(
+    alone: Sequence[tuple[tuple[Step, ...], Sequence[Word]]], faults: Sequence[str] | None = None
+) -> list[tuple[Step, ...]]:
     """Return the trigger sweep of several operations, given each with its vocabulary: one fault at each event, then two; in turn."""
 
     def of(operation: tuple[Step, ...], words: Sequence[Word]) -> Iterator[tuple[Step, ...]]:

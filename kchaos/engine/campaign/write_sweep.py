@@ -95,7 +95,13 @@ class CaseResult(NamedTuple):
 def crash(booted: Boot, found: Sequence[Moment], index: int) -> Sequence[Case]:
     """Return the crash of the process that wrote."""
     moment = found[index]
-    return [Case(moment, f"crash after {moment.words}", (Step(do="leader-crash", args={"target": moment.process}, when=moment.when),))]
+    return [
+        Case(
+            moment,
+            f"crash after {moment.words}",
+            (Step(do="leader-crash", args={"target": moment.process}, when=moment.when),),
+        )
+    ]
 
 
 def moments(run: Run) -> list[Moment]:
@@ -124,7 +130,9 @@ def operations(system: System, booted: Boot, names: list[str] | None = None) -> 
     return [*(step for step in steps if step.do == "rollout"), *scaled, *drains]
 
 
-def sweep_writes(system: System, booted: Boot, operation: Step, disturb: Disturb = crash, seed: int = 0) -> Iterator[CaseResult]:
+def sweep_writes(
+    system: System, booted: Boot, operation: Step, disturb: Disturb = crash, seed: int = 0
+) -> Iterator[CaseResult]:
     """Yield the result of each disturbance of one operation."""
     alone = run(system, booted, Scenario(seed=seed, steps=(operation,)))
     wanted, before, known = end_state(alone.run), destructions(alone.run), _unsafe(alone)

@@ -22,7 +22,11 @@ def _group(meta: Obj, spec: Obj, count: int, pods: Sequence[tuple[int, Obj, Obj]
     if not tests and not ports:
         return 0
     space = meta.get("namespace", "")
-    near = [other for other in pods if other[1].get("namespace", "") == space and any(test(other[1].get("labels") or {}) for test in tests)]
+    near = [
+        other
+        for other in pods
+        if other[1].get("namespace", "") == space and any(test(other[1].get("labels") or {}) for test in tests)
+    ]
     if not near and not ports:
         return 0
     others = sum(other[0] for other in near if other[1] is not meta)

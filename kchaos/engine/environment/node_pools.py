@@ -51,7 +51,9 @@ def selected(objects: Sequence[Obj], nodes: Sequence[NodeSpec]) -> list[Pool]:
     return found
 
 
-def nodes_of(pool: Pool, first: int, zones: int, like: NodeSpec, needed: Callable[[Sequence[Obj]], int]) -> tuple[NodeSpec, ...]:
+def nodes_of(
+    pool: Pool, first: int, zones: int, like: NodeSpec, needed: Callable[[Sequence[Obj]], int]
+) -> tuple[NodeSpec, ...]:
     """Return a pool's nodes, enough for whoever selects them, and one or more a zone; one if it is selected by name, as large as it takes.
 
     ``like``: a usual node, with whole CPUs and GiB.
@@ -61,15 +63,29 @@ def nodes_of(pool: Pool, first: int, zones: int, like: NodeSpec, needed: Callabl
     if HOSTNAME in pool.labels:
         zone, size = pool.labels.get(ZONE, like.zone), needed(pool.objects)
         cpu, memory = str(int(like.cpu) * size), f"{int(like.memory.removesuffix('Gi')) * size}Gi"
-        return (NodeSpec(name=pool.labels[HOSTNAME], zone=zone, region=region, cpu=cpu, memory=memory, pods=like.pods * size, labels=own),)
+        return (
+            NodeSpec(
+                name=pool.labels[HOSTNAME],
+                zone=zone,
+                region=region,
+                cpu=cpu,
+                memory=memory,
+                pods=like.pods * size,
+                labels=own,
+            ),
+        )
     count = max(FEWEST, 0 if ZONE in pool.labels else zones, needed(pool.objects))
     return tuple(
         NodeSpec(
-            name=f"node-{first + index}", zone=pool.labels.get(ZONE) or zone_name(index % zones, zones), region=region,
-            cpu=like.cpu, memory=like.memory, labels=own,
+            name=f"node-{first + index}",
+            zone=pool.labels.get(ZONE) or zone_name(index % zones, zones),
+            region=region,
+            cpu=like.cpu,
+            memory=like.memory,
+            labels=own,
         )
         for index in range(count)
-    )  # fmt: skip
+    )
 
 
 def in_words(pool: Pool, count: int) -> str:
@@ -83,7 +99,14 @@ def _selection(obj: Obj) -> tuple[dict[str, str], list[Obj]]:
     if obj["kind"] == "PersistentVolume":
         return {}, get(obj, "spec", "nodeAffinity", "required", "nodeSelectorTerms", default=[])
     spec = pod_spec(obj)[1]
-    terms = get(spec, "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms", default=[])
+    terms = get(
+        spec,
+        "affinity",
+        "nodeAffinity",
+        "requiredDuringSchedulingIgnoredDuringExecution",
+        "nodeSelectorTerms",
+        default=[],
+    )
     return {key: str(value) for key, value in (spec.get("nodeSelector") or {}).items()}, terms
 
 
@@ -107,4 +130,6 @@ def _node(labels: dict[str, str]) -> tuple[dict[str, str], str]:
 
 def _matches(wanted: dict[str, str], terms: list[Obj], node: tuple[dict[str, str], str]) -> bool:
     labels, name = node
-    return all(labels.get(key) == value for key, value in wanted.items()) and (not terms or node_terms(terms)(labels, name))
+    return all(labels.get(key) == value for key, value in wanted.items()) and (
+        not terms or node_terms(terms)(labels, name)
+    )

@@ -77,10 +77,18 @@ def of_numbers(nodes: int | None, zones: int | None, objects: Sequence[Obj]) -> 
     if wants := _selects_masters(objects):
         masters = tuple(_master(index, topology.zones) for index in range(min(3, zone_count)))
         topology = msgspec.structs.replace(topology, nodes=topology.nodes + masters)
-        shape += f" and {len(masters)} control-plane node{'s' if len(masters) > 1 else ''} (because {wants} selects them)"
+        shape += (
+            f" and {len(masters)} control-plane node{'s' if len(masters) > 1 else ''} (because {wants} selects them)"
+        )
     taken, scalers = [], [one for one in objects if one["kind"] == "HorizontalPodAutoscaler"]
     for pool in selected(objects, topology.nodes):
-        more = nodes_of(pool, len(topology.nodes) + 1, zone_count, topology.nodes[0], lambda of: _needed([*of, *scalers], cpu, memory))
+        more = nodes_of(
+            pool,
+            len(topology.nodes) + 1,
+            zone_count,
+            topology.nodes[0],
+            lambda of: _needed([*of, *scalers], cpu, memory),
+        )
         topology = msgspec.structs.replace(topology, nodes=_joined(topology.nodes, more))
         taken.append(in_words(pool, len(more)))
     if taken:
@@ -108,18 +116,36 @@ def _selects_masters(objects: Sequence[Obj]) -> str:
     """Return which workload selects control-plane nodes; empty if none does."""
     for obj in objects:
         spec = obj.get("spec") or {} if obj["kind"] == "Pod" else get(obj, "spec", "template", "spec", default={})
-        terms = get(spec, "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms", default=())
-        asked = [e.get("key") for t in terms for e in (t or {}).get("matchExpressions") or () if e.get("operator") in ("Exists", "In")]
-        if any(key in (MASTER, "node-role.kubernetes.io/master") for key in [*(spec.get("nodeSelector") or {}), *asked]):
+        terms = get(
+            spec,
+            "affinity",
+            "nodeAffinity",
+            "requiredDuringSchedulingIgnoredDuringExecution",
+            "nodeSelectorTerms",
+            default=(),
+        )
+        asked = [
+            e.get("key")
+            for t in terms
+            for e in (t or {}).get("matchExpressions") or ()
+            if e.get("operator") in ("Exists", "In")
+        ]
+        if any(
+            key in (MASTER, "node-role.kubernetes.io/master") for key in [*(spec.get("nodeSelector") or {}), *asked]
+        ):
             return f"{obj['kind']} {obj['metadata'].get('name', '')}"
     return ""
 
 
 def _master(index: int, zones: Sequence[str]) -> NodeSpec:
     return NodeSpec(
-        name=f"control-plane-{index + 1}", zone=zones[index % len(zones)], cpu="4", memory="16Gi",
-        labels={MASTER: "", "node-role.kubernetes.io/master": ""}, taints=({"key": MASTER, "effect": "NoSchedule"},),
-    )  # fmt: skip
+        name=f"control-plane-{index + 1}",
+        zone=zones[index % len(zones)],
+        cpu="4",
+        memory="16Gi",
+        labels={MASTER: "", "node-role.kubernetes.io/master": ""},
+        taints=({"key": MASTER, "effect": "NoSchedule"},),
+    )
 
 
 def _pods(objects: Sequence[Obj]) -> list[tuple[int, Obj]]:
@@ -175,7 +201,9 @@ def _needed(objects: Sequence[Obj], cpu: int, memory: int) -> int:
     groups = _groups(objects)
     pods = [(count, spec) for count, _, spec in groups]
     by_cpu = sum(count * min(_request(spec, "cpu"), cpu) for count, spec in pods) / (0.5 * cpu)
-    by_memory = sum(count * min(_request(spec, "memory"), memory * 2**30) for count, spec in pods) / (0.5 * memory * 2**30)
+    by_memory = sum(count * min(_request(spec, "memory"), memory * 2**30) for count, spec in pods) / (
+        0.5 * memory * 2**30
+    )
     by_count = sum(count for count, _ in pods) / 55
     return max(1, math.ceil(max(by_cpu, by_memory, by_count)), apart(groups))
 
@@ -200,7 +228,11 @@ def of_file(path: Path) -> Machines:
     bad = next((note for note in loaded.notes if note.level == "error"), None)
     if bad is not None:
         raise InvalidScenario(bad.message, location=Location(where, bad.line), hint=bad.hint)
-    found = {one.obj["metadata"]["name"]: one for one in loaded.manifests if one.obj["kind"] == "Node" and one.obj["metadata"].get("name")}
+    found = {
+        one.obj["metadata"]["name"]: one
+        for one in loaded.manifests
+        if one.obj["kind"] == "Node" and one.obj["metadata"].get("name")
+    }
     nodes = [one.obj for one in found.values()]
     if not nodes:
         hint = "write `nodes: 6` and `zones: 3`, or give the output of `kubectl get nodes,sc,pc,pv,quota -o yaml`"
@@ -214,10 +246,14 @@ def of_file(path: Path) -> Machines:
         manifest = found[node["metadata"]["name"]]
         for index, taint in enumerate(get(node, "spec", "taints", default=())):
             _taint(taint, Location(where, manifest.at(f"spec.taints[{index}]")))
-        pods = get(node, "status", "allocatable", "pods", default=get(node, "status", "capacity", "pods", default="110"))
+        pods = get(
+            node, "status", "allocatable", "pods", default=get(node, "status", "capacity", "pods", default="110")
+        )
         if re.fullmatch(r"\d+", str(pods)) is None:
             at = Location(where, manifest.at("status.allocatable.pods"))
-            raise InvalidScenario(f"pods of a node must be a whole number, not {pods}", location=at, hint='write pods: "110"')
+            raise InvalidScenario(
+                f"pods of a node must be a whole number, not {pods}", location=at, hint='write pods: "110"'
+            )
         specs.append(_node(node))
         _sane(specs[-1], partial(_field_at, where, manifest))
     topology = Topology(nodes=tuple(specs), masters=3 if len(masters) >= 3 else 1)
@@ -238,19 +274,30 @@ def _own(document: Document, where: str) -> Machines:
         raise InvalidScenario(f"not a topology: {error}", location=Location(where, line), hint=hint) from error
     if found.masters not in (1, 3):
         raise InvalidScenario(
-            "masters must be 1 or 3", location=Location(where, line_of(document.node, "masters")), hint="write masters: 1"
+            "masters must be 1 or 3",
+            location=Location(where, line_of(document.node, "masters")),
+            hint="write masters: 1",
         )
     if isinstance(found.nodes, int):
         if not 1 <= found.nodes <= NODES or not 1 <= found.zones <= found.nodes:
             hint = "write for example `nodes: 6` and `zones: 3`"
-            raise InvalidScenario("nodes must be 1 to 5000, with at most as many zones", location=Location(where, document.line), hint=hint)
-        topology = msgspec.structs.replace(spread_over_zones(found.nodes, found.zones, found.cpu, found.memory), masters=found.masters)
+            raise InvalidScenario(
+                "nodes must be 1 to 5000, with at most as many zones",
+                location=Location(where, document.line),
+                hint=hint,
+            )
+        topology = msgspec.structs.replace(
+            spread_over_zones(found.nodes, found.zones, found.cpu, found.memory), masters=found.masters
+        )
         _sane(topology.nodes[0], lambda field: Location(where, line_of(document.node, field)))
     else:
         names = [node.name for node in found.nodes]
         double = next((name for index, name in enumerate(names) if name in names[:index]), None)
         if double or not names:
-            at = Location(where, line_of(document.node, f"nodes[{len(names) - 1 - names[::-1].index(double)}]" if double else "nodes"))
+            at = Location(
+                where,
+                line_of(document.node, f"nodes[{len(names) - 1 - names[::-1].index(double)}]" if double else "nodes"),
+            )
             hint = "give each its own name" if double else "write nodes: 6, or a list of nodes"
             raise InvalidScenario(f"two nodes are named {double}" if double else "no nodes", location=at, hint=hint)
         _nodes(document, found.nodes, where)
@@ -272,9 +319,12 @@ def _field_at(where: str, manifest: Manifest, field: str) -> Location:
 
 
 _FIELDS = {
-    "name": "metadata.name", "zone": "metadata.labels", "cpu": "status.allocatable.cpu", "memory": "status.allocatable.memory",
+    "name": "metadata.name",
+    "zone": "metadata.labels",
+    "cpu": "status.allocatable.cpu",
+    "memory": "status.allocatable.memory",
     "ephemeral_storage": "status.allocatable.ephemeral-storage",
-}  # fmt: skip
+}
 """Where a Node has what NodeSpec has."""
 
 
@@ -304,9 +354,13 @@ def _taint(taint: Obj, at: Location) -> None:
 def _sane(node: NodeSpec, at: Callable[[str], Location]) -> None:
     """Refuse names and amounts that Kubernetes refuses."""
     if re.fullmatch(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?", node.name) is None:
-        raise InvalidScenario(f"{node.name!r} can't name a node", location=at("name"), hint="write small letters, digits and -")
+        raise InvalidScenario(
+            f"{node.name!r} can't name a node", location=at("name"), hint="write small letters, digits and -"
+        )
     if node.zone and re.fullmatch(r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?", node.zone) is None:
-        raise InvalidScenario(f"{node.zone!r} can't name a zone", location=at("zone"), hint="write letters, digits and -")
+        raise InvalidScenario(
+            f"{node.zone!r} can't name a zone", location=at("zone"), hint="write letters, digits and -"
+        )
     for field in ("cpu", "memory", "ephemeral_storage"):
         value = getattr(node, field)
         try:
@@ -314,20 +368,25 @@ def _sane(node: NodeSpec, at: Callable[[str], Location]) -> None:
         except ValueError:
             fits = False
         if not fits:
-            raise InvalidScenario(f"{field} {value!r} is no amount", location=at(field), hint='write for example cpu: "8", memory: 32Gi')
+            raise InvalidScenario(
+                f"{field} {value!r} is no amount", location=at(field), hint='write for example cpu: "8", memory: 32Gi'
+            )
 
 
 def _is_master(node: Obj) -> bool:
     taints = get(node, "spec", "taints", default=())
     return any(
-        t.get("key") in ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master") and t.get("effect") == "NoSchedule"
+        t.get("key") in ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
+        and t.get("effect") == "NoSchedule"
         for t in taints
     )
 
 
 def _node(node: Obj) -> NodeSpec:
     labels: dict[str, str] = get(node, "metadata", "labels", default={})
-    space: dict[str, Any] = get(node, "status", "allocatable", default={}) or get(node, "status", "capacity", default={})
+    space: dict[str, Any] = get(node, "status", "allocatable", default={}) or get(
+        node, "status", "capacity", default={}
+    )
     known = ("cpu", "memory", "pods", "ephemeral-storage")
     taints = tuple(
         {k: v for k, v in t.items() if k != "timeAdded"}
@@ -335,12 +394,17 @@ def _node(node: Obj) -> NodeSpec:
         if not t["key"].startswith("node.kubernetes.io/")
     )
     return NodeSpec(
-        name=node["metadata"]["name"], zone=labels.get(ZONE, ""), region=labels.get(REGION, ""),
-        cpu=str(space.get("cpu", "8")), memory=str(space.get("memory", "32Gi")), pods=int(str(space.get("pods", "110"))),
+        name=node["metadata"]["name"],
+        zone=labels.get(ZONE, ""),
+        region=labels.get(REGION, ""),
+        cpu=str(space.get("cpu", "8")),
+        memory=str(space.get("memory", "32Gi")),
+        pods=int(str(space.get("pods", "110"))),
         ephemeral_storage=str(space.get("ephemeral-storage", "100Gi")),
-        labels={k: v for k, v in labels.items() if k not in _OWN}, taints=taints,
+        labels={k: v for k, v in labels.items() if k not in _OWN},
+        taints=taints,
         extended={k: str(v) for k, v in space.items() if k not in known and not k.startswith("hugepages-")},
-    )  # fmt: skip
+    )
 
 
 def _shown(obj: Obj) -> Obj:

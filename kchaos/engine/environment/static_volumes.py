@@ -71,24 +71,39 @@ class Want(NamedTuple):
 
 def wants(everything: Sequence[Obj]) -> Iterator[Want]:
     """Yield the claims that wait for a volume made by hand."""
-    classes = {one["metadata"].get("name"): one.get("provisioner") for one in everything if one["kind"] == "StorageClass"}
+    classes = {
+        one["metadata"].get("name"): one.get("provisioner") for one in everything if one["kind"] == "StorageClass"
+    }
     by_hand = {"", *(name for name, provisioner in classes.items() if provisioner == NO_PROVISIONER)}
-    by_hand |= {class_of(one) for one in everything if one["kind"] == "PersistentVolume" and not shown(one)} - classes.keys()
+    by_hand |= {
+        class_of(one) for one in everything if one["kind"] == "PersistentVolume" and not shown(one)
+    } - classes.keys()
     scaled = autoscalers(everything)
     for one in everything:
         for path, claim in claims_in(one):
             if "ephemeral" in path or not (get(claim, "spec", "volumeName") or wanted_class(claim) in by_hand):
                 continue
-            name, local = str(get(claim, "metadata", "name", default="")), classes.get(wanted_class(claim)) == NO_PROVISIONER
+            name, local = (
+                str(get(claim, "metadata", "name", default="")),
+                classes.get(wanted_class(claim)) == NO_PROVISIONER,
+            )
             if not name:
                 continue  # of generateName: nobody can reserve a volume for it
             if not path:
                 yield Want(one, path, claim, (name,), local)
                 continue
             count = get(one, "spec", "replicas", default=1)
-            count = replicas_of(scaled.get(object_id(one, "default"), ()), count if isinstance(count, int) else 1) + SPARE
+            count = (
+                replicas_of(scaled.get(object_id(one, "default"), ()), count if isinstance(count, int) else 1) + SPARE
+            )
             first = get(one, "spec", "ordinals", "start", default=0)
-            yield Want(one, path, claim, tuple(f"{name}-{one['metadata'].get('name')}-{first + n}" for n in range(count)), local)
+            yield Want(
+                one,
+                path,
+                claim,
+                tuple(f"{name}-{one['metadata'].get('name')}-{first + n}" for n in range(count)),
+                local,
+            )
 
 
 class Given(NamedTuple):
@@ -113,7 +128,11 @@ def brought(want: Want, given: Given) -> list[Obj]:
         return [given.volumes[meant]] if meant else []
     classes = given.classes - {wanted_class(want.claim)}
     keys = [f"{want.space}/{name}" for name in want.names]
-    free = [one for name, one in given.volumes.items() if name not in given.named and (not claim_key(one) or claim_key(one) in keys)]
+    free = [
+        one
+        for name, one in given.volumes.items()
+        if name not in given.named and (not claim_key(one) or claim_key(one) in keys)
+    ]
     return [one for one in free if class_of(one) not in classes]
 
 
@@ -131,10 +150,16 @@ def handmade(everything: Sequence[Obj]) -> Iterator[Obj]:
                 "capacity": {"storage": SIZE if asked(want.claim) == "0" else asked(want.claim)},
                 "accessModes": get(want.claim, "spec", "accessModes", default=["ReadWriteOnce"]),
                 "volumeMode": get(want.claim, "spec", "volumeMode", default="Filesystem"),
-                "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": want.space, "name": name},
-                "persistentVolumeReclaimPolicy": "Retain", "storageClassName": wanted_class(want.claim) or "",
+                "claimRef": {
+                    "apiVersion": "v1",
+                    "kind": "PersistentVolumeClaim",
+                    "namespace": want.space,
+                    "name": name,
+                },
+                "persistentVolumeReclaimPolicy": "Retain",
+                "storageClassName": wanted_class(want.claim) or "",
                 "csi": {"driver": f"{want.sort.name.lower()}.{OWN}", "volumeHandle": made},
-            }  # fmt: skip
+            }
             yield {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": made}, "spec": spec}
 
 
@@ -143,7 +168,9 @@ def settled(volumes: Iterable[Obj], pods: Iterable[Obj], nodes: Mapping[str, Obj
     homes = {key: str(pod["spec"]["nodeName"]) for pod in pods if pod["spec"].get("nodeName") for key in claims_of(pod)}
     for one in volumes:
         driver, node = str(get(one, "spec", "csi", "driver", default="")), nodes.get(homes.get(claim_key(one), ""))
-        label = _REACH.get(sort_of(driver)) if driver.endswith(f".{OWN}") and PROVISIONED_BY not in notes_of(one) else None
+        label = (
+            _REACH.get(sort_of(driver)) if driver.endswith(f".{OWN}") and PROVISIONED_BY not in notes_of(one) else None
+        )
         if label is None or node is None or one["spec"].get("nodeAffinity") or label not in labels(node):
             continue
         term = {"matchExpressions": [{"key": label, "operator": "In", "values": [labels(node)[label]]}]}
@@ -152,18 +179,26 @@ def settled(volumes: Iterable[Obj], pods: Iterable[Obj], nodes: Mapping[str, Obj
 
 def why_unbound(want: Want, claim: Obj, given: Given, volumes: Mapping[str, Obj]) -> tuple[str, str]:
     """Return why a claim that the cluster holds has no volume, and what to write instead. ``volumes``: those of the cluster."""
-    there = [volumes[str(one["metadata"]["name"])] for one in brought(want, given) if one["metadata"].get("name") in volumes]
+    there = [
+        volumes[str(one["metadata"]["name"])] for one in brought(want, given) if one["metadata"].get("name") in volumes
+    ]
     if want.volume and want.volume not in volumes:
         near = [str(one["metadata"]["name"]) for one in there]
         where = "the topology" if any(map(shown, volumes.values())) else "the files"
-        return f"PersistentVolume {want.volume}, which it names, is not in {where}", f"did you mean {near[0]}?" if near else "write one that exists"
+        return (
+            f"PersistentVolume {want.volume}, which it names, is not in {where}",
+            f"did you mean {near[0]}?" if near else "write one that exists",
+        )
     taken = [one for one in there if claim_key(one) and not reserved_for(one, claim)]
     for one in there:
         if one not in taken:
             says, hint = _differs(one, claim)
             return f"PersistentVolume {one['metadata']['name']} does not fit: {says}", hint
     if taken:
-        return f"each of the {len(taken)} PersistentVolumes for it has another claim", "add a PersistentVolume for each pod"
+        return (
+            f"each of the {len(taken)} PersistentVolumes for it has another claim",
+            "add a PersistentVolume for each pod",
+        )
     return "the topology shows no PersistentVolume for it", "add one, or name a StorageClass that makes one"
 
 
@@ -172,10 +207,17 @@ def _differs(volume: Obj, claim: Obj) -> tuple[str, str]:
     modes = [", ".join(one["spec"].get("accessModes") or ()) for one in (volume, claim)]
     kinds = [class_of(one) or '""' for one in (volume, claim)]
     return {
-        "requested PV is too small": (f"it has {size_of(volume)}, the claim asks for {asked(claim)}", "ask for no more than it has"),
-        "storageClassName does not match": (
-            f"its storageClassName is {kinds[0]}, that of the claim {kinds[1]}", f"write storageClassName: {kinds[0]} in the claim"
+        "requested PV is too small": (
+            f"it has {size_of(volume)}, the claim asks for {asked(claim)}",
+            "ask for no more than it has",
         ),
-        "incompatible accessMode": (f"its accessModes are {modes[0]}, the claim asks for {modes[1]}", f"write accessModes: [{modes[0]}] in the claim"),
+        "storageClassName does not match": (
+            f"its storageClassName is {kinds[0]}, that of the claim {kinds[1]}",
+            f"write storageClassName: {kinds[0]} in the claim",
+        ),
+        "incompatible accessMode": (
+            f"its accessModes are {modes[0]}, the claim asks for {modes[1]}",
+            f"write accessModes: [{modes[0]}] in the claim",
+        ),
         "incompatible volumeMode": ("its volumeMode is another one", "write the same volumeMode in both"),
-    }.get(unfit(volume, claim), ("its labels are not those that the claim selects", "give it these labels"))  # fmt: skip
+    }.get(unfit(volume, claim), ("its labels are not those that the claim selects", "give it these labels"))

@@ -27,7 +27,9 @@ def claims_in(obj: Obj) -> Iterator[tuple[str, Obj]]:
     """Yield (path, claim) of the claims that an object is, or makes for its pods."""
     if obj["kind"] == "PersistentVolumeClaim":
         yield "", obj
-    for index, claim in enumerate(get(obj, "spec", "volumeClaimTemplates", default=()) if obj["kind"] == "StatefulSet" else ()):
+    for index, claim in enumerate(
+        get(obj, "spec", "volumeClaimTemplates", default=()) if obj["kind"] == "StatefulSet" else ()
+    ):
         yield f"spec.volumeClaimTemplates[{index}].", claim
     path, spec = pod_spec(obj)
     for index, volume in enumerate(get(spec, "volumes", default=())):
@@ -52,8 +54,10 @@ def made_claims(objects: Iterable[Obj]) -> re.Pattern[str]:
     """Return what fits ``namespace/name`` of the claims that StatefulSets make for their pods."""
     names = [
         f"{one['metadata'].get('namespace', 'default')}/{get(claim, 'metadata', 'name')}-{one['metadata'].get('name')}"
-        for one in objects if one["kind"] == "StatefulSet" for claim in get(one, "spec", "volumeClaimTemplates", default=())
-    ]  # fmt: skip
+        for one in objects
+        if one["kind"] == "StatefulSet"
+        for claim in get(one, "spec", "volumeClaimTemplates", default=())
+    ]
     return re.compile(f"(?:{'|'.join(map(re.escape, names))})-\\d+" if names else r"(?!)")
 
 

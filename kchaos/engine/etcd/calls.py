@@ -26,7 +26,9 @@ def filled(asked: Asked, known: Mapping[str, int], process: int, count: int) -> 
 
     A key of which nothing is known is compared as one that is not there.
     """
-    writes: list[tuple[str, str | None]] = [(key, f"{process}-{number}") for number, key in enumerate(asked.puts, start=count)]
+    writes: list[tuple[str, str | None]] = [
+        (key, f"{process}-{number}") for number, key in enumerate(asked.puts, start=count)
+    ]
     writes += [(key, None) for key in asked.deletes]
     return Call(asked.kind, tuple((key, known.get(key, 0)) for key in asked.compares), tuple(writes), asked.reads)
 
@@ -54,19 +56,41 @@ def answered(process: int, member: str, call: Call, called_s: float, returned_s:
     """Return the operation of a call that got its answer."""
     seen = tuple(
         Seen(*found[0]) if found else Seen(key, None) for key, found in zip(call.reads, answer.found, strict=False)
-    )  # a transaction's writes are answered after its reads  # fmt: skip
+    )  # a transaction's writes are answered after its reads
     return Operation(
-        process, member, call.kind, called_s, returned_s, Outcome.OK,
-        call.compares, call.writes, call.reads, answer.revision, answer.succeeded, seen, answer.deleted,
-    )  # fmt: skip
+        process,
+        member,
+        call.kind,
+        called_s,
+        returned_s,
+        Outcome.OK,
+        call.compares,
+        call.writes,
+        call.reads,
+        answer.revision,
+        answer.succeeded,
+        seen,
+        answer.deleted,
+    )
 
 
-def unanswered(process: int, member: str, call: Call, called_s: float, returned_s: float, error: CallError) -> Operation:
+def unanswered(
+    process: int, member: str, call: Call, called_s: float, returned_s: float, error: CallError
+) -> Operation:
     """Return the operation of a call that ended with an error: failed if it certainly had no effect, as one without a write never has."""
     outcome = Outcome.FAILED if error.no_effect or not call.writes else Outcome.UNKNOWN
     return Operation(
-        process, member, call.kind, called_s, returned_s, outcome, call.compares, call.writes, call.reads, error=str(error)
-    )  # fmt: skip
+        process,
+        member,
+        call.kind,
+        called_s,
+        returned_s,
+        outcome,
+        call.compares,
+        call.writes,
+        call.reads,
+        error=str(error),
+    )
 
 
 def learn(known: dict[str, int], operation: Operation) -> None:

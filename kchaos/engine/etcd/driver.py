@@ -93,7 +93,13 @@ class Failed(Exception):
         self.run = run
 
 
-def drive(cluster: Cluster, scenario: Scenario, load: Load, listener: Listener | None = None, facts: Mapping[str, str] | None = None) -> Run:
+def drive(
+    cluster: Cluster,
+    scenario: Scenario,
+    load: Load,
+    listener: Listener | None = None,
+    facts: Mapping[str, str] | None = None,
+) -> Run:
     """Run a scenario on a cluster that has been started, and return what happened; the cluster is whole again, and still there.
 
     Raises Interrupted and Failed with what was recorded.
@@ -123,7 +129,9 @@ Due = list[tuple[float, int, Callable[[int], None]]]
 
 
 class _Driver:
-    def __init__(self, cluster: Cluster, scenario: Scenario, load: Load, listener: Listener | None, facts: Mapping[str, str]) -> None:
+    def __init__(
+        self, cluster: Cluster, scenario: Scenario, load: Load, listener: Listener | None, facts: Mapping[str, str]
+    ) -> None:
         self._cluster = cluster
         self._scenario = scenario
         self._load = load
@@ -185,12 +193,19 @@ class _Driver:
             self.recorder.mark("member", member=member, event="started")
         async with AsyncExitStack() as stack:
             clients = {
-                member: await stack.enter_async_context(Client(self._cluster.endpoint(member))) for member in self._cluster.members
+                member: await stack.enter_async_context(Client(self._cluster.endpoint(member)))
+                for member in self._cluster.members
             }
             mix = self._load.mix
             workload = Workload(
-                clients, self.recorder, self._now, seed=self._scenario.seed, count=self._load.clients, mix=mix, rate=self._load.rate or 0.0,
-            )  # fmt: skip
+                clients,
+                self.recorder,
+                self._now,
+                seed=self._scenario.seed,
+                count=self._load.clients,
+                mix=mix,
+                rate=self._load.rate or 0.0,
+            )
             poller = Poller(clients, self.recorder)
             watchers = Watchers(clients, self.recorder, seed=self._scenario.seed, keys=mix.names())
             asked, polled = asyncio.Event(), asyncio.Event()
@@ -215,7 +230,9 @@ class _Driver:
                     self._begin("final")
                     self._nemesis.report()
                     within_s = self._scenario.budget.settle_s
-                    held = await final_reads(clients, self.recorder, workload, poller, keys=mix.names(), within_s=within_s)
+                    held = await final_reads(
+                        clients, self.recorder, workload, poller, keys=mix.names(), within_s=within_s
+                    )
                     for late, revision in await watchers.caught_up(held, within_s=within_s):
                         self.recorder.mark("watch-late", watcher=late, revision=revision)
                     await asyncio.to_thread(self._logs)
@@ -232,7 +249,10 @@ class _Driver:
         self._begin("chaos")
         loop = asyncio.get_running_loop()
         began_s, chaos_s = self._now(), self._scenario.budget.chaos_s
-        due: Due = [(step.when.s if isinstance(step.when, At) else 0.0, index, self._nemesis.fire) for index, step in enumerate(self._scenario.steps)]
+        due: Due = [
+            (step.when.s if isinstance(step.when, At) else 0.0, index, self._nemesis.fire)
+            for index, step in enumerate(self._scenario.steps)
+        ]
         heapify(due)
         while due:
             at_s, index, act = heappop(due)
@@ -249,11 +269,15 @@ class _Driver:
                     break
             await asyncio.sleep(max(0.0, began_s + at_s - self._now()))
             await loop.run_in_executor(pool, act, index)
-            if step.do in LONG and act == self._nemesis.fire:  # what comes after it comes later, too: nothing was meant to be laid beside it
+            if (
+                step.do in LONG and act == self._nemesis.fire
+            ):  # what comes after it comes later, too: nothing was meant to be laid beside it
                 overrun_s = self._now() - began_s - at_s - guess_s(step, self._cluster.members)
                 if overrun_s > 0:
                     due = _delayed(due, self._nemesis.fire, overrun_s)
-            if act == self._nemesis.fire and (step.for_s is not None or step.do in LONG):  # the latter are over when they return
+            if act == self._nemesis.fire and (
+                step.for_s is not None or step.do in LONG
+            ):  # the latter are over when they return
                 heappush(due, (self._now() - began_s + (step.for_s or 0.0), index, self._undo))
         await asyncio.sleep(max(0.0, began_s + chaos_s - self._now()))
 
@@ -271,9 +295,20 @@ class _Driver:
         self._begin("settle")
         until_s = self._now() + self._scenario.budget.settle_s
         while self._now() < until_s:
-            served = await asyncio.gather(*(asyncio.to_thread(serves, self._cluster.endpoint(name)) for name in self._cluster.members))
-            since = [one for name in self._cluster.members if (one := self._target.statuses.get(name)) is not None and one.t > self._now() - 1.0]
-            if all(served) and len(since) == len(self._cluster.members) and len({one.leader for one in since}) == 1 and since[0].leader:
+            served = await asyncio.gather(
+                *(asyncio.to_thread(serves, self._cluster.endpoint(name)) for name in self._cluster.members)
+            )
+            since = [
+                one
+                for name in self._cluster.members
+                if (one := self._target.statuses.get(name)) is not None and one.t > self._now() - 1.0
+            ]
+            if (
+                all(served)
+                and len(since) == len(self._cluster.members)
+                and len({one.leader for one in since}) == 1
+                and since[0].leader
+            ):
                 return
             await asyncio.sleep(TICK_S)
 
@@ -284,7 +319,11 @@ class _Driver:
 
     def _ends(self) -> None:
         for member in self._cluster.members:
-            if self._cluster.state(member) == "exited" and member not in self._target.down and not disturbed(self._cluster, member):
+            if (
+                self._cluster.state(member) == "exited"
+                and member not in self._target.down
+                and not disturbed(self._cluster, member)
+            ):
                 self.recorder.mark("member", member=member, event="exited")
                 self._target.down.add(member)
             for line in list(alarms(self._cluster.log(member)))[self._alarms[member] :]:
@@ -315,10 +354,17 @@ class _Driver:
 
     async def _tell(self, workload: Workload, poller: Poller, stop: asyncio.Event) -> None:
         while self._listener is not None and not stop.is_set():
-            self._listener.told(Progress(
-                self._phase, workload.counters.operations, workload.counters.unknown, workload.counters.rate(self._now()), self._faults, self._bit,
-                poller.elections,
-            ))  # fmt: skip
+            self._listener.told(
+                Progress(
+                    self._phase,
+                    workload.counters.operations,
+                    workload.counters.unknown,
+                    workload.counters.rate(self._now()),
+                    self._faults,
+                    self._bit,
+                    poller.elections,
+                )
+            )
             await asyncio.sleep(TELL_S)
 
 

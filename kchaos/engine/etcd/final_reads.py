@@ -35,7 +35,13 @@ HASH_TIMEOUT_S = 10.0
 
 
 async def final_reads(
-    clients: Mapping[str, Client], recorder: Recorder, workload: Workload, poller: Poller, *, keys: Sequence[str], within_s: float
+    clients: Mapping[str, Client],
+    recorder: Recorder,
+    workload: Workload,
+    poller: Poller,
+    *,
+    keys: Sequence[str],
+    within_s: float,
 ) -> dict[str, int]:
     """Record ``final``, ``hash`` and ``log`` of every member; return how far each reachable member's store goes, at most to the newest revision read.
 
@@ -59,14 +65,18 @@ async def final_reads(
         )
     held = {member: revision for member, revision in reads.items() if revision}
     for revision in sorted(set(held.values())):
-        await asyncio.gather(*(_hash(recorder, member, clients[member], revision) for member in held if held[member] >= revision))
+        await asyncio.gather(
+            *(_hash(recorder, member, clients[member], revision) for member in held if held[member] >= revision)
+        )
     await _logs(clients, recorder, held, within_s)
     return held
 
 
 async def _reads(workload: Workload, members: Iterable[str], keys: Sequence[str], within_s: float) -> dict[str, int]:
     names = list(members)
-    return dict(zip(names, await asyncio.gather(*(_read(workload, member, keys, within_s) for member in names)), strict=True))
+    return dict(
+        zip(names, await asyncio.gather(*(_read(workload, member, keys, within_s) for member in names)), strict=True)
+    )
 
 
 async def _read(workload: Workload, member: str, keys: Sequence[str], within_s: float) -> int:
@@ -84,7 +94,9 @@ async def _read(workload: Workload, member: str, keys: Sequence[str], within_s: 
     return revision
 
 
-async def _agreed(poller: Poller, clients: Mapping[str, Client], reachable: Sequence[str], within_s: float) -> dict[str, Status | None]:
+async def _agreed(
+    poller: Poller, clients: Mapping[str, Client], reachable: Sequence[str], within_s: float
+) -> dict[str, Status | None]:
     """Return each member's status, asked at one time; again, for ``within_s`` seconds at most, while those that are reachable differ.
 
     An election may be under way, and a status may come late: neither is a cluster that does not recover.
@@ -140,7 +152,9 @@ async def history(client: Client, revision: int, *, within_s: float) -> list[Cha
 
     try:
         async with asyncio.TaskGroup() as group:
-            tasks = [group.create_task(window(first)) for first in range(2, revision + 1, size)]  # revision 1 is the empty store
+            tasks = [
+                group.create_task(window(first)) for first in range(2, revision + 1, size)
+            ]  # revision 1 is the empty store
     except* CallError as errors:
         raise errors.exceptions[0] from None
     return [change for task in tasks for change in task.result()]
@@ -155,7 +169,9 @@ async def _window(client: Client, first: int, last: int, within_s: float) -> lis
                 async with asyncio.timeout(within_s):
                     answer = await anext(answers, None)
             except TimeoutError:
-                raise CallError("DEADLINE_EXCEEDED", f"the watch from revision {first} on has not reached {last}") from None
+                raise CallError(
+                    "DEADLINE_EXCEEDED", f"the watch from revision {first} on has not reached {last}"
+                ) from None
             if answer is None or answer.canceled:
                 reason = answer.reason if answer else "the stream was ended by the server"
                 raise CallError("CANCELLED", f"the watch from revision {first} on was ended: {reason}")

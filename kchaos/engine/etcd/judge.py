@@ -31,7 +31,7 @@ RECOVERS = "KC410"
 OF_THE_END = ("KC409", RECOVERS)
 """What is known to hold only of a run that came to its end."""
 HINTS = {
-    "slow-close": "slow-close breaks only connections that carry something, and an end that is held back for less than some 50 ms is not seen",
+    "slow-close": "slow-close breaks only connections that carry something, and an end that is held back for less than some 50 ms is not seen"
 }
 """Why a fault often does not bite, where that is not plain."""
 NOT_MODELLED = (
@@ -52,7 +52,9 @@ def result_of(run: Run, *, command: str, saved: str, kinds: Sequence[str] = ()) 
     try:
         return _result_of(run, command, saved, kinds)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        raise InvalidScenario(f"not a run of etcd: an entry lacks or spoils {error}", hint="the file was edited; run it again") from error
+        raise InvalidScenario(
+            f"not a run of etcd: an entry lacks or spoils {error}", hint="the file was edited; run it again"
+        ) from error
 
 
 def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> EtcdResult:
@@ -84,42 +86,83 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
     wrong = [prop for prop, violation in (*broken, *open_) if violation.severity is Severity.ERROR]
     coverage = Coverage(
         properties={
-            prop.id: _standing(prop, broken, open_, cut_short=bool(why)) if prop.id in exercised or prop in wrong else "not exercised"
+            prop.id: _standing(prop, broken, open_, cut_short=bool(why))
+            if prop.id in exercised or prop in wrong
+            else "not exercised"
             for prop in ETCD.values()
         },
         names={prop.id: prop.name for prop in ETCD.values()},
-        faults_bit=_names(one.name for one in faults if one.bit), faults_inert=_names(one.name for one in faults if not one.bit),
+        faults_bit=_names(one.name for one in faults if one.bit),
+        faults_inert=_names(one.name for one in faults if not one.bit),
         faults_never=tuple(name for name in kinds if all(one.name != name for one in faults)),
         remarks=tuple(_remarks(counts, rate, coverage_of=exercised)),
-    )  # fmt: skip
+    )
     header = run.header.scenario
     inputs = header.get("inputs", {})
     ended = any(mark.what == "phase" and mark.data["name"] == "final" for mark in marks)
-    verdict, reasons = _verdict(findings, open_, counts, [
-        *([f"the run was broken off: {why}"] if why else []),
-        *(["the run was broken off before its final reads: what each member holds is not known"] if not ended else []),
-        *(f"{ident} {ETCD[ident].name} was not put to the test" for ident in NEEDED if ident not in exercised),
-        *_without_bite(faults, kinds if inputs.get("named") else ()),
-    ])  # fmt: skip
+    verdict, reasons = _verdict(
+        findings,
+        open_,
+        counts,
+        [
+            *([f"the run was broken off: {why}"] if why else []),
+            *(
+                ["the run was broken off before its final reads: what each member holds is not known"]
+                if not ended
+                else []
+            ),
+            *(f"{ident} {ETCD[ident].name} was not put to the test" for ident in NEEDED if ident not in exercised),
+            *_without_bite(faults, kinds if inputs.get("named") else ()),
+        ],
+    )
     return EtcdResult(
-        kchaos=__version__, command=str(inputs.get("command", command)), verdict=verdict, exit_code=int(verdict.exit_code), reasons=tuple(reasons),
-        backend=str(header.get("topology", {}).get("backend", "")), members=len(header.get("topology", {}).get("members", ())),
-        seed=int(header.get("seed", 0)), seconds=round(end_s, 3), operations=sum(counts.values()), ok=counts[Outcome.OK],
-        failed=counts[Outcome.FAILED], unknown=counts[Outcome.UNKNOWN], operations_per_s=round(rate, 1), by_kind=dict(sorted(kept.items())),
-        elections=elections.seen, faults=faults, findings=findings, coverage=coverage,
-        versions=next(({name: str(value) for name, value in mark.data.items()} for mark in marks if mark.what == "versions"), {}),
-        run=saved, digest=run.digest, not_modelled=NOT_MODELLED,
-    )  # fmt: skip
+        kchaos=__version__,
+        command=str(inputs.get("command", command)),
+        verdict=verdict,
+        exit_code=int(verdict.exit_code),
+        reasons=tuple(reasons),
+        backend=str(header.get("topology", {}).get("backend", "")),
+        members=len(header.get("topology", {}).get("members", ())),
+        seed=int(header.get("seed", 0)),
+        seconds=round(end_s, 3),
+        operations=sum(counts.values()),
+        ok=counts[Outcome.OK],
+        failed=counts[Outcome.FAILED],
+        unknown=counts[Outcome.UNKNOWN],
+        operations_per_s=round(rate, 1),
+        by_kind=dict(sorted(kept.items())),
+        elections=elections.seen,
+        faults=faults,
+        findings=findings,
+        coverage=coverage,
+        versions=next(
+            ({name: str(value) for name, value in mark.data.items()} for mark in marks if mark.what == "versions"), {}
+        ),
+        run=saved,
+        digest=run.digest,
+        not_modelled=NOT_MODELLED,
+    )
 
 
-def _standing(prop: Property, broken: Sequence[tuple[Property, Violation]], open_: Sequence[tuple[Property, Violation]], *, cut_short: bool) -> str:
+def _standing(
+    prop: Property,
+    broken: Sequence[tuple[Property, Violation]],
+    open_: Sequence[tuple[Property, Violation]],
+    *,
+    cut_short: bool,
+) -> str:
     """Return what became of a property that was put to the test."""
     if any(one is prop and violation.severity is Severity.ERROR for one, violation in broken):
         return "violated"
     return "unknown" if any(one is prop for one, _ in open_) or (cut_short and prop.id in OF_THE_END) else "held"
 
 
-def _verdict(findings: Sequence[EtcdFinding], open_: Sequence[tuple[Property, Violation]], counts: Counter[str], unsure: Sequence[str]) -> tuple[Verdict, list[str]]:
+def _verdict(
+    findings: Sequence[EtcdFinding],
+    open_: Sequence[tuple[Property, Violation]],
+    counts: Counter[str],
+    unsure: Sequence[str],
+) -> tuple[Verdict, list[str]]:
     errors = [one for one in findings if one.severity is Severity.ERROR]
     if errors:
         return Verdict.FAIL, [f"{one.id} {one.property}: {one.summary}" for one in errors]
@@ -139,16 +182,27 @@ def _findings(found: Iterable[tuple[Property, Violation]], saved: str) -> Iterab
     for (ident, _), group in groups.items():
         told[ident] += len(group)
     # checkers tell of some violations and count the rest: those are counted with the first of their property
-    rest = {ident: int(group[0][1].figures.get("total", 0)) - told[ident] for (ident, _), group in reversed(groups.items())}
+    rest = {
+        ident: int(group[0][1].figures.get("total", 0)) - told[ident] for (ident, _), group in reversed(groups.items())
+    }
     firsts = []
     for (ident, _), group in groups.items():
         firsts.append((min(group, key=lambda pair: pair[1].t), len(group) + max(0, rest.pop(ident, 0))))
     for (prop, violation), times in sorted(firsts, key=_rank):
         yield EtcdFinding(
-            id=prop.id, property=prop.name, claim=prop.claim, source=prop.source, severity=violation.severity, summary=violation.summary,
-            witness=tuple(violation.figures.get("witness", ())), proof=tuple(violation.figures.get("witnesses", ())), t=violation.t, times=times,
-            fingerprint=fingerprint(prop.id, violation.root), replay=shlex.join(["kchaos", "etcd", "check", saved]) if saved else "",
-        )  # fmt: skip
+            id=prop.id,
+            property=prop.name,
+            claim=prop.claim,
+            source=prop.source,
+            severity=violation.severity,
+            summary=violation.summary,
+            witness=tuple(violation.figures.get("witness", ())),
+            proof=tuple(violation.figures.get("witnesses", ())),
+            t=violation.t,
+            times=times,
+            fingerprint=fingerprint(prop.id, violation.root),
+            replay=shlex.join(["kchaos", "etcd", "check", saved]) if saved else "",
+        )
 
 
 def _rank(one: tuple[tuple[Property, Violation], int]) -> tuple[int, int, float]:
@@ -171,11 +225,15 @@ def _faults(marks: Sequence[Mark]) -> Iterable[FaultLine]:
     for step, began in sorted(injected.items(), key=lambda one: (one[1][0].t, one[0])):
         said = evidence[step].data if step in evidence else {}
         yield FaultLine(
-            name=began[0].data["name"], at_s=round(began[0].t, 3), until_s=round(healed[step], 3) if step in healed else None,
+            name=began[0].data["name"],
+            at_s=round(began[0].t, 3),
+            until_s=round(healed[step], 3) if step in healed else None,
             targets=tuple(str(one.data["args"].get("target", "")) for one in began if one.data["action"] == "injected"),
             args={name: value for name, value in began[0].data["args"].items() if name != "target"},
-            bit=said.get("status") == "bit", evidence=said.get("evidence", {}), why=str(said.get("why", "")),
-        )  # fmt: skip
+            bit=said.get("status") == "bit",
+            evidence=said.get("evidence", {}),
+            why=str(said.get("why", "")),
+        )
 
 
 def _asked_s(marks: Sequence[Mark]) -> float:
@@ -196,7 +254,10 @@ def _without_bite(faults: Sequence[FaultLine], named: Sequence[str]) -> Iterable
         inert = f"{'once' if len(targets) == 1 else f'{len(targets)} times'} without effect"
         told.append(f"{name} ({inert if targets else came[0].why if came else 'never came'})")
     it = "it" if len(idle) == 1 else "them"
-    hints = [f"a longer --budget or another --seed gives {it} more chances", *(HINTS[name] for name in idle if name in HINTS)]
+    hints = [
+        f"a longer --budget or another --seed gives {it} more chances",
+        *(HINTS[name] for name in idle if name in HINTS),
+    ]
     yield f"{', '.join(told)} never bit, though --faults asks for {it}, so nothing is known of {it}; {'; '.join(hints)}"
 
 

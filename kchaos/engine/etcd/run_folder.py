@@ -117,7 +117,11 @@ def _is_run(path: Path) -> bool:
     """Tell whether a file is a run of etcd, whole or not."""
     with suppress(OSError, ValueError), path.open("rb") as file:
         header = json.loads(file.readline())
-        return isinstance(header, dict) and header.get("format") == FORMAT and header.get("scenario", {}).get("system") == "etcd"
+        return (
+            isinstance(header, dict)
+            and header.get("format") == FORMAT
+            and header.get("scenario", {}).get("system") == "etcd"
+        )
     return False
 
 
@@ -131,7 +135,12 @@ def _result(path: Path) -> dict[str, Any]:
     """Return the result of a run of etcd; empty if a file is none."""
     with suppress(OSError, ValueError):
         found = json.loads(path.read_bytes())
-        return found if isinstance(found, dict) and {"schema_version", "kchaos", "backend", "elections", "verdict"} <= found.keys() else {}
+        return (
+            found
+            if isinstance(found, dict)
+            and {"schema_version", "kchaos", "backend", "elections", "verdict"} <= found.keys()
+            else {}
+        )
     return {}
 
 

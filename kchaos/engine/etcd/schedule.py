@@ -36,8 +36,12 @@ NEEDS = {"partition-ring": 5, "partition-bridge": 3}
 def fitting(kinds: Sequence[Kind[Target]], members: int) -> tuple[Kind[Target], ...]:
     """Return the kinds that mean something with that many members: one alone has no peers."""
     return tuple(
-        kind for kind in kinds if members >= NEEDS.get(kind.name, 1) and (members > 1 or kind.klass != "network") and (members > 1 or kind.name != "kill-all")
-    )  # fmt: skip
+        kind
+        for kind in kinds
+        if members >= NEEDS.get(kind.name, 1)
+        and (members > 1 or kind.klass != "network")
+        and (members > 1 or kind.name != "kill-all")
+    )
 
 
 def draw(seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos_s: float) -> tuple[Step, ...]:
@@ -59,7 +63,11 @@ def draw(seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos
                 continue  # another kind may still fit
             break
         steps.append(step)
-        beside = [one for one in deck if one.name not in LONG and one.name != kind.name and "process" in (kind.klass, one.klass)]
+        beside = [
+            one
+            for one in deck
+            if one.name not in LONG and one.name != kind.name and "process" in (kind.klass, one.klass)
+        ]
         if beside and kind.name not in LONG and rng.random() < TWO_AT_ONCE:
             other = rng.choice(beside)
             deck.remove(other)
@@ -71,7 +79,9 @@ def draw(seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos
 
 
 def _step(rng: random.Random, kind: Kind[Target], members: Sequence[str], at_s: float, lasts_s: float) -> Step:
-    who = "cluster" if kind.target == "cluster" else rng.choice([*SYMBOLS, *members] if len(members) > 1 else [*members])
+    who = (
+        "cluster" if kind.target == "cluster" else rng.choice([*SYMBOLS, *members] if len(members) > 1 else [*members])
+    )
     args: dict[str, Any] = {"target": who, **{one.name: _value(rng, one) for one in kind.arguments}}
     return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in LONG else lasts_s)
 

@@ -35,7 +35,9 @@ PAST_REVISIONS = 2000
 class Watcher:
     """One watch of one member, resumed for as long as :meth:`run` runs."""
 
-    def __init__(self, name: str, member: str, client: Client, recorder: Recorder, key: str, *, single: bool, from_revision: int) -> None:
+    def __init__(
+        self, name: str, member: str, client: Client, recorder: Recorder, key: str, *, single: bool, from_revision: int
+    ) -> None:
         """Take what to watch: one key, or all that begin with ``key``; from which revision on (0: from now on)."""
         self.name = name
         self.member = member
@@ -52,7 +54,9 @@ class Watcher:
             asked = self.next_revision
             reached = 0 if asked else await self._reached()
             single = {} if self._end else {"single": True}
-            self._recorder.mark("watch", watcher=self.name, member=self.member, prefix=self._key, from_revision=asked, **single)
+            self._recorder.mark(
+                "watch", watcher=self.name, member=self.member, prefix=self._key, from_revision=asked, **single
+            )
             reason, compacted = "cancelled", 0
             try:
                 async with self._client.watch(self._key, self._end, from_revision=asked) as watch:
@@ -129,7 +133,9 @@ class Watchers:
             self._watchers.append(self._new(f"key-{member}", member, key, from_revision=0, single=True))
 
     def _new(self, name: str, member: str, key: str, *, from_revision: int, single: bool = False) -> Watcher:
-        return Watcher(name, member, self._clients[member], self._recorder, key, single=single, from_revision=from_revision)
+        return Watcher(
+            name, member, self._clients[member], self._recorder, key, single=single, from_revision=from_revision
+        )
 
     async def __aenter__(self) -> Watchers:
         self._tasks = [asyncio.create_task(watcher.run()) for watcher in self._watchers]

@@ -26,19 +26,27 @@ class Shown(NamedTuple):
     example: Example | None
 
 
-def of_examples(done: Done, manifests: Mapping[str, Manifest], accepts: Sequence[Accept], own: Sequence[Property] = ()) -> list[Shown]:
+def of_examples(
+    done: Done, manifests: Mapping[str, Manifest], accepts: Sequence[Accept], own: Sequence[Property] = ()
+) -> list[Shown]:
     """Return findings of all examples, the worst first. ``own``: the properties of users."""
     known = {**CATALOG, **{prop.id: prop for prop in own}}
     groups: dict[tuple[str, str], list[tuple[Example, Violation]]] = {}
     shipped = cache(unaltered)  # asked once: it looks at all of the models
     for one in done.examples:
-        for prop, violation in remarked([(known[ident], violation) for ident, violation in one.violations], one.steps, shipped):
+        for prop, violation in remarked(
+            [(known[ident], violation) for ident, violation in one.violations], one.steps, shipped
+        ):
             groups.setdefault((prop.id, violation.root or violation.object), []).append((one, violation))
     return [_finding(known[ident], root, members, manifests, accepts) for (ident, root), members in groups.items()]
 
 
 def _finding(
-    prop: Property, root: str, members: list[tuple[Example, Violation]], manifests: Mapping[str, Manifest], accepts: Sequence[Accept]
+    prop: Property,
+    root: str,
+    members: list[tuple[Example, Violation]],
+    manifests: Mapping[str, Manifest],
+    accepts: Sequence[Accept],
 ) -> Shown:
     worst = min(violation.severity.rank for _, violation in members)
     best_example, best = min(
@@ -56,17 +64,37 @@ def _finding(
     manifest = manifests.get(best.object) or next((manifests[name] for name in affected if name in manifests), None)
     figures = dict(best.figures)
     if "outage_s" in figures and len(best_example.steps) == 1:
-        alike = [(e.steps[0].do, outage(v.figures)) for e, v in members if len(e.steps) == 1 and v.object == best.object and "outage_s" in v.figures]
+        alike = [
+            (e.steps[0].do, outage(v.figures))
+            for e, v in members
+            if len(e.steps) == 1 and v.object == best.object and "outage_s" in v.figures
+        ]
         figures |= {FIGURE: found} if (found := others(alike, best_example.steps[0].do)) else {}
     more = len(affected) - 1
     summary = best.summary + words(figures) + (f" (and {more} more like it)" if more else "")
-    earlier = tuple(dict.fromkeys(one for _, v in members if v.severity is best.severity for one in prints(prop.id, v)[1:]))
+    earlier = tuple(
+        dict.fromkeys(one for _, v in members if v.severity is best.severity for one in prints(prop.id, v)[1:])
+    )
     finding = Finding(
-        id=prop.id, property=prop.name, severity=best.severity, summary=summary, object=best.object, fingerprint=print_, earlier=earlier,
-        file=prop.file or (manifest.file if manifest else ""), line=prop.line or (manifest.line if manifest else 0), fault=best_example.label, t=round(best.t, 3),
-        affected=affected, faults=faults, examples=len({one.number for one, _ in members}), advice=best.advice, figures=figures,
-        accepted=accepted(accepts, prop.id, (print_, *earlier), affected), please_report=best.please_report,
-    )  # fmt: skip
+        id=prop.id,
+        property=prop.name,
+        severity=best.severity,
+        summary=summary,
+        object=best.object,
+        fingerprint=print_,
+        earlier=earlier,
+        file=prop.file or (manifest.file if manifest else ""),
+        line=prop.line or (manifest.line if manifest else 0),
+        fault=best_example.label,
+        t=round(best.t, 3),
+        affected=affected,
+        faults=faults,
+        examples=len({one.number for one, _ in members}),
+        advice=best.advice,
+        figures=figures,
+        accepted=accepted(accepts, prop.id, (print_, *earlier), affected),
+        please_report=best.please_report,
+    )
     return Shown(finding, best_example)
 
 
@@ -86,10 +114,20 @@ def of_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[Shown]:
             severity = Severity.INFO
         print_ = fingerprint(rule, root)
         finding = Finding(
-            id=rule, property=BY_ID[rule].name, severity=severity, summary=note.message + more, object=note.object, fingerprint=print_,
-            file=note.file, line=note.line, affected=(note.object,) if note.object else (), advice=note.hint, examples=0,
-            accepted=accepted(accepts, rule, (print_,), (note.object,)), figures={"unknown": True} if severity is Severity.INFO else {},
-        )  # fmt: skip
+            id=rule,
+            property=BY_ID[rule].name,
+            severity=severity,
+            summary=note.message + more,
+            object=note.object,
+            fingerprint=print_,
+            file=note.file,
+            line=note.line,
+            affected=(note.object,) if note.object else (),
+            advice=note.hint,
+            examples=0,
+            accepted=accepted(accepts, rule, (print_,), (note.object,)),
+            figures={"unknown": True} if severity is Severity.INFO else {},
+        )
         out.append(Shown(finding, None))
     return out
 
@@ -100,7 +138,11 @@ def unknowns(findings: Iterable[Finding]) -> list[str]:
     for one in findings:
         if one.figures.get("unknown") and not one.accepted:
             subject, _, why = one.summary.partition(": ")
-            key = (subject.partition(" ")[0], why) if one.object and one.object.endswith(f"/{subject.partition(' ')[2]}") else ("", one.summary)
+            key = (
+                (subject.partition(" ")[0], why)
+                if one.object and one.object.endswith(f"/{subject.partition(' ')[2]}")
+                else ("", one.summary)
+            )
             groups.setdefault(key, []).append(one)
     out = []
     for (_, why), several in groups.items():
@@ -126,9 +168,18 @@ def accepted(accepts: Sequence[Accept], ident: str, known_as: Sequence[str], aff
 
 def _reasons(accepts: Sequence[Accept], ident: str, print_: str, affected: Sequence[str]) -> list[str]:
     """Return why each of the affected objects is accepted; nothing if one of them is not."""
-    fit = [one for one in accepts if (not one.fingerprint or print_.startswith(one.fingerprint)) and one.id in ("", ident)]
+    fit = [
+        one for one in accepts if (not one.fingerprint or print_.startswith(one.fingerprint)) and one.id in ("", ident)
+    ]
     found = [
-        next((f"{one.reason} ({one.date})" for one in fit if not one.object or one.object in (name, name.partition("/")[2])), "")
+        next(
+            (
+                f"{one.reason} ({one.date})"
+                for one in fit
+                if not one.object or one.object in (name, name.partition("/")[2])
+            ),
+            "",
+        )
         for name in affected or ("",)
     ]
     return found if all(found) else []
@@ -137,7 +188,11 @@ def _reasons(accepts: Sequence[Accept], ident: str, print_: str, affected: Seque
 def first_causes(shown: Sequence[Shown]) -> list[Shown]:
     """Return findings without those that only say what comes of another: pods wait for volumes, and why these are not there is told."""
     told = any(one.finding.id == "KC314" and one.finding.severity is Severity.ERROR for one in shown)
-    return [one for one in shown if not (told and one.finding.id == "KC201" and any(says in one.finding.summary for says in UNBOUND))]
+    return [
+        one
+        for one in shown
+        if not (told and one.finding.id == "KC201" and any(says in one.finding.summary for says in UNBOUND))
+    ]
 
 
 UNBOUND = ("unbound immediate PersistentVolumeClaims", "bound to non-existent persistentvolume")

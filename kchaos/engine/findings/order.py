@@ -22,13 +22,16 @@ def order(shown: Sequence[Shown], known: Collection[str] = ()) -> list[Shown]:
 
     Those whose fingerprint is ``known`` come after the new. A remark that says what a finding says already is left out.
     """
-    said = {(s.finding.id, s.finding.object, s.finding.summary) for s in shown if s.finding.severity is not Severity.INFO}
+    said = {
+        (s.finding.id, s.finding.object, s.finding.summary) for s in shown if s.finding.severity is not Severity.INFO
+    }
     crowded = {s.finding.object for s in shown if s.finding.id == PREEMPTED and s.finding.severity is Severity.ERROR}
     shown = [
-        s for s in shown
+        s
+        for s in shown
         if (s.finding.severity is not Severity.INFO or (s.finding.id, s.finding.object, s.finding.summary) not in said)
         and not (s.finding.object in crowded and s.finding.id in FOLLOWS and NO_ROOM in s.finding.summary)
-    ]  # fmt: skip
+    ]
     return sorted(
         shown,
         key=lambda s: (

@@ -106,11 +106,21 @@ class _Teller:
         again = run(system, booted, found.scenario)
         violation = wanted.best(again.violations)
         assert violation is not None, "the shrinker returned what does not fail"
-        figures = {**violation.figures, "shrunk_from": len(one.steps), "shrunk_to": len(found.scenario.steps), "tries": found.tried}
+        figures = {
+            **violation.figures,
+            "shrunk_from": len(one.steps),
+            "shrunk_to": len(found.scenario.steps),
+            "tries": found.tried,
+        }
         told = msgspec.structs.replace(
-            finding, summary=violation.summary, fault=label_of(found.scenario.steps), t=round(violation.t, 3), figures=figures,
-            advice=violation.advice, object=violation.object,
-        )  # fmt: skip
+            finding,
+            summary=violation.summary,
+            fault=label_of(found.scenario.steps),
+            t=round(violation.t, 3),
+            figures=figures,
+            advice=violation.advice,
+            object=violation.object,
+        )
         return told, found.scenario, again.run
 
     @staticmethod
@@ -119,10 +129,13 @@ class _Teller:
         if finding.severity is Severity.INFO:
             return None
         shown = (
-            Wanted.of(prop, one)._replace(no_worse=True) for prop, one in outcome.violations
-            if prop.id == finding.id and one.severity is finding.severity and one.object == finding.object
+            Wanted.of(prop, one)._replace(no_worse=True)
+            for prop, one in outcome.violations
+            if prop.id == finding.id
+            and one.severity is finding.severity
+            and one.object == finding.object
             and fingerprint(prop.id, one.root or one.object) == finding.fingerprint
-        )  # fmt: skip
+        )
         return next(shown, None)
 
     def kept(self, finding: Finding, scenario: Scenario) -> Scenario:
@@ -141,9 +154,16 @@ class _Teller:
 
 
 def tell(
-    variants: Variants, shown: Sequence[Shown], *, fail_on: Severity = Severity.ERROR, known: Sequence[str] = (), tries: int = TRIES,
-    interrupted: bool = False, until: Callable[[], bool] = lambda: False, smaller: bool = True,
-) -> Told:  # fmt: skip
+    variants: Variants,
+    shown: Sequence[Shown],
+    *,
+    fail_on: Severity = Severity.ERROR,
+    known: Sequence[str] = (),
+    tries: int = TRIES,
+    interrupted: bool = False,
+    until: Callable[[], bool] = lambda: False,
+    smaller: bool = True,
+) -> Told:
     """Tell the stories of findings. ``known``: beginnings of fingerprints that the corpus has already; ``until``: no more tries when it says so.
 
     ``smaller``: whether what the corpus keeps is made to fail on a smaller cluster. ``interrupted``: somebody waits for the end: stories are
@@ -168,7 +188,9 @@ def tell(
             told.scenarios[name] = named(variants.whole(one.case), finding)
         else:
             told.replays[finding.fingerprint] = replay
-        new = not any(one.startswith(print_) for one in (finding.fingerprint, *finding.earlier) for print_ in known if print_)
+        new = not any(
+            one.startswith(print_) for one in (finding.fingerprint, *finding.earlier) for print_ in known if print_
+        )
         if finding.fails(fail_on) and one.steps and new and len(told.corpus) < KEPT:
             scenario = replay.scenario if replay is not None else told.scenarios[name]
             told.corpus[name] = teller.kept(finding, scenario) if smaller else scenario

@@ -33,10 +33,25 @@ PER_SCENARIO = 8
 FROM_ZERO: dict[str, float] = {"accepts_after_sigterm_s": 5.0, "outage_s": 60.0}
 """What can't be doubled."""
 _ORDER = (
-    ("start_s", 2.0), ("accepts_after_sigterm_s", 2.0), ("exit_after_s", 2.0), ("keeps_connections", 0.0), ("outage_s", 2.0), ("start_s", 0.5),
-    ("requests_per_s", 2.0), ("requests_per_s", 0.5), ("quorum", 0.0), ("exit_after_s", 0.5), ("prestop_s", 2.0), ("prestop_s", 0.5),
-    ("run_s", 2.0), ("run_s", 0.5), ("image_pull_s", 2.0), ("image_pull_s", 0.5), ("accepts_after_sigterm_s", 0.5), ("outage_s", 0.5),
-)  # fmt: skip
+    ("start_s", 2.0),
+    ("accepts_after_sigterm_s", 2.0),
+    ("exit_after_s", 2.0),
+    ("keeps_connections", 0.0),
+    ("outage_s", 2.0),
+    ("start_s", 0.5),
+    ("requests_per_s", 2.0),
+    ("requests_per_s", 0.5),
+    ("quorum", 0.0),
+    ("exit_after_s", 0.5),
+    ("prestop_s", 2.0),
+    ("prestop_s", 0.5),
+    ("run_s", 2.0),
+    ("run_s", 0.5),
+    ("image_pull_s", 2.0),
+    ("image_pull_s", 0.5),
+    ("accepts_after_sigterm_s", 0.5),
+    ("outage_s", 0.5),
+)
 
 
 class Tried(msgspec.Struct, frozen=True, kw_only=True):
@@ -94,9 +109,14 @@ def tries_of(examples: int, budget: int | None) -> int:
 
 
 def flips(
-    deciding: Sequence[Deciding], *, verdict: str, fail_on: Severity, accepts: Sequence[Accept] = (), tries: int = TRIES,
+    deciding: Sequence[Deciding],
+    *,
+    verdict: str,
+    fail_on: Severity,
+    accepts: Sequence[Accept] = (),
+    tries: int = TRIES,
     until: Callable[[], bool] = lambda: False,
-) -> Flips:  # fmt: skip
+) -> Flips:
     """Change one assumption after the other; ``until``: no more when it says so."""
     chosen = deciding[: max(1, min(SCENARIOS, tries // PER_SCENARIO))]
     if not chosen or tries < 2 * len(chosen) or until():
@@ -132,9 +152,14 @@ def _violations(one: Deciding, change: Change | None) -> _Found:
 
 
 def _compared(
-    change: Change, chosen: Sequence[Deciding], before: Sequence[_Found], after: Sequence[_Found], verdict: str, fail_on: Severity,
+    change: Change,
+    chosen: Sequence[Deciding],
+    before: Sequence[_Found],
+    after: Sequence[_Found],
+    verdict: str,
+    fail_on: Severity,
     accepts: Sequence[Accept],
-) -> Tried:  # fmt: skip
+) -> Tried:
     mended: list[str] = []
     new: list[str] = []
     figures: list[str] = []
@@ -154,9 +179,14 @@ def _compared(
                 figures += _figures(violation, now[key])
     flipped = "fail" if fails and verdict != "fail" else ""
     return Tried(
-        assumption=change.assumption, was=change.was, value=change.value, mended=tuple(dict.fromkeys(mended)), new=tuple(dict.fromkeys(new)),
-        figures=tuple(dict.fromkeys(figures)), verdict=flipped,
-    )  # fmt: skip
+        assumption=change.assumption,
+        was=change.was,
+        value=change.value,
+        mended=tuple(dict.fromkeys(mended)),
+        new=tuple(dict.fromkeys(new)),
+        figures=tuple(dict.fromkeys(figures)),
+        verdict=flipped,
+    )
 
 
 def _figures(then: Violation, now: Violation) -> Iterator[str]:
@@ -215,9 +245,14 @@ def _matters(name: str, objects: Sequence[Obj]) -> bool:
         return any(one["kind"] == "StatefulSet" for one in objects)
     if name in ("requests_per_s", "keeps_connections", "accepts_after_sigterm_s"):
         return any(one["kind"] == "Service" for one in objects)
-    pods = [get(one, "spec", "jobTemplate", "spec", "template", "spec") or get(one, "spec", "template", "spec") or {} for one in objects]
+    pods = [
+        get(one, "spec", "jobTemplate", "spec", "template", "spec") or get(one, "spec", "template", "spec") or {}
+        for one in objects
+    ]
     if name == "run_s":
-        return any(one["kind"] in ("Job", "CronJob") for one in objects) or any(pod.get("initContainers") for pod in pods)
+        return any(one["kind"] in ("Job", "CronJob") for one in objects) or any(
+            pod.get("initContainers") for pod in pods
+        )
     if name == "prestop_s":
         return any(get(c, "lifecycle", "preStop", "exec") for pod in pods for c in pod.get("containers") or ())
     return True

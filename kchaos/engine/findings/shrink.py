@@ -87,7 +87,12 @@ class _Search:
 
 
 def shrink(
-    scenario: Scenario, attempt: Try, *, passes: Sequence[Pass] | None = None, tries: int = TRIES, stop: Callable[[], bool] = lambda: False
+    scenario: Scenario,
+    attempt: Try,
+    *,
+    passes: Sequence[Pass] | None = None,
+    tries: int = TRIES,
+    stop: Callable[[], bool] = lambda: False,
 ) -> Shrunk:
     """Return the smallest scenario that still fails. ``scenario`` itself must fail; ``attempt`` runs a candidate.
 
@@ -139,7 +144,9 @@ def simpler_steps(scenario: Scenario) -> Iterator[Scenario]:
     """Yield the scenario with one step simpler: default arguments, no time of its own, an earlier trigger."""
     for index, step in enumerate(scenario.steps):
         for simpler in _simpler(step):
-            yield msgspec.structs.replace(scenario, steps=(*scenario.steps[:index], simpler, *scenario.steps[index + 1 :]))
+            yield msgspec.structs.replace(
+                scenario, steps=(*scenario.steps[:index], simpler, *scenario.steps[index + 1 :])
+            )
 
 
 def _simpler(step: Step) -> Iterator[Step]:
@@ -148,7 +155,9 @@ def _simpler(step: Step) -> Iterator[Step]:
         yield msgspec.structs.replace(step, args=least)
         for name in step.args:
             if name != "target":
-                yield msgspec.structs.replace(step, args={key: value for key, value in step.args.items() if key != name})
+                yield msgspec.structs.replace(
+                    step, args={key: value for key, value in step.args.items() if key != name}
+                )
     if step.for_s is not None:
         yield msgspec.structs.replace(step, for_s=None)
     when = step.when

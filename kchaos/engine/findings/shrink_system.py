@@ -83,10 +83,14 @@ class Wanted(NamedTuple):
         """Return the violation of a run that shows it, the worst first. Names of pods are generated: any of the same owner will do for a pod."""
         worst = self.severity.rank if self.no_worse else 0
         found = [
-            violation for prop, violation in violations
-            if prop.id == self.id and worst <= violation.severity.rank <= self.severity.rank and _same(violation.object, self.object)
-            and (self.root is None or _same(violation.root or violation.object, self.root)) and self.reason in (None, _reason(violation))
-        ]  # fmt: skip
+            violation
+            for prop, violation in violations
+            if prop.id == self.id
+            and worst <= violation.severity.rank <= self.severity.rank
+            and _same(violation.object, self.object)
+            and (self.root is None or _same(violation.root or violation.object, self.root))
+            and self.reason in (None, _reason(violation))
+        ]
         return min(found, key=lambda one: one.severity.rank, default=None)
 
 
@@ -95,7 +99,9 @@ def _reason(violation: Violation) -> str:
 
 
 def _same(one: str, other: str) -> bool:
-    return one == other or (one.startswith("Pod/") and other.startswith("Pod/") and _GENERATED.sub("", one) == _GENERATED.sub("", other))
+    return one == other or (
+        one.startswith("Pod/") and other.startswith("Pod/") and _GENERATED.sub("", one) == _GENERATED.sub("", other)
+    )
 
 
 def trial(wanted: Wanted, systems: Systems, candidate: Scenario, look: Look | None = None) -> Answer:
@@ -109,9 +115,16 @@ def trial(wanted: Wanted, systems: Systems, candidate: Scenario, look: Look | No
 
 
 def shrink_scenario(
-    scenario: Scenario, wanted: Wanted, systems: Systems | None = None, *, tries: int = TRIES, steps: bool = True, whole: bool = True,
-    stop: Callable[[], bool] = lambda: False, look: Look | None = None,
-) -> Shrunk:  # fmt: skip
+    scenario: Scenario,
+    wanted: Wanted,
+    systems: Systems | None = None,
+    *,
+    tries: int = TRIES,
+    steps: bool = True,
+    whole: bool = True,
+    stop: Callable[[], bool] = lambda: False,
+    look: Look | None = None,
+) -> Shrunk:
     """Return the smallest scenario that shows what is wanted: first fewer and simpler ``steps``, then the ``whole`` system smaller.
 
     The steps of the result also show it on the original system, whatever was then taken away from that; and a smaller system must show it

@@ -70,9 +70,16 @@ def _marked(when: str) -> Callable[[F], F]:
 def always() -> Callable[[F], F]: ...
 @overload
 def always(
-    *, id: str, title: str = "", when: Predicate | str | None = None, for_s: float = 0.0, severity: Severity | str = Severity.ERROR,
-    source: str = "", except_during: Sequence[str] = (), faults_at_once: int | None = None,
-) -> Callable[[Predicate], Declaration]: ...  # fmt: skip
+    *,
+    id: str,
+    title: str = "",
+    when: Predicate | str | None = None,
+    for_s: float = 0.0,
+    severity: Severity | str = Severity.ERROR,
+    source: str = "",
+    except_during: Sequence[str] = (),
+    faults_at_once: int | None = None,
+) -> Callable[[Predicate], Declaration]: ...
 def always(*, id: str | None = None, **fields: Any) -> Any:
     """Declare a function as a property that holds at every change from the beginning of chaos on, while ``when`` is true.
 
@@ -83,9 +90,16 @@ def always(*, id: str | None = None, **fields: Any) -> Any:
 
 
 def never(
-    *, id: str, title: str = "", when: Predicate | str | None = None, for_s: float = 0.0, severity: Severity | str = Severity.ERROR,
-    source: str = "", except_during: Sequence[str] = (), faults_at_once: int | None = None,
-) -> Callable[[Predicate], Declaration]:  # fmt: skip
+    *,
+    id: str,
+    title: str = "",
+    when: Predicate | str | None = None,
+    for_s: float = 0.0,
+    severity: Severity | str = Severity.ERROR,
+    source: str = "",
+    except_during: Sequence[str] = (),
+    faults_at_once: int | None = None,
+) -> Callable[[Predicate], Declaration]:
     """Declare a function as a property: it is true at no moment. See :func:`always`."""
     return _declaration(
         "never",
@@ -104,9 +118,16 @@ def never(
 def eventually() -> Callable[[F], F]: ...
 @overload
 def eventually(
-    *, id: str, title: str = "", within_s: float | None = None, when: Predicate | str | None = None, severity: Severity | str = Severity.ERROR,
-    source: str = "", except_during: Sequence[str] = (), faults_at_once: int | None = None,
-) -> Callable[[Predicate], Declaration]: ...  # fmt: skip
+    *,
+    id: str,
+    title: str = "",
+    within_s: float | None = None,
+    when: Predicate | str | None = None,
+    severity: Severity | str = Severity.ERROR,
+    source: str = "",
+    except_during: Sequence[str] = (),
+    faults_at_once: int | None = None,
+) -> Callable[[Predicate], Declaration]: ...
 def eventually(*, id: str | None = None, **fields: Any) -> Any:
     """Declare a function as a property that holds in the end: once all faults are healed and the cluster is at rest.
 
@@ -120,7 +141,9 @@ def _place(function: Callable[..., Any]) -> Location:
     """Return where a function stands: its file, from the current folder on if it is below that, and its first line."""
     file = Path(inspect.getsourcefile(function) or function.__code__.co_filename).resolve()
     here = Path.cwd()
-    return Location(str(file.relative_to(here)) if file.is_relative_to(here) else str(file), function.__code__.co_firstlineno)
+    return Location(
+        str(file.relative_to(here)) if file.is_relative_to(here) else str(file), function.__code__.co_firstlineno
+    )
 
 
 def _named(function: Callable[..., Any], where: Location) -> Function:
@@ -145,20 +168,30 @@ def _declaration(
         _fit(function, fields, where)
         if fields.get("severity", Severity.ERROR) not in list(Severity):
             raise InvalidScenario(
-                f"severity: {fields['severity']!r} is none of them", location=where, hint=f"write one of {', '.join(Severity)}"
+                f"severity: {fields['severity']!r} is none of them",
+                location=where,
+                hint=f"write one of {', '.join(Severity)}",
             )
         if isinstance(when, str):
             _compiled(when, where)
-        words = title or (inspect.getdoc(function) or function.__name__.replace("_", " ")).partition("\n")[0].rstrip(".")
+        words = title or (inspect.getdoc(function) or function.__name__.replace("_", " ")).partition("\n")[0].rstrip(
+            "."
+        )
         known = {
             **fields,
             "severity": Severity(fields.get("severity", Severity.ERROR)),
             "except_during": tuple(fields.get("except_during", ())),
         }
         one = Declared(
-            id=id, title=words, form=form, says=_named(function, where), when=_named(when, where) if callable(when) else when or "",
-            file=where.file, line=where.line, **known,
-        )  # fmt: skip
+            id=id,
+            title=words,
+            form=form,
+            says=_named(function, where),
+            when=_named(when, where) if callable(when) else when or "",
+            file=where.file,
+            line=where.line,
+            **known,
+        )
         check(one, at)
         return Declaration(function, one)
 
@@ -168,7 +201,11 @@ def _declaration(
 def _fit(function: Predicate, fields: dict[str, Any], where: Location) -> None:
     """Refuse a function that can't be asked, and values of another sort than they are read as."""
     if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
-        raise InvalidScenario("a property is asked and answers at once", location=where, hint="write `def`, without async, await and yield")
+        raise InvalidScenario(
+            "a property is asked and answers at once",
+            location=where,
+            hint="write `def`, without async, await and yield",
+        )
     try:
         inspect.signature(function).bind(object())
     except TypeError as error:
@@ -176,9 +213,13 @@ def _fit(function: Predicate, fields: dict[str, Any], where: Location) -> None:
     for name in ("for_s", "within_s"):
         value = fields.get(name, 0.0)
         if isinstance(value, bool) or not isinstance(value, int | float | None):
-            raise InvalidScenario(f"{name} must be a number of seconds, not {value!r}", location=where, hint=f"write {name}=10")
+            raise InvalidScenario(
+                f"{name} must be a number of seconds, not {value!r}", location=where, hint=f"write {name}=10"
+            )
     if isinstance(names := fields.get("except_during", ()), str):
-        raise InvalidScenario("except_during is a list of faults", location=where, hint=f'write except_during=["{names}"]')
+        raise InvalidScenario(
+            "except_during is a list of faults", location=where, hint=f'write except_during=["{names}"]'
+        )
 
 
 def _compiled(when: str, where: Location) -> None:

@@ -49,7 +49,9 @@ def check_namespace(name: str) -> None:
 def check_chart_options(given: Sequence[str], paths: Iterable[str | Path]) -> None:
     """Refuse options for charts, by the names they were given under, where no path is a chart: they would do nothing."""
     if given and not any((Path(path) / "Chart.yaml").is_file() for path in paths):
-        raise InvalidScenario(f"{given[0]} needs a chart, and no path is one", hint="give the chart's folder, or leave it out")
+        raise InvalidScenario(
+            f"{given[0]} needs a chart, and no path is one", hint="give the chart's folder, or leave it out"
+        )
 
 
 def read_paths(paths: Sequence[str], helm: HelmOptions | None = None) -> list[Text]:
@@ -72,7 +74,11 @@ def _tools(helm: HelmOptions, given: Sequence[Path] = ()) -> Tools:
     """Return how things are read that were found. A chart that was given itself is read as its own options say, not once more for a release."""
 
     def chart(folder: Path, release: Release | None) -> Iterable[Text]:
-        return () if folder.resolve() in given else _chart(folder, _alone(helm, folder, release), release.namespace if release else "")
+        return (
+            ()
+            if folder.resolve() in given
+            else _chart(folder, _alone(helm, folder, release), release.namespace if release else "")
+        )
 
     return Tools(_file, _kustomize, chart)
 
@@ -111,7 +117,9 @@ def _standard_input() -> bytes:
         return sys.stdin.buffer.read()
     except (OSError, ValueError) as error:
         why = getattr(error, "strerror", None) or "it is closed"
-        raise InvalidScenario(f"can't read standard input: {why}", location=Location("-"), hint="pipe YAML into it") from error
+        raise InvalidScenario(
+            f"can't read standard input: {why}", location=Location("-"), hint="pipe YAML into it"
+        ) from error
 
 
 def only_files(path: Path) -> None:
@@ -119,7 +127,9 @@ def only_files(path: Path) -> None:
     if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/fd/")):
         return
     if path.exists() and not path.is_file() and not path.is_dir():
-        raise InvalidScenario(NO_FILE, location=Location(str(path)), hint="give a file; or write - and pipe it into standard input")
+        raise InvalidScenario(
+            NO_FILE, location=Location(str(path)), hint="give a file; or write - and pipe it into standard input"
+        )
 
 
 def _near(path: Path) -> str:
@@ -171,7 +181,9 @@ def _alone(helm: HelmOptions, chart: Path, of: Release | None) -> HelmOptions:
     if of is not None:
         files = tuple(str(one) if chart.is_absolute() else os.path.relpath(one) for one in of.files)
         inline = encode(of.values) if of.values or of.sets or of.strings else b""
-        return helm._replace(values=files, sets=of.sets, strings=of.strings, inline=inline, release=of.name, namespace=of.namespace)
+        return helm._replace(
+            values=files, sets=of.sets, strings=of.strings, inline=inline, release=of.name, namespace=of.namespace
+        )
     release = re.sub(r"[^a-z0-9-]+", "-", chart.name.lower()).strip("-")[:53]
     return helm._replace(values=(), sets=(), release=release or "release")
 
@@ -189,7 +201,9 @@ def _run(command: Sequence[str], what: str, given: bytes = b"") -> bytes:
     try:
         done = subprocess.run(command, input=given, capture_output=True, timeout=RENDER_TIMEOUT_S, check=False)
     except OSError as error:
-        raise InvalidScenario(f"{what} can't be started: {error.strerror}", hint=f"the command was: {' '.join(command)}") from error
+        raise InvalidScenario(
+            f"{what} can't be started: {error.strerror}", hint=f"the command was: {' '.join(command)}"
+        ) from error
     except subprocess.TimeoutExpired as error:
         raise HarnessError(f"{what} took longer than {RENDER_TIMEOUT_S} s: {' '.join(command)}") from error
     if done.returncode:
@@ -202,9 +216,10 @@ def _chart(folder: Path, helm: HelmOptions, home: str = "") -> Iterator[Text]:
     """Render a chart. ``home``: where its release puts objects that name no namespace."""
     if shutil.which("helm") is None:
         raise InvalidScenario(
-            "this folder is a Helm chart, and helm is not installed", location=Location(str(folder)),
+            "this folder is a Helm chart, and helm is not installed",
+            location=Location(str(folder)),
             hint="install helm, or render it elsewhere and give the output: helm template NAME CHART > all.yaml",
-        )  # fmt: skip
+        )
     command, options = ["helm", "template", helm.release, str(folder), "--namespace", helm.namespace], list[str]()
     for value in (*helm.values, *(["-"] if helm.inline else [])):
         options += ["--values", value]
@@ -213,7 +228,9 @@ def _chart(folder: Path, helm: HelmOptions, home: str = "") -> Iterator[Text]:
     for one in helm.strings:
         options += ["--set-string", one]
     rendered = _run([*command, "--kube-version", f"{helm.kubernetes}.0", *options], "helm template", helm.inline)
-    yield from (text._replace(commands=_again(command, options, helm), home=home) for text in split_sources(rendered, folder))
+    yield from (
+        text._replace(commands=_again(command, options, helm), home=home) for text in split_sources(rendered, folder)
+    )
 
 
 def _again(command: Sequence[str], options: Sequence[str], helm: HelmOptions) -> tuple[str, ...]:
@@ -231,9 +248,10 @@ def _kustomize(folder: Path) -> Iterator[Text]:
             yield Text(folder.as_posix(), _run([*tool, str(folder)], " ".join(tool)))
             return
     raise InvalidScenario(
-        "this folder is a kustomization, and neither kubectl nor kustomize is installed", location=Location(str(folder)),
+        "this folder is a kustomization, and neither kubectl nor kustomize is installed",
+        location=Location(str(folder)),
         hint="install kubectl, or render it elsewhere and give the output: kubectl kustomize FOLDER > all.yaml",
-    )  # fmt: skip
+    )
 
 
 def split_sources(rendered: bytes, folder: Path) -> Iterable[Text]:
@@ -249,4 +267,6 @@ def split_sources(rendered: bytes, folder: Path) -> Iterable[Text]:
     merged: dict[str, list[bytes]] = {}
     for name, rows in blocks:
         merged.setdefault(name, []).extend(rows)
-    return [Text(f"{name} (rendered)", b"".join(rows)) for name, rows in merged.items() if b"".join(rows).strip(b"-\n \t")]
+    return [
+        Text(f"{name} (rendered)", b"".join(rows)) for name, rows in merged.items() if b"".join(rows).strip(b"-\n \t")
+    ]

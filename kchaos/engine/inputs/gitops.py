@@ -22,13 +22,27 @@ from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, parse
 
 KUSTOMIZATION = ("kustomization.yaml", "kustomization.yml", "Kustomization")
-PLAIN = frozenset([
-    "apiVersion", "kind", "metadata", "resources", "bases", "namespace", "buildMetadata", "sortOptions", "configMapGenerator", "secretGenerator",
-    "generatorOptions", "configurations", "commonAnnotations",
-])  # fmt: skip
+PLAIN = frozenset(
+    [
+        "apiVersion",
+        "kind",
+        "metadata",
+        "resources",
+        "bases",
+        "namespace",
+        "buildMetadata",
+        "sortOptions",
+        "configMapGenerator",
+        "secretGenerator",
+        "generatorOptions",
+        "configurations",
+        "commonAnnotations",
+    ]
+)
 """Keys of a kustomization that leaves what its objects do as it is, but for their namespace."""
 _PODS = re.compile(
-    rb"^\s*[\"']?kind[\"']?:\s*[\"']?(?:Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job|CronJob|Pod)\b", re.MULTILINE
+    rb"^\s*[\"']?kind[\"']?:\s*[\"']?(?:Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job|CronJob|Pod)\b",
+    re.MULTILINE,
 )
 """Only what has pods is worth the second that rendering takes: there may be hundreds of folders."""
 RUNS = frozenset(["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod", "HelmRelease"])
@@ -83,7 +97,9 @@ def with_charts(texts: Iterable[Text], charts: Sequence[Path], tools: Tools) -> 
     yield from known
     left = {_real(one): one for one in charts}
     for path, chart in list(left.items()):
-        if any(_deploys(file, tools) for file in (chart / "templates").glob("*.*")) and path not in {_real(one.chart) for one in releases(known)}:
+        if any(_deploys(file, tools) for file in (chart / "templates").glob("*.*")) and path not in {
+            _real(one.chart) for one in releases(known)
+        }:
             made = list(_chart(left.pop(path), tools, [None]))
             known += made
             yield from made
@@ -106,7 +122,11 @@ def _read(own: list[Path], found: dict[Path, Kustomization], suffixes: Sequence[
     closures = {one.folder: _closure(one, known) for one in roots}
     used = {file for one in found.values() for file in one.files + one.helpers}
     for path in own:
-        if path.suffix.lower() not in suffixes or (path.name in KUSTOMIZATION and path.parent in found) or _real(path) in used:
+        if (
+            path.suffix.lower() not in suffixes
+            or (path.name in KUSTOMIZATION and path.parent in found)
+            or _real(path) in used
+        ):
             continue
         if path.parent in found:
             yield Text(path.as_posix(), b"", "the kustomization beside it does not list it")
@@ -115,7 +135,11 @@ def _read(own: list[Path], found: dict[Path, Kustomization], suffixes: Sequence[
     texts = {one.folder: list(_rendered(one, closures[one.folder], tools)) for one in roots}
     for folder, other in _variants(closures, texts).items():
         texts[folder] = [
-            Text(folder.as_posix(), b"", f"another variant of what is in {other.as_posix()}; give its folder alone to judge it")
+            Text(
+                folder.as_posix(),
+                b"",
+                f"another variant of what is in {other.as_posix()}; give its folder alone to judge it",
+            )
         ]
     seen: dict[str, None] = {}
     for text in (text for several in texts.values() for text in several):
@@ -162,10 +186,17 @@ def _kustomization(path: Path) -> Kustomization | None:
             (below if target.is_dir() else files).append(target)
     remote += [f"the chart {one.get('name', '')}" for one in _items(tree, "helmCharts")]
     return Kustomization(
-        folder, tuple(below), tuple(_real(folder / name) for name in _texts(tree.get("components"))), tuple(files),
-        tuple(_real(folder / name) for name in _helpers(tree)), tuple(remote), tuple(_made(tree)), PLAIN.issuperset(tree),
-        tree.get("kind") == "Component", str(tree.get("namespace") or ""),
-    )  # fmt: skip
+        folder,
+        tuple(below),
+        tuple(_real(folder / name) for name in _texts(tree.get("components"))),
+        tuple(files),
+        tuple(_real(folder / name) for name in _helpers(tree)),
+        tuple(remote),
+        tuple(_made(tree)),
+        PLAIN.issuperset(tree),
+        tree.get("kind") == "Component",
+        str(tree.get("namespace") or ""),
+    )
 
 
 def _texts(value: Any) -> list[str]:
@@ -185,7 +216,10 @@ def _helpers(tree: Mapping[str, Any]) -> Iterator[str]:
     for key in ("patchesStrategicMerge", "configurations", "crds", "generators", "transformers", "validators"):
         yield from (name for name in _texts(tree.get(key)) if "\n" not in name)
     for one in _items(tree, "configMapGenerator", "secretGenerator"):
-        yield from (name.rpartition("=")[2] for name in [*_texts(one.get("files")), *_texts(one.get("envs")), *_texts([one.get("env")])])
+        yield from (
+            name.rpartition("=")[2]
+            for name in [*_texts(one.get("files")), *_texts(one.get("envs")), *_texts([one.get("env")])]
+        )
     for one in _items(tree, "helmCharts"):
         yield from _texts([one.get("valuesFile"), *_texts(one.get("additionalValuesFiles"))])
 
@@ -248,7 +282,9 @@ def _rendered(root: Kustomization, closure: list[Kustomization], tools: Tools) -
 
 def _has_pods(closure: list[Kustomization], tools: Tools) -> bool:
     files = (path for one in closure for path in one.files if path.is_file())
-    return any(_PODS.search(data) is not None or _of_repository(data) for data in (tools.read(path).data for path in files))
+    return any(
+        _PODS.search(data) is not None or _of_repository(data) for data in (tools.read(path).data for path in files)
+    )
 
 
 def _of_repository(data: bytes) -> bool:

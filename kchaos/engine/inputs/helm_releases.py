@@ -134,9 +134,12 @@ def _of_flux(text: Text, tree: Tree, maps: Values) -> Iterator[Release]:
             values = merged(values, _nested(str(at), given) if at else next(_documents(given), {}))
     files = [_in_repository(text, one) for one in _list(get(spec, "chart", "spec", "valuesFiles"))]
     yield Release(
-        chart, str(spec.get("releaseName") or _short(f"{target}-{name}" if target else name)), target or _space(tree),
-        tuple(one for one in files if one is not None), merged(values, _map(spec.get("values"))),
-    )  # fmt: skip
+        chart,
+        str(spec.get("releaseName") or _short(f"{target}-{name}" if target else name)),
+        target or _space(tree),
+        tuple(one for one in files if one is not None),
+        merged(values, _map(spec.get("values"))),
+    )
 
 
 def _of_argo(text: Text, tree: Tree) -> Iterator[Release]:
@@ -149,13 +152,20 @@ def _of_argo(text: Text, tree: Tree) -> Iterator[Release]:
         given = helm.get("values")
         values = next(_documents(given), {}) if isinstance(given, str) else {}
         parameters = [one for one in _list(helm.get("parameters")) if isinstance(one, dict)]
-        said = [(bool(one.get("forceString")), f"{one.get('name')}={_escaped(_plain(one.get('value')))}") for one in parameters]
+        said = [
+            (bool(one.get("forceString")), f"{one.get('name')}={_escaped(_plain(one.get('value')))}")
+            for one in parameters
+        ]
         files = [_values_file(text, chart, str(one)) for one in _list(helm.get("valueFiles"))]
         yield Release(
-            chart, str(helm.get("releaseName") or get(tree, "metadata", "name", default="")),
-            str(helm.get("namespace") or get(spec, "destination", "namespace") or "default"), tuple(one for one in files if one is not None),
-            merged(values, _map(helm.get("valuesObject"))), tuple(one for text, one in said if not text), tuple(one for text, one in said if text),
-        )  # fmt: skip
+            chart,
+            str(helm.get("releaseName") or get(tree, "metadata", "name", default="")),
+            str(helm.get("namespace") or get(spec, "destination", "namespace") or "default"),
+            tuple(one for one in files if one is not None),
+            merged(values, _map(helm.get("valuesObject"))),
+            tuple(one for text, one in said if not text),
+            tuple(one for text, one in said if text),
+        )
 
 
 def _values_file(text: Text, chart: Path, name: str) -> Path | None:

@@ -22,12 +22,16 @@ At = Callable[[str], Location]
 def ident_of(ident: str, at: At) -> None:
     """Raise InvalidScenario for what can't be the id of a user's property."""
     if not ident:
-        raise InvalidScenario("a property needs an id", location=at(""), hint="write id: SHOP-1, and keep it: findings are known by it")
+        raise InvalidScenario(
+            "a property needs an id", location=at(""), hint="write id: SHOP-1, and keep it: findings are known by it"
+        )
     if re.fullmatch(IDENT, ident) is None:
         hint = "write letters, digits, -, . and _, such as SHOP-1"
         raise InvalidScenario(f"{ident!r} can't be an id", location=at("id"), hint=hint)
     if RESERVED.match(ident):
-        raise InvalidScenario(f"{ident}: ids that begin with KC are kchaos' own", location=at("id"), hint="write another, such as SHOP-1")
+        raise InvalidScenario(
+            f"{ident}: ids that begin with KC are kchaos' own", location=at("id"), hint="write another, such as SHOP-1"
+        )
 
 
 def check(one: Declared, at: At) -> None:
@@ -35,7 +39,9 @@ def check(one: Declared, at: At) -> None:
     if one.form == "eventually" and one.for_s:
         raise InvalidScenario("for_s is for always and never", location=at("for_s"), hint="write within_s")
     if one.form != "eventually" and one.within_s is not None:
-        raise InvalidScenario("within_s is for eventually", location=at("within_s"), hint="write for_s: for how long it may be broken")
+        raise InvalidScenario(
+            "within_s is for eventually", location=at("within_s"), hint="write for_s: for how long it may be broken"
+        )
     if one.form == "eventually" and one.when and one.within_s is None:
         raise InvalidScenario("eventually with when needs within_s", location=at("when"), hint="write within_s: 120")
     for name, bound in (("for_s", one.for_s), ("within_s", one.within_s or 0.0)):
@@ -57,6 +63,8 @@ def merged(own: Iterable[Declared], more: Iterable[Declared]) -> tuple[Declared,
         if before != one:
             where = Location(one.file, one.line)
             raise InvalidScenario(
-                f"the id {one.id} is that of {before.file}:{before.line}", location=where, hint="give it an id of its own"
+                f"the id {one.id} is that of {before.file}:{before.line}",
+                location=where,
+                hint="give it an id of its own",
             )
     return tuple(found.values())

@@ -115,11 +115,15 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     def expectations(self) -> dict[str, Any]:
         """Return what properties look at: quorum, outage_s, run_s and manual_start per workload, and under ``*`` those of all others."""
         together: dict[str, dict[str, Any]] = {
-            key: {"of": [key, *own["quorum_with"]], "quorum": own.get("quorum")} for key, own in self.workloads.items() if own.get("quorum_with")
+            key: {"of": [key, *own["quorum_with"]], "quorum": own.get("quorum")}
+            for key, own in self.workloads.items()
+            if own.get("quorum_with")
         }
         members = [one for group in together.values() for one in group["of"]]
         table = {
-            key: {name: own[name] for name in ("quorum", "outage_s", "run_s", "manual_start") if own.get(name) is not None}
+            key: {
+                name: own[name] for name in ("quorum", "outage_s", "run_s", "manual_start") if own.get(name) is not None
+            }
             for key, own in {**self.workloads, "*": self.defaults}.items()
         }
         for key in members:  # what one of them misses is no outage: the group counts
@@ -156,14 +160,20 @@ def load_settings(path: Path) -> Settings:
         raise InvalidScenario(f"can't read it: {why}", location=Location(where), hint=hint) from error
     text, remark = decode(data)
     if remark is not None:
-        raise InvalidScenario(f"can't read it: {remark.message.partition('; ')[0]}", location=Location(where, remark.line), hint=remark.hint)
+        raise InvalidScenario(
+            f"can't read it: {remark.message.partition('; ')[0]}",
+            location=Location(where, remark.line),
+            hint=remark.hint,
+        )
     documents: list[Document] = []
     for item in parse(text):
         if isinstance(item, Problem):
             raise InvalidScenario(item.message, location=Location(where, item.line), hint=item.hint)
         documents.append(item)
     if len(documents) > 1:
-        raise InvalidScenario("more than one document", location=Location(where, documents[1].line), hint="remove the `---`")
+        raise InvalidScenario(
+            "more than one document", location=Location(where, documents[1].line), hint="remove the `---`"
+        )
     if not documents:
         return Settings()
     found = _settings(documents[0].value, where, documents[0].node)
@@ -174,11 +184,20 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
     if not isinstance(value, dict):
         raise InvalidScenario("not a mapping", location=Location(where, 1), hint="write for example `workloads:`")
     if value.get("version", 1) != 1 or isinstance(value.get("version"), bool):
-        raise InvalidScenario("this version is not known", location=_at(where, node, "version"), hint="write version: 1")
-    value = {**value, "kubernetes": _version(value["kubernetes"], _at(where, node, "kubernetes"))} if "kubernetes" in value else value
+        raise InvalidScenario(
+            "this version is not known", location=_at(where, node, "version"), hint="write version: 1"
+        )
+    value = (
+        {**value, "kubernetes": _version(value["kubernetes"], _at(where, node, "kubernetes"))}
+        if "kubernetes" in value
+        else value
+    )
     settings = _convert(value, Settings, where, node, "")
     declared = declarations(
-        settings.properties, value.get("properties", ()), lambda i, field: _at(where, node, f"properties[{i}].{field}"), Path(where).parent
+        settings.properties,
+        value.get("properties", ()),
+        lambda i, field: _at(where, node, f"properties[{i}].{field}"),
+        Path(where).parent,
     )
     theirs = [one.id for one in declared]
     _assumptions(settings.defaults, where, node, "defaults")
@@ -189,34 +208,49 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
         _assumptions(own, where, node, f"workloads.{key}")
     for key in settings.custom_resources:
         if re.fullmatch(CUSTOM, key) is None:
-            at, group, kind = _at(where, node, f'custom_resources["{key}"]'), key.partition("/")[0], key.rpartition("/")[2]
+            at, group, kind = (
+                _at(where, node, f'custom_resources["{key}"]'),
+                key.partition("/")[0],
+                key.rpartition("/")[2],
+            )
             hint = f"write group/Kind without a version, such as {group if '.' in group else 'example.com'}/{kind[:1].upper()}{kind[1:]}"
             raise InvalidScenario(f"not a kind of custom resources: {key}", location=at, hint=hint)
     for key, own in settings.webhooks.items():
         prefix = f'webhooks["{key}"]'
         table = _convert(own, WebhookTable, where, node, prefix)
         if table.down_with and re.fullmatch(OBJECT, table.down_with) is None:
-            at, hint = _at(where, node, f"{prefix}.down_with"), "write Kind/namespace/name, such as Deployment/default/web"
+            at, hint = (
+                _at(where, node, f"{prefix}.down_with"),
+                "write Kind/namespace/name, such as Deployment/default/web",
+            )
             raise InvalidScenario(f"not a workload: {table.down_with}", location=at, hint=hint)
         for index, change in enumerate(table.patch):
             if (says := wrong_operation(change)) is not None:
                 at = _at(where, node, f"{prefix}.patch[{index}]")
-                raise InvalidScenario(says, location=at, hint='write for example {op: add, path: /metadata/labels, value: {a: "1"}}')
+                raise InvalidScenario(
+                    says, location=at, hint='write for example {op: add, path: /metadata/labels, value: {a: "1"}}'
+                )
     for index, one in enumerate(settings.accept):
         if not one.id and not one.fingerprint:
             at = _at(where, node, f"accept[{index}]")
-            raise InvalidScenario("an accepted finding needs its id or fingerprint", location=at, hint="write id: KC202")
+            raise InvalidScenario(
+                "an accepted finding needs its id or fingerprint", location=at, hint="write id: KC202"
+            )
         if one.id and one.id not in (*IDS, *theirs):
             near = closest(one.id, theirs) or closest(one.id.upper(), IDS)
             hint = (f"did you mean {near}? " if near else "") + "`kchaos properties` lists them"
-            raise InvalidScenario(f"no rule has the id {one.id}", location=_at(where, node, f"accept[{index}].id"), hint=hint)
+            raise InvalidScenario(
+                f"no rule has the id {one.id}", location=_at(where, node, f"accept[{index}].id"), hint=hint
+            )
         try:
             good = re.fullmatch(DATE, one.date) is not None and bool(datetime.date.fromisoformat(one.date))
         except ValueError:
             good = False
         if not good:
             at = _at(where, node, f"accept[{index}].date")
-            raise InvalidScenario(f"{one.date!r} is no date", location=at, hint="write year-month-day, such as 2026-11-01")
+            raise InvalidScenario(
+                f"{one.date!r} is no date", location=at, hint="write year-month-day, such as 2026-11-01"
+            )
     fields = {name: getattr(settings, name) for name in settings.__struct_fields__}
     return SettingsFile(**fields, file=where, lines=_lines(settings, node), declarations=declared)
 
@@ -224,7 +258,11 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
 def _lines(settings: Settings, node: Any) -> dict[str, int]:
     """Return the lines of what may turn out not to be in the input."""
     paths = [f"workloads.{key}{more}" for key in settings.workloads for more in ("", ".quorum", ".quorum_with")]
-    paths += [f"{place}.calls[{index}].namespace" for place, own in settings.places() for index in range(len(own.get("calls") or ()))]
+    paths += [
+        f"{place}.calls[{index}].namespace"
+        for place, own in settings.places()
+        for index in range(len(own.get("calls") or ()))
+    ]
     paths += [f'webhooks["{key}"]{more}' for key in settings.webhooks for more in ("", ".patch", ".down_with")]
     paths += [f"accept[{index}].object" for index in range(len(settings.accept))]
     return {path: line_of(node, path) for path in paths}
@@ -235,9 +273,13 @@ def _version(value: Any, at: Location) -> Any:
     if isinstance(value, float) and str(value) in SUPPORTED:
         return str(value)
     if isinstance(value, float):
-        raise InvalidScenario(f"kubernetes: {value} may mean more than one version", location=at, hint='write it in quotes: "1.34"')
+        raise InvalidScenario(
+            f"kubernetes: {value} may mean more than one version", location=at, hint='write it in quotes: "1.34"'
+        )
     if isinstance(value, str) and value and value not in SUPPORTED:
-        raise InvalidScenario(f"Kubernetes {value} is not modelled", location=at, hint=f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}")
+        raise InvalidScenario(
+            f"Kubernetes {value} is not modelled", location=at, hint=f"use one of {SUPPORTED[0]} … {SUPPORTED[-1]}"
+        )
     return value
 
 
@@ -249,7 +291,9 @@ def _assumptions(own: dict[str, Any], where: str, node: Any, prefix: str) -> Non
             raise InvalidScenario(f"{name} can't be negative", location=at, hint="write 0 or more")
     if found.quorum is not None and found.quorum < 1:
         raise InvalidScenario(
-            "quorum must be 1 or more", location=_at(where, node, f"{prefix}.quorum"), hint="leave it out for the default"
+            "quorum must be 1 or more",
+            location=_at(where, node, f"{prefix}.quorum"),
+            hint="leave it out for the default",
         )
     if found.memory is not None and re.fullmatch(QUANTITY, found.memory) is None:
         at = _at(where, node, f"{prefix}.memory")
@@ -259,11 +303,15 @@ def _assumptions(own: dict[str, Any], where: str, node: Any, prefix: str) -> Non
         check_labels(errors, getattr(found, name), "")
         if errors:
             hint = "write labels as pods have them, such as {role: master}"
-            raise InvalidScenario(f"{name}: {errors[0].body()}", location=_at(where, node, f"{prefix}.{name}"), hint=hint)
+            raise InvalidScenario(
+                f"{name}: {errors[0].body()}", location=_at(where, node, f"{prefix}.{name}"), hint=hint
+            )
     for index, other in enumerate(found.quorum_with):
         if re.fullmatch(WORKLOAD, other) is None:
             at = _at(where, node, f"{prefix}.quorum_with[{index}]")
-            raise InvalidScenario(f"not a workload: {other}", location=at, hint="write namespace/name, such as default/etcd-1")
+            raise InvalidScenario(
+                f"not a workload: {other}", location=at, hint="write namespace/name, such as default/etcd-1"
+            )
     for index, call in enumerate(found.calls):
         if (wrong := wrong_call(call, own["calls"][index])) is not None:
             field, says, hint = wrong
@@ -287,13 +335,20 @@ def _convert(value: Any, type_: type[T], where: str, node: Any, prefix: str) -> 
             path = f"{group}.{key}"
             at = _at(where, node, f'{group}["{key}"]')
         hint = _choices(said, path) or _hint(said)
-        raise InvalidScenario(f"{path.removeprefix('.')}: {_words(said)}" if path else _words(said), location=at, hint=hint) from error
+        raise InvalidScenario(
+            f"{path.removeprefix('.')}: {_words(said)}" if path else _words(said), location=at, hint=hint
+        ) from error
 
 
 _KINDS = {
-    "int": "a whole number", "float": "a number", "str": "text", "bool": "true or false", "object": "a mapping", "array": "a list",
+    "int": "a whole number",
+    "float": "a number",
+    "str": "text",
+    "bool": "true or false",
+    "object": "a mapping",
+    "array": "a list",
     "null": "null",
-}  # fmt: skip
+}
 
 
 def _words(said: str) -> str:
@@ -336,7 +391,10 @@ def _at(where: str, node: Any, path: str) -> Location:
     return Location(where, line_of(node, path) if node is not None else 0)
 
 
-_LISTS: dict[Any, dict[str, Any]] = {Settings: {"accept": Accept, "properties": Written}, Assumptions: {"calls": ApiCall}}
+_LISTS: dict[Any, dict[str, Any]] = {
+    Settings: {"accept": Accept, "properties": Written},
+    Assumptions: {"calls": ApiCall},
+}
 """Settings that are lists, and of what."""
 
 
@@ -372,11 +430,16 @@ def schema() -> dict[str, Any]:
                 choice.update(least)
             elif choice.get("type") == "string":
                 choice["pattern"] = f"^{QUANTITY}$"
-    found["$defs"]["Accept"]["anyOf"] = [{"required": [name], "properties": {name: {"minLength": 1}}} for name in ("id", "fingerprint")]
+    found["$defs"]["Accept"]["anyOf"] = [
+        {"required": [name], "properties": {name: {"minLength": 1}}} for name in ("id", "fingerprint")
+    ]
     found["$defs"]["Assumptions"] = fields
     properties = found["$defs"]["Settings"]["properties"]
     properties["defaults"] = {"$ref": "#/$defs/Assumptions"}
-    properties["kubernetes"] = {"enum": ["", *SUPPORTED, *(float(one) for one in SUPPORTED if str(float(one)) == one)], "default": ""}
+    properties["kubernetes"] = {
+        "enum": ["", *SUPPORTED, *(float(one) for one in SUPPORTED if str(float(one)) == one)],
+        "default": "",
+    }
     of_users = {"type": "string", "pattern": f"^(?![Kk][Cc][0-9]){IDENT}$"}
     found["$defs"]["Accept"]["properties"]["id"] = {"anyOf": [{"enum": ["", *IDS]}, of_users], "default": ""}
     found["$defs"]["Written"] = schema_of(found["$defs"]["Written"])
@@ -385,6 +448,8 @@ def schema() -> dict[str, Any]:
     properties["custom_resources"]["propertyNames"] = {"pattern": f"^{CUSTOM}$"}
     properties["webhooks"] = {"type": "object", "additionalProperties": {"$ref": "#/$defs/WebhookTable"}}
     properties["workloads"] = {
-        "type": "object", "additionalProperties": {"$ref": "#/$defs/Assumptions"}, "propertyNames": {"pattern": f"^{WORKLOAD}$"}
-    }  # fmt: skip
+        "type": "object",
+        "additionalProperties": {"$ref": "#/$defs/Assumptions"},
+        "propertyNames": {"pattern": f"^{WORKLOAD}$"},
+    }
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": FILE, **found}

@@ -12,15 +12,23 @@ from kchaos.models.node.apicall import ALL, NAMED, ApiCall
 NAMESPACE = r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"
 """A DNS label (RFC 1123)."""
 _MORE = {
-    "pods": ("attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize"), "services": ("proxy",),
-    "nodes": ("proxy",), "namespaces": ("finalize",), "serviceaccounts": ("token",), "certificatesigningrequests": ("approval",),
-}  # fmt: skip
+    "pods": ("attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize"),
+    "services": ("proxy",),
+    "nodes": ("proxy",),
+    "namespaces": ("finalize",),
+    "serviceaccounts": ("token",),
+    "certificatesigningrequests": ("approval",),
+}
 """Subresources beside status and scale (https://kubernetes.io/docs/reference/kubernetes-api/)."""
 
 
 def subresources_of(resource: Resource) -> tuple[str, ...]:
     """Return the subresources of a built-in resource."""
-    return (*_MORE.get(resource.plural, ()), *(("scale",) if resource.scale else ()), *(("status",) if resource.has_status else ()))
+    return (
+        *_MORE.get(resource.plural, ()),
+        *(("scale",) if resource.scale else ()),
+        *(("status",) if resource.has_status else ()),
+    )
 
 
 def wrong_call(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] | None:
@@ -37,19 +45,33 @@ def wrong_call(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] |
         return "resource", f"no resource {call.resource!r} of Kubernetes", hint
     if known is not None and call.apiGroup not in (None, known.group):
         group = known.group or '""'
-        return "apiGroup", f"{call.resource} of group {call.apiGroup} are not modelled", f"leave it out: {call.resource} are in {group}"
+        return (
+            "apiGroup",
+            f"{call.resource} of group {call.apiGroup} are not modelled",
+            f"leave it out: {call.resource} are in {group}",
+        )
     if known is not None and call.subresource and call.subresource not in subresources_of(known):
         there = subresources_of(known)
-        hint = did_you_mean(call.subresource, there, f"it has {', '.join(there)}" if there else "leave it out: it has none")
+        hint = did_you_mean(
+            call.subresource, there, f"it has {', '.join(there)}" if there else "leave it out: it has none"
+        )
         return "subresource", f"{call.resource} have no subresource {call.subresource}", hint
     if call.namespace not in ("", ALL) and re.fullmatch(NAMESPACE, call.namespace) is None:
-        return "namespace", f"{call.namespace!r} can't name a namespace", 'write small letters, digits and -, at most 63; "*" for all'
+        return (
+            "namespace",
+            f"{call.namespace!r} can't name a namespace",
+            'write small letters, digits and -, at most 63; "*" for all',
+        )
     if known is not None and not known.namespaced and call.namespace:
         return "namespace", f"{call.resource} are in no namespace", "leave it out"
     if call.verb in NAMED and not call.name:
         return "verb", f"{call.verb} asks for one object", "write its name"
     if call.namespace == ALL and call.verb not in ("list", "watch"):
-        return "namespace", f"{call.verb} asks in one namespace", "write the namespace's name, or leave it out for the pod's own"
+        return (
+            "namespace",
+            f"{call.verb} asks in one namespace",
+            "write the namespace's name, or leave it out for the pod's own",
+        )
     if call.verb == "watch" and "every_s" in written:
         return "every_s", "a watch stays open: it has no interval", "leave it out"
     return None
@@ -72,18 +94,34 @@ def call_schema(found: dict[str, Any]) -> dict[str, Any]:
         below.setdefault(subresources_of(one), []).append(one.plural)
     found = {
         **found,
-        "properties": {**found["properties"], "namespace": {"type": "string", "pattern": f"^({NAMESPACE}|\\*)?$", "default": ""}},
+        "properties": {
+            **found["properties"],
+            "namespace": {"type": "string", "pattern": f"^({NAMESPACE}|\\*)?$", "default": ""},
+        },
     }
     one_space = {"not": {"properties": {"namespace": {"const": ALL}}, "required": ["namespace"]}}
-    return {**found, "allOf": [
-        {"if": {"properties": {"resource": builtin}}, "then": {}, "else": {"required": ["apiGroup"], "properties": {"apiGroup": {"type": "string"}}}},
-        *(rule({"resource": {"enum": plurals}}, {"properties": {"apiGroup": {"enum": [None, group]}}}) for group, plurals in groups.items()),
-        *(rule({"resource": {"enum": plurals}}, {"properties": {"subresource": {"enum": ["", *there]}}}) for there, plurals in below.items()),
-        rule({"resource": of_cluster}, {"properties": {"namespace": {"const": ""}}}),
-        rule({"verb": {"enum": list(NAMED)}}, {"required": ["name"], "properties": text}),
-        rule({"verb": {"not": {"enum": ["list", "watch"]}}}, one_space),
-        rule({"verb": {"const": "watch"}}, {"not": {"required": ["every_s"]}}),
-    ]}  # fmt: skip
+    return {
+        **found,
+        "allOf": [
+            {
+                "if": {"properties": {"resource": builtin}},
+                "then": {},
+                "else": {"required": ["apiGroup"], "properties": {"apiGroup": {"type": "string"}}},
+            },
+            *(
+                rule({"resource": {"enum": plurals}}, {"properties": {"apiGroup": {"enum": [None, group]}}})
+                for group, plurals in groups.items()
+            ),
+            *(
+                rule({"resource": {"enum": plurals}}, {"properties": {"subresource": {"enum": ["", *there]}}})
+                for there, plurals in below.items()
+            ),
+            rule({"resource": of_cluster}, {"properties": {"namespace": {"const": ""}}}),
+            rule({"verb": {"enum": list(NAMED)}}, {"required": ["name"], "properties": text}),
+            rule({"verb": {"not": {"enum": ["list", "watch"]}}}, one_space),
+            rule({"verb": {"const": "watch"}}, {"not": {"required": ["every_s"]}}),
+        ],
+    }
 
 
 _OPERATIONS = {"add": "value", "replace": "value", "test": "value", "remove": "", "move": "from", "copy": "from"}

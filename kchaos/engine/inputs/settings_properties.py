@@ -60,7 +60,9 @@ def declarations(
         for declared in new:
             if any(declared.id == other.id for other in found):
                 raise InvalidScenario(
-                    f"the id {declared.id} stands twice", location=where("id"), hint="give each property an id of its own"
+                    f"the id {declared.id} stands twice",
+                    location=where("id"),
+                    hint="give each property an id of its own",
                 )
             found.append(declared)
     return tuple(found)
@@ -69,10 +71,14 @@ def declarations(
 def _python(one: Written, raw: dict[str, Any], at: At, folder: Path) -> list[Declared]:
     more = [name for name in raw if name != "python"]
     if more:
-        raise InvalidScenario(f"{more[0]} stands beside python", location=at(more[0]), hint="the file itself says it: leave it out")
+        raise InvalidScenario(
+            f"{more[0]} stands beside python", location=at(more[0]), hint="the file itself says it: leave it out"
+        )
     file = folder / one.python
     if not file.is_file():
-        raise InvalidScenario(f"no such file: {one.python}", location=at("python"), hint="write its path from this file's folder on")
+        raise InvalidScenario(
+            f"no such file: {one.python}", location=at("python"), hint="write its path from this file's folder on"
+        )
     return declared_in(str(file))
 
 
@@ -83,16 +89,28 @@ def _declared(one: Written, raw: dict[str, Any], at: At) -> Declared:
     forms = [form for form in FORMS if form in raw]
     if len(forms) != 1:
         what = f"{' and '.join(forms)} at once" if forms else "none of always, never and eventually"
-        raise InvalidScenario(f"{one.id} has {what}", location=at(forms[1] if forms else ""), hint="write one of them in each property")
+        raise InvalidScenario(
+            f"{one.id} has {what}", location=at(forms[1] if forms else ""), hint="write one of them in each property"
+        )
     form = forms[0]
     for field in (form, "when"):
         if field in raw:
             _expression(getattr(one, field), field, at)
     made = Declared(
-        id=one.id, title=" ".join(one.title.split()), form=form, says=getattr(one, form), when=one.when, for_s=one.for_s, within_s=one.within_s,
-        severity=one.severity, source=one.source, except_during=one.except_during, faults_at_once=one.faults_at_once,
-        file=at("").file, line=at("").line,
-    )  # fmt: skip
+        id=one.id,
+        title=" ".join(one.title.split()),
+        form=form,
+        says=getattr(one, form),
+        when=one.when,
+        for_s=one.for_s,
+        within_s=one.within_s,
+        severity=one.severity,
+        source=one.source,
+        except_during=one.except_during,
+        faults_at_once=one.faults_at_once,
+        file=at("").file,
+        line=at("").line,
+    )
     check(made, at)
     return made
 
@@ -112,12 +130,17 @@ def schema_of(found: dict[str, Any]) -> dict[str, Any]:
         fields[name] = text
     fields["id"] = {"type": "string", "pattern": f"^(?![Kk][Cc][0-9]){IDENT}$"}
     fields["for_s"]["maximum"] = SETTLE_S
-    fields["within_s"] = {"anyOf": [{"type": "number", "minimum": 0, "maximum": SETTLE_S}, {"type": "null"}], "default": None}
+    fields["within_s"] = {
+        "anyOf": [{"type": "number", "minimum": 0, "maximum": SETTLE_S}, {"type": "null"}],
+        "default": None,
+    }
     fields["except_during"]["items"] = {"enum": [kind.name for kind in catalog()]}
     no_within = {"properties": {"within_s": {"const": None}}}
     lasting = [{"required": ["id", "title", form], **no_within, "not": {"required": ["python"]}} for form in FORMS[:2]]
     later = {
-        "required": ["id", "title", "eventually"], "properties": {"for_s": {"const": 0}}, "not": {"required": ["python"]},
+        "required": ["id", "title", "eventually"],
+        "properties": {"for_s": {"const": 0}},
+        "not": {"required": ["python"]},
         "dependentSchemas": {"when": {"required": ["within_s"], "properties": {"within_s": {"type": "number"}}}},
-    }  # fmt: skip
+    }
     return {**found, "oneOf": [*lasting, later, {"required": ["python"], "maxProperties": 1}]}

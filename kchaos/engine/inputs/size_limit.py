@@ -47,5 +47,7 @@ def refuse_too_many(manifests: Sequence[Manifest], nodes: Sequence[NodeSpec] = (
     share = "" if most == total else f", {most:,} of them of {label}"
     hint = "use fewer nodes" if path == "spec" else f"lower {path.rpartition('.')[2]}"
     raise InvalidScenario(
-        f"{total:,} pods are more than kchaos simulates (limit {PODS:,}){share}", location=Location(one.file, one.at(path)), hint=hint
+        f"{total:,} pods are more than kchaos simulates (limit {PODS:,}){share}",
+        location=Location(one.file, one.at(path)),
+        hint=hint,
     )

@@ -18,8 +18,11 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.storageclasses import OWN, sort_given
 
 PLURALS = {
-    "StorageClass": "storageclasses", "PriorityClass": "priorityclasses", "RuntimeClass": "runtimeclasses", "IngressClass": "ingressclasses",
-}  # fmt: skip
+    "StorageClass": "storageclasses",
+    "PriorityClass": "priorityclasses",
+    "RuntimeClass": "runtimeclasses",
+    "IngressClass": "ingressclasses",
+}
 Tables = Mapping[str, Mapping[str, Obj]]
 """What the cluster stores: plural -> key -> object."""
 HOW = "--topology with the output of `kubectl get nodes,sc,pc,pv -o yaml` says otherwise"
@@ -52,8 +55,12 @@ def classes(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
         text = f"taken to be in your cluster: {', '.join(taken)}; {HOW}"
         yield Note("KC314", "info", first.by.file, first.by.at(first.path), text, "", first.by.id)
     if shows(storage.values(), "StorageClass"):
-        volumes = {get(one.obj, "spec", "storageClassName") for one in manifests if one.obj["kind"] == "PersistentVolume"}
-        yield from _missing([one for one in asked if one.kind == "StorageClass" and one.name not in volumes], list(storage))
+        volumes = {
+            get(one.obj, "spec", "storageClassName") for one in manifests if one.obj["kind"] == "PersistentVolume"
+        }
+        yield from _missing(
+            [one for one in asked if one.kind == "StorageClass" and one.name not in volumes], list(storage)
+        )
     yield from _unbound(wanted, manifests, tables)
 
 
@@ -67,16 +74,26 @@ def _wanted(manifests: Iterable[Manifest]) -> Iterator[Wanted]:
         fields += [("RuntimeClass", f"{path}.runtimeClassName", spec.get("runtimeClassName"))]
         if one.obj["kind"] == "Ingress":
             fields += [("IngressClass", "spec.ingressClassName", get(one.obj, "spec", "ingressClassName"))]
-        yield from (Wanted(kind, value, one, where) for kind, where, value in fields if isinstance(value, str) and value)
+        yield from (
+            Wanted(kind, value, one, where) for kind, where, value in fields if isinstance(value, str) and value
+        )
 
 
 def _taken(one: Wanted, tables: Tables) -> str:
     """Return as what a class is taken that nobody gives; empty if it is given, or missing."""
     found = tables.get(PLURALS[one.kind], {}).get(one.name)
     if one.kind == "StorageClass":
-        return f"StorageClass {one.name} ({sort_given(found).value})" if found and str(found["provisioner"]).endswith(f".{OWN}") else ""
+        return (
+            f"StorageClass {one.name} ({sort_given(found).value})"
+            if found and str(found["provisioner"]).endswith(f".{OWN}")
+            else ""
+        )
     if one.kind == "PriorityClass":
-        return f"PriorityClass {one.name} (no higher than other pods)" if found and found.get("description") == ASSUMED else ""
+        return (
+            f"PriorityClass {one.name} (no higher than other pods)"
+            if found and found.get("description") == ASSUMED
+            else ""
+        )
     return "" if found else f"{one.kind} {one.name}"
 
 
@@ -110,7 +127,9 @@ def _is_assumed(volume: Obj) -> bool:
     return str(get(volume, "spec", "csi", "driver", default="")).endswith(f".{OWN}")
 
 
-def _made_by_hand(wanted: Sequence[Want], manifests: Sequence[Manifest], tables: Tables) -> Iterator[tuple[str, Wanted]]:
+def _made_by_hand(
+    wanted: Sequence[Want], manifests: Sequence[Manifest], tables: Tables
+) -> Iterator[tuple[str, Wanted]]:
     """Yield as what the volumes of claims are taken that nobody gives, and who asks for them."""
     assumed = {claim_key(one) for one in tables.get("persistentvolumes", {}).values() if _is_assumed(one)}
     owners = {id(one.obj): one for one in manifests}
@@ -123,7 +142,10 @@ def _made_by_hand(wanted: Sequence[Want], manifests: Sequence[Manifest], tables:
 
 def _unbound(wanted: Sequence[Want], manifests: Sequence[Manifest], tables: Tables) -> Iterator[Note]:
     """Say why claims that pods wait for have no volume."""
-    claims, volumes = tables.get("persistentvolumeclaims", {}), {name(one): one for one in tables.get("persistentvolumes", {}).values()}
+    claims, volumes = (
+        tables.get("persistentvolumeclaims", {}),
+        {name(one): one for one in tables.get("persistentvolumes", {}).values()},
+    )
     used = {key for pod in tables.get("pods", {}).values() for key in claims_of(pod)}
     given, owners = Given.of(_everything(manifests, tables)), {id(one.obj): one for one in manifests}
     for want in wanted:

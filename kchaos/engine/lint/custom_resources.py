@@ -19,6 +19,12 @@ def operators(unknown: Iterable[Manifest]) -> Iterator[Note]:
         kind, name = one.obj["kind"], get(one.obj, "metadata", "name", default="")
         known = maker(one.obj["apiVersion"], kind)
         deploys = known is not None and known.deploys
-        give = "give that, too (a folder, or the output of `helm template`)" if deploys else "give the objects that the operator makes"
+        give = (
+            "give that, too (a folder, or the output of `helm template`)"
+            if deploys
+            else "give the objects that the operator makes"
+        )
         hint = f"{give}, or accept KC311 in kchaos.yaml"
-        yield Note("KC311", "unknown", one.file, one.line, f"{kind} {name}: {DEPLOYED if deploys else OPERATOR}", hint, one.id)
+        yield Note(
+            "KC311", "unknown", one.file, one.line, f"{kind} {name}: {DEPLOYED if deploys else OPERATOR}", hint, one.id
+        )

@@ -63,4 +63,7 @@ def lookups(pods: Pods) -> Iterator[tuple[str, str]]:
                 text = pods.manifest.text(at)
                 option = _OPTION.match(text)
                 if asks(option[1], text[option.end() :]) if option is not None else asks("", text):
-                    yield option[0].rstrip("= ") if option is not None else f"an argument of {container.get('name', '')}", at
+                    yield (
+                        option[0].rstrip("= ") if option is not None else f"an argument of {container.get('name', '')}",
+                        at,
+                    )

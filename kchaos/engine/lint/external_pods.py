@@ -16,7 +16,14 @@ from kchaos.models.manifests.custom_resources import maker, may_make
 from kchaos.models.manifests.load import Loaded
 from kchaos.models.security.rbac import Rbac
 
-MAKES = (("", "pods"), ("apps", "deployments"), ("apps", "statefulsets"), ("apps", "daemonsets"), ("apps", "replicasets"), ("batch", "jobs"))
+MAKES = (
+    ("", "pods"),
+    ("apps", "deployments"),
+    ("apps", "statefulsets"),
+    ("apps", "daemonsets"),
+    ("apps", "replicasets"),
+    ("batch", "jobs"),
+)
 """Groups and resources of which pods come."""
 
 
@@ -29,7 +36,11 @@ class Makers(NamedTuple):
 
     def of(self, space: str, values: Iterable[str]) -> str:
         """Return who may have the pods that a selector in a namespace means, empty if nobody may."""
-        return next((self.named[value] for value in values if value in self.named), "") or self.anywhere or self.spaces.get(space, "")
+        return (
+            next((self.named[value] for value in values if value in self.named), "")
+            or self.anywhere
+            or self.spaces.get(space, "")
+        )
 
 
 def makers(loaded: Loaded, context: Sequence[Obj], stored: Mapping[str, Mapping[str, Obj]]) -> Makers:
@@ -39,7 +50,11 @@ def makers(loaded: Loaded, context: Sequence[Obj], stored: Mapping[str, Mapping[
     everything = [*(one.obj for one in loaded.manifests), *context]
     if not anywhere and (kind := next(_defined(everything), "")):
         anywhere = f"the operator of {kind} may make them"
-    named = {str(get(obj, "metadata", "name")): f"{who} may make them" for obj, who in customs if may_make(obj["apiVersion"], obj["kind"])}
+    named = {
+        str(get(obj, "metadata", "name")): f"{who} may make them"
+        for obj, who in customs
+        if may_make(obj["apiVersion"], obj["kind"])
+    }
     spaces = dict.fromkeys(space for one in everything if (space := str(get(one, "metadata", "namespace", default=""))))
     rbac, found = Rbac(lambda plural: stored.get(plural, {})), dict[str, str]()
     for pods in pods_of((one, None) for one in everything):
@@ -56,7 +71,11 @@ def _defined(everything: Iterable[Obj]) -> Iterator[str]:
     """Yield the kinds that the files define and of which an operator makes pods."""
     for one in everything:
         kind = get(one, "spec", "names", "kind")
-        if one["kind"] == "CustomResourceDefinition" and kind and maker(f"{get(one, 'spec', 'group')}/v1", str(kind)) is not None:
+        if (
+            one["kind"] == "CustomResourceDefinition"
+            and kind
+            and maker(f"{get(one, 'spec', 'group')}/v1", str(kind)) is not None
+        ):
             yield str(kind)
 
 

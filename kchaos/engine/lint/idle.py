@@ -24,7 +24,11 @@ def idle(loaded: Loaded, booted: Boot) -> Iterator[Note]:
         if kind not in MAKERS or _key(one.obj) in refused or not meta.get("name"):
             continue
         resource = by_kind(one.obj["apiVersion"], kind)
-        stored = tables.get(resource.plural, {}).get(f"{meta.get('namespace', '')}/{meta['name']}") if resource is not None else None
+        stored = (
+            tables.get(resource.plural, {}).get(f"{meta.get('namespace', '')}/{meta['name']}")
+            if resource is not None
+            else None
+        )
         what = f"{kind} {meta['name']}"
         if stored is not None and is_static(one.obj):
             home = stored["spec"]["nodeName"]
@@ -33,9 +37,19 @@ def idle(loaded: Loaded, booted: Boot) -> Iterator[Note]:
         elif stored is None:
             yield _gone(one, what, loaded, booted)
         elif kind == "Deployment" and stored["spec"].get("paused"):
-            yield Note(RULE, "info", one.file, one.at("spec.paused"), f"{what} is paused: no pod comes of it", "", one.id)
+            yield Note(
+                RULE, "info", one.file, one.at("spec.paused"), f"{what} is paused: no pod comes of it", "", one.id
+            )
         elif kind not in ("DaemonSet", "Pod") and stored["spec"].get("replicas") == 0:
-            yield Note(RULE, "info", one.file, one.at("spec.replicas"), f"{what} asks for 0 replicas: no pod comes of it", "", one.id)
+            yield Note(
+                RULE,
+                "info",
+                one.file,
+                one.at("spec.replicas"),
+                f"{what} asks for 0 replicas: no pod comes of it",
+                "",
+                one.id,
+            )
 
 
 def _key(obj: Obj) -> tuple[str, str, str]:
@@ -49,10 +63,16 @@ def _gone(one: Manifest, what: str, loaded: Loaded, booted: Boot) -> Note:
     node = get(one.obj, "spec", "nodeName")
     if owners:
         first = f"{owners[0].get('kind')} {owners[0].get('name')}"
-        made = first != what and any(f"{m.obj['kind']} {m.obj['metadata'].get('name')}" == first for m in loaded.manifests)
-        text = f"{what} names an owner by its uid, {first}, which is not in the cluster: the garbage collector deletes it"
+        made = first != what and any(
+            f"{m.obj['kind']} {m.obj['metadata'].get('name')}" == first for m in loaded.manifests
+        )
+        text = (
+            f"{what} names an owner by its uid, {first}, which is not in the cluster: the garbage collector deletes it"
+        )
         if made:
-            return Note(RULE, "info", one.file, one.at("metadata.ownerReferences"), f"{text}; {first} makes its own", "", one.id)
+            return Note(
+                RULE, "info", one.file, one.at("metadata.ownerReferences"), f"{text}; {first} makes its own", "", one.id
+            )
         hint = "remove metadata.ownerReferences: it is of the cluster that the object was exported from"
         return Note(RULE, "warning", one.file, one.at("metadata.ownerReferences"), text, hint, one.id)
     if node and node not in booted.image.store.tables.get("nodes", {}):

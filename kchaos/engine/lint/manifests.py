@@ -24,27 +24,39 @@ from kchaos.models.manifests.notes import Note
 
 _SCALES = "they hold their minimum and maximum; load, and what they do under it, is not simulated"
 NOT_MODELLED = {
-    "HorizontalPodAutoscaler": _SCALES, "ScaledObject": _SCALES,
+    "HorizontalPodAutoscaler": _SCALES,
+    "ScaledObject": _SCALES,
     "Ingress": "requests go to the Services directly",
-    "ValidatingAdmissionPolicy": "it is not evaluated", "APIService": "its API is not served",
+    "ValidatingAdmissionPolicy": "it is not evaluated",
+    "APIService": "its API is not served",
     "Role": "of the requests of pods to the API, only those in kchaos.yaml (calls) are sent",
-    "ClusterRole": "of the requests of pods to the API, only those in kchaos.yaml (calls) are sent", "RuntimeClass": "its overhead is not added",
-}  # fmt: skip
+    "ClusterRole": "of the requests of pods to the API, only those in kchaos.yaml (calls) are sent",
+    "RuntimeClass": "its overhead is not added",
+}
 """Kinds that are stored and do nothing here, and what that means."""
 
 
-def checks(loaded: Loaded, booted: Boot, context: Iterable[Obj] = (), webhooks: Said = MappingProxyType({})) -> list[Note]:
+def checks(
+    loaded: Loaded, booted: Boot, context: Iterable[Obj] = (), webhooks: Said = MappingProxyType({})
+) -> list[Note]:
     """Return remarks on the objects. ``webhooks``: what kchaos.yaml says of them."""
     context = list(context)
     by_id = {one.id: one for one in loaded.manifests}
     out = list(_refused(booted, by_id))
     templates = [*_templates(one.obj for one in loaded.manifests), *_templates(context)]
-    templates += _templates(booted.image.store.tables.get("pods", {}).values())  # with labels that the application itself has set
+    templates += _templates(
+        booted.image.store.tables.get("pods", {}).values()
+    )  # with labels that the application itself has set
     unknown = [one for one in loaded.custom if one.pods]
     others = makers(loaded, context, booted.image.store.tables)
     if not others.anywhere and _unread(loaded):
         others = others._replace(anywhere="what could not be read may have them")
-    out += _selectors(loaded.manifests, templates, others, {f"{r.obj['kind']}/{r.obj['metadata'].get('name')}" for r in booted.refused})
+    out += _selectors(
+        loaded.manifests,
+        templates,
+        others,
+        {f"{r.obj['kind']}/{r.obj['metadata'].get('name')}" for r in booted.refused},
+    )
     out += classes(loaded.manifests, booted)
     out += _gates(loaded.manifests)
     out += _nowhere(loaded.manifests, booted)
@@ -82,8 +94,6 @@ def _refused(booted: Boot, by_id: dict[str, Manifest]) -> Iterator[Note]:
         )
 
 
-
-
 def _short(message: str) -> str:
     """Return a server's message without the part that repeats which object it is about."""
     head, sep, rest = message.partition(" is invalid: ")
@@ -105,13 +115,25 @@ def _templates(objects: Iterable[Obj]) -> list[tuple[str, dict[str, str], str]]:
     for obj in objects:
         space = get(obj, "metadata", "namespace", default="")
         if obj["kind"] == "Pod":
-            out.append((space, get(obj, "metadata", "labels", default={}), f"Pod {get(obj, 'metadata', 'name', default='')}"))
+            out.append(
+                (space, get(obj, "metadata", "labels", default={}), f"Pod {get(obj, 'metadata', 'name', default='')}")
+            )
             continue
         if obj["kind"] == "StatefulSet":
             out += _numbered(obj, space)
-        template = get(obj, "spec", "jobTemplate", "spec", "template") if obj["kind"] == "CronJob" else get(obj, "spec", "template")
+        template = (
+            get(obj, "spec", "jobTemplate", "spec", "template")
+            if obj["kind"] == "CronJob"
+            else get(obj, "spec", "template")
+        )
         if isinstance(template, dict):
-            out.append((space, get(template, "metadata", "labels", default={}), f"{obj['kind']} {obj['metadata'].get('name', '')}"))
+            out.append(
+                (
+                    space,
+                    get(template, "metadata", "labels", default={}),
+                    f"{obj['kind']} {obj['metadata'].get('name', '')}",
+                )
+            )
     return out
 
 
@@ -139,7 +161,15 @@ def _gates(manifests: Iterable[Manifest]) -> Iterator[Note]:
         if isinstance(gates, list) and gates:
             names = ", ".join(str(get(gate, "name", default="")) for gate in gates)
             text = f"the pods wait until something removes their scheduling gates ({names}); nothing here does, so what becomes of them is not known"
-            yield Note("KC316", "unknown", one.file, one.at(path), text, "leave the gates out of what you give to kchaos", one.id)
+            yield Note(
+                "KC316",
+                "unknown",
+                one.file,
+                one.at(path),
+                text,
+                "leave the gates out of what you give to kchaos",
+                one.id,
+            )
 
 
 def _nowhere(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
@@ -147,7 +177,11 @@ def _nowhere(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
     stored = booted.image.store.tables.get("daemonsets", {})
     for one in manifests:
         daemon = stored.get(f"{get(one.obj, 'metadata', 'namespace', default='')}/{one.obj['metadata'].get('name')}")
-        if one.obj["kind"] != "DaemonSet" or daemon is None or get(daemon, "status", "desiredNumberScheduled", default=0):
+        if (
+            one.obj["kind"] != "DaemonSet"
+            or daemon is None
+            or get(daemon, "status", "desiredNumberScheduled", default=0)
+        ):
             continue
         spec = get(one.obj, "spec", "template", "spec", default={})
         labels = ", ".join(f"{key}: {value or chr(34) * 2}" for key, value in (spec.get("nodeSelector") or {}).items())
@@ -166,7 +200,9 @@ def _selectors(
     """Say which selectors match nothing. ``others``: who may have the pods; then only a slip is held against the selector."""
     manifests = list(manifests)
     endpoints = {
-        (get(m.obj, "metadata", "namespace", default=""), m.obj["metadata"].get("name")) for m in manifests if m.obj["kind"] == "Endpoints"
+        (get(m.obj, "metadata", "namespace", default=""), m.obj["metadata"].get("name"))
+        for m in manifests
+        if m.obj["kind"] == "Endpoints"
     }
     for one in manifests:
         kind, meta = one.obj["kind"], one.obj["metadata"]
@@ -189,7 +225,9 @@ def _selectors(
             continue
         line = one.at("spec.selector")
         what = f"{kind} {meta.get('name', '')} selects no pod of these files"
-        elsewhere = next((f"{owner} in namespace {where or 'default'}" for where, labels, owner in templates if fits(labels)), "")
+        elsewhere = next(
+            (f"{owner} in namespace {where or 'default'}" for where, labels, owner in templates if fits(labels)), ""
+        )
         pairs: dict[str, str] = selector if kind == "Service" else selector.get("matchLabels") or {}
         near, slip = _near(pairs, space, templates)
         who = others.of(space, pairs.values())
@@ -205,13 +243,21 @@ def _selectors(
             yield Note("KC310", "error", one.file, line, f"{what}: it never has an endpoint", hint, one.id)
         else:
             yield Note(
-                "KC310", "warning", one.file, line, f"{what}: unless they come from elsewhere, it never has an endpoint", hint, one.id
+                "KC310",
+                "warning",
+                one.file,
+                line,
+                f"{what}: unless they come from elsewhere, it never has an endpoint",
+                hint,
+                one.id,
             )
 
 
 def _unread(loaded: Loaded) -> bool:
     """Tell whether something with pods may be among what could not be read."""
-    return any(note.level == "error" and note.rule in ("KC301", "KC302", "KC303", "KC305", "KC308") for note in loaded.notes)
+    return any(
+        note.level == "error" and note.rule in ("KC301", "KC302", "KC303", "KC305", "KC308") for note in loaded.notes
+    )
 
 
 def _near(selector: dict[str, str], space: str, templates: list[tuple[str, dict[str, str], str]]) -> tuple[str, bool]:
@@ -247,7 +293,11 @@ def not_modelled(loaded: Loaded, webhooks: Said = MappingProxyType({})) -> list[
         if not one.pods:
             counts[f"*{one.obj['kind']}"] = counts.get(f"*{one.obj['kind']}", 0) + 1
     customs = [(kind[1:], count) for kind, count in sorted(counts.items()) if kind.startswith("*")]
-    deploying = {one.obj["kind"] for one in loaded.custom if (how := maker(one.obj["apiVersion"], one.obj["kind"])) is not None and how.deploys}
+    deploying = {
+        one.obj["kind"]
+        for one in loaded.custom
+        if (how := maker(one.obj["apiVersion"], one.obj["kind"])) is not None and how.deploys
+    }
     says = {**NOT_MODELLED, **dict.fromkeys(deploying, "what it deploys is read from these files")}
     out += [f"{kind} ({count}): {says.get(kind, 'a custom resource that makes no pods')}" for kind, count in customs]
     return out

@@ -18,7 +18,19 @@ from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
-from kchaos.models.network.admits import DNS_SPACE, NAME, POD_LABEL, Port, Spaces, admits, blocks, for_dns, looks_up, may_be, missing
+from kchaos.models.network.admits import (
+    DNS_SPACE,
+    NAME,
+    POD_LABEL,
+    Port,
+    Spaces,
+    admits,
+    blocks,
+    for_dns,
+    looks_up,
+    may_be,
+    missing,
+)
 from kchaos.models.network.policy import Subject
 
 RULE = "KC330"
@@ -44,11 +56,16 @@ def policy_notes(manifests: Sequence[Manifest], context: Sequence[Obj], all_know
     if not policies:
         return
     world = _World(
-        policies, {one.id: one for one in manifests},
-        {f"{one['metadata'].get('namespace', '')}/{one['metadata'].get('name')}": one for one in objects if one["kind"] == "Service"},
+        policies,
+        {one.id: one for one in manifests},
+        {
+            f"{one['metadata'].get('namespace', '')}/{one['metadata'].get('name')}": one
+            for one in objects
+            if one["kind"] == "Service"
+        },
         [*pods_of([(one.obj, one) for one in manifests]), *pods_of([(obj, None) for obj in context])],
         {one["metadata"]["name"]: one["metadata"].get("labels") or {} for one in objects if one["kind"] == "Namespace"},
-    )  # fmt: skip
+    )
     for policy in policies:
         yield from _unused(world, policy)
     closed: dict[str, None] = {}
@@ -98,8 +115,6 @@ def _ports(service: Obj, pods: Pods, wanted: int | None = None) -> list[Port]:
     return out
 
 
-
-
 def _names(policies: Sequence[Obj]) -> str:
     names = list(dict.fromkeys(str(one["metadata"].get("name", "")) for one in policies))
     return f"NetworkPolic{'y' if len(names) == 1 else 'ies'} {', '.join(names[:3])}{' …' if len(names) > 3 else ''}"
@@ -129,7 +144,9 @@ def _unused(world: _World, policy: Obj) -> Iterator[Note]:
     near = _near(world, [{"podSelector": selector}], space)
     if near:
         name = policy["metadata"].get("name", "")
-        yield from _note(world, "warning", [policy], f"NetworkPolicy {name} selects no pod of these files", near, object_id(policy))
+        yield from _note(
+            world, "warning", [policy], f"NetworkPolicy {name} selects no pod of these files", near, object_id(policy)
+        )
 
 
 # -- who may ask a Service ---------------------------------------------------------------------------------------------
@@ -137,7 +154,11 @@ def _unused(world: _World, policy: Obj) -> Iterator[Note]:
 
 def _peers(world: _World, service: Obj) -> list[Obj] | None:
     """Return whom policies let in to a Service; None: everybody, or nobody knows its pods; empty: nobody."""
-    found = [admits(world.policies, _subject(one), ports) for one in _behind(world, service) if (ports := _ports(service, one))]
+    found = [
+        admits(world.policies, _subject(one), ports)
+        for one in _behind(world, service)
+        if (ports := _ports(service, one))
+    ]
     if not found or any(peers is None for peers in found):
         return None
     return [peer for one in found for peer in one or ()]
@@ -157,7 +178,9 @@ def _admitted(world: _World, service: Obj, peers: list[Obj]) -> Iterator[Note]:
         return
     if any(may_be(peer, _subject(pods), space, world.spaces) for peer in peers for pods in world.pods):
         return
-    wanted = ["=".join(pair) for peer in peers for pair in (get(peer, "podSelector", "matchLabels", default={}) or {}).items()]
+    wanted = [
+        "=".join(pair) for peer in peers for pair in (get(peer, "podSelector", "matchLabels", default={}) or {}).items()
+    ]
     near = _near(world, peers, space)
     text = f"Service {name} admits only pods labelled {' or '.join(dict.fromkeys(wanted)) or 'so'} ({_names(bound)}), and no pod of these files is"
     yield from _note(world, "warning" if near else "info", bound, text, near, f"Service/{space}/{name}")
@@ -176,7 +199,10 @@ def _near(world: _World, peers: Sequence[Obj], space: str) -> str:
         wanted = get(peer, "podSelector", "matchLabels", default={}) or {}
         for pods in (one for one in world.pods if one.space == space):
             off = [key for key, value in wanted.items() if pods.labels.get(key) != value]
-            if len(off) == 1 and difflib.SequenceMatcher(None, wanted[off[0]], pods.labels.get(off[0], "")).ratio() >= ALIKE:
+            if (
+                len(off) == 1
+                and difflib.SequenceMatcher(None, wanted[off[0]], pods.labels.get(off[0], "")).ratio() >= ALIKE
+            ):
                 return f"write {off[0]}: {pods.labels[off[0]]} instead of {off[0]}: {wanted[off[0]]}"
     return ""
 
@@ -187,7 +213,9 @@ def _near(world: _World, peers: Sequence[Obj], space: str) -> str:
 def _silenced(world: _World, pods: Pods) -> list[Obj]:
     """Return the policies that keep pods from the cluster's DNS servers."""
     clustered = str(pods.spec.get("dnsPolicy", "ClusterFirst")).startswith("ClusterFirst")
-    return looks_up(world.policies, _subject(pods), world.spaces) if clustered and not pods.spec.get("hostNetwork") else []
+    return (
+        looks_up(world.policies, _subject(pods), world.spaces) if clustered and not pods.spec.get("hostNetwork") else []
+    )
 
 
 def _lost_labels(world: _World) -> Iterator[Note]:
@@ -200,13 +228,17 @@ def _lost_labels(world: _World) -> Iterator[Note]:
                     lost = missing(peer.get("namespaceSelector") or {}, world.spaces)
                     if lost is not None and manifest is not None:
                         at = manifest.at(f"spec.{side}[{number}].{peers}[{index}].namespaceSelector")
-                        yield _lost(world, policy, lost, side == "egress" and for_dns(rule))._replace(file=manifest.file, line=at)
+                        yield _lost(world, policy, lost, side == "egress" and for_dns(rule))._replace(
+                            file=manifest.file, line=at
+                        )
 
 
 def _lost(world: _World, policy: Obj, lost: tuple[str, str], dns: bool) -> Note:
     key, value = lost
     silenced = dns and any(policy in _silenced(world, pods) for pods in world.pods)
-    effect = "no DNS question gets out, and no name is found" if silenced else "that part of the rule lets nothing through"
+    effect = (
+        "no DNS question gets out, and no name is found" if silenced else "that part of the rule lets nothing through"
+    )
     text = f"NetworkPolicy {policy['metadata'].get('name', '')}: no namespace has the label {key}: {value} by itself, so {effect}"
     if key == POD_LABEL:
         hint = f"it is a label of pods: write namespaceSelector with {NAME}: {DNS_SPACE}, and podSelector with {key}: {value}"
@@ -228,9 +260,7 @@ def _mute(world: _World, asked: Sequence[tuple[Pods, list[Named]]]) -> Iterator[
     for policies, who, what in found.values():
         listed = ", ".join([*what][:3]) + (f" and {len(what) - 3} more" if len(what) > 3 else "")
         more = f" and {len(who) - 1} more look" if len(who) > 1 else " looks"
-        text = (
-            f"{next(iter(who))}{more} up names ({listed}), and {_verb(policies, 'let')} no DNS question out (UDP 53): no name is found"
-        )
+        text = f"{next(iter(who))}{more} up names ({listed}), and {_verb(policies, 'let')} no DNS question out (UDP 53): no name is found"
         hint = "add an egress rule for port 53, protocol UDP and TCP, to kube-system"
         yield from _note(world, "warning", policies, text, hint, object_id(policies[0]))
 
@@ -238,12 +268,15 @@ def _mute(world: _World, asked: Sequence[tuple[Pods, list[Named]]]) -> Iterator[
 def _meant(world: _World, policy: Obj) -> bool:
     """Tell whether a policy has a rule for DNS that leads nowhere for want of a label: of that its own note tells."""
     return any(
-        for_dns(rule) and any(missing(peer.get("namespaceSelector") or {}, world.spaces) for peer in rule.get("to") or ())
+        for_dns(rule)
+        and any(missing(peer.get("namespaceSelector") or {}, world.spaces) for peer in rule.get("to") or ())
         for rule in policy["spec"].get("egress") or ()
     )
 
 
-def _consumer(world: _World, pods: Pods, manifest: Manifest, named: list[Named], closed: Mapping[str, None]) -> Iterator[Note]:
+def _consumer(
+    world: _World, pods: Pods, manifest: Manifest, named: list[Named], closed: Mapping[str, None]
+) -> Iterator[Note]:
     about = manifest.id
     told: dict[str, None] = {}
     for one in named:

@@ -24,10 +24,15 @@ ROLES = ("Role", "ClusterRole")
 RBAC = "rbac.authorization.k8s.io"
 READS_SECRETS = ("get", "list", "watch", "*")
 GROUPS: Mapping[str, tuple[str, ...]] = {
-    "events": ("", "events.k8s.io"), "ingresses": ("networking.k8s.io", "extensions"), "networkpolicies": ("networking.k8s.io", "extensions"),
-    "deployments": ("apps", "extensions"), "daemonsets": ("apps", "extensions"), "replicasets": ("apps", "extensions"),
-    "pods": ("", "metrics.k8s.io"), "nodes": ("", "metrics.k8s.io"),
-}  # fmt: skip
+    "events": ("", "events.k8s.io"),
+    "ingresses": ("networking.k8s.io", "extensions"),
+    "networkpolicies": ("networking.k8s.io", "extensions"),
+    "deployments": ("apps", "extensions"),
+    "daemonsets": ("apps", "extensions"),
+    "replicasets": ("apps", "extensions"),
+    "pods": ("", "metrics.k8s.io"),
+    "nodes": ("", "metrics.k8s.io"),
+}
 """Groups of resources that more than one group has or had: of those, a rule for an old one beside the new one is right."""
 
 
@@ -54,7 +59,9 @@ def roles(manifests: Sequence[Manifest], context: Iterable[Obj]) -> Iterator[Not
         frozenset(_space(one.obj) for one in manifests if _space(one.obj)),
     )
     bindings = [one for one in mine if one.obj["kind"] in BINDINGS]
-    yield from _few([note for one in bindings for note in _role_of(one, files)], "bindings name roles that are not in these files")
+    yield from _few(
+        [note for one in bindings for note in _role_of(one, files)], "bindings name roles that are not in these files"
+    )
     yield from _few(_subjects(bindings, files), "bindings name service accounts that are not in these files")
     yield from _few([note for one in mine if one.obj["kind"] in ROLES for note in _rules(one)], "rules grant nothing")
     yield from _secrets(bindings, files, everything)
@@ -94,9 +101,7 @@ def _role_of(one: Manifest, files: Files) -> Iterator[Note]:
         hint = f"there is one in namespace {elsewhere}: a RoleBinding names a Role of its own namespace"
     else:
         hint = "if it exists in your cluster, give it with --context; else add it"
-    says = (
-        f"{one.obj['kind']} {_name(one.obj)} names the {kind} {wanted}, which is not in these files: without it the binding grants nothing"
-    )
+    says = f"{one.obj['kind']} {_name(one.obj)} names the {kind} {wanted}, which is not in these files: without it the binding grants nothing"
     yield Note(RULE, "warning", one.file, one.at("roleRef.name"), says, hint, one.id)
 
 
@@ -107,7 +112,12 @@ def _subjects(bindings: Iterable[Manifest], files: Files) -> list[Note]:
     for one in bindings:
         for index, subject in enumerate(get(one.obj, "subjects", default=()) or ()):
             space, name = subject.get("namespace") or _space(one.obj), subject.get("name", "")
-            if subject.get("kind") != "ServiceAccount" or not space or name == "default" or (space, name) in files.accounts:
+            if (
+                subject.get("kind") != "ServiceAccount"
+                or not space
+                or name == "default"
+                or (space, name) in files.accounts
+            ):
                 continue
             elsewhere = next((where for where, other in files.accounts if other == name), "")
             near = closest(name, [n for where, n in files.accounts if where == space], cutoff=0.8)
@@ -126,8 +136,13 @@ def _subjects(bindings: Iterable[Manifest], files: Files) -> list[Note]:
                 " nobody gets these rights"
             )
             field = "namespace" if elsewhere else "name"
-            out.setdefault(key, Note(RULE, "warning", one.file, one.at(f"subjects[{index}].{field}"), says, hint, one.id))
-    return [note._replace(message=note.message + (f" (and {more[key]} more)" if more[key] else "")) for key, note in out.items()]
+            out.setdefault(
+                key, Note(RULE, "warning", one.file, one.at(f"subjects[{index}].{field}"), says, hint, one.id)
+            )
+    return [
+        note._replace(message=note.message + (f" (and {more[key]} more)" if more[key] else ""))
+        for key, note in out.items()
+    ]
 
 
 def _rules(one: Manifest) -> Iterator[Note]:
@@ -141,11 +156,20 @@ def _rules(one: Manifest) -> Iterator[Note]:
             at = f"rules[{index}].resources"
             known = BY_PLURAL.get(base)
             who = f"{one.obj['kind']} {_name(one.obj)}"
-            if known is not None and not set(groups) & {known.group, *GROUPS.get(base, ())} and not any(_foreign(g) for g in groups):
+            if (
+                known is not None
+                and not set(groups) & {known.group, *GROUPS.get(base, ())}
+                and not any(_foreign(g) for g in groups)
+            ):
                 have, want = ", ".join(group or '""' for group in groups), known.group or '""'
                 says = f"{who} names {base} in the API group {have}, which has none: this grants nothing"
                 yield Note(RULE, "warning", one.file, one.at(at), says, f"write apiGroups: [{want}]", one.id)
-            elif known is None and base != "*" and (kind := _KINDS.get(base.lower())) is not None and kind.group in groups:
+            elif (
+                known is None
+                and base != "*"
+                and (kind := _KINDS.get(base.lower())) is not None
+                and kind.group in groups
+            ):
                 says = f"{who} names {base}, which is a kind and not a resource: this grants nothing"
                 yield Note(RULE, "warning", one.file, one.at(at), says, f"write {kind.plural}", one.id)
 
@@ -166,7 +190,12 @@ def _secrets(bindings: Iterable[Manifest], files: Files, everything: Iterable[Ob
         path = ("spec",) if obj["kind"] == "Pod" else ("spec", "jobTemplate", "spec", "template", "spec")
         spec = get(obj, *(path if obj["kind"] in ("Pod", "CronJob") else ("spec", "template", "spec")))
         if isinstance(spec, dict):
-            used[(_space(obj) or "default", str(spec.get("serviceAccountName") or spec.get("serviceAccount") or "default"))] = None
+            used[
+                (
+                    _space(obj) or "default",
+                    str(spec.get("serviceAccountName") or spec.get("serviceAccount") or "default"),
+                )
+            ] = None
     found: dict[str, tuple[Manifest, str]] = {}
     for one in bindings:
         ref = get(one.obj, "roleRef", default={})

@@ -27,7 +27,7 @@ _HOW = {
     "volume": ("mounts", "the pods stay in ContainerCreating"),
     "variable": ("takes variables from", "the pods stay in CreateContainerConfigError"),
     "claim": ("mounts", "the pods stay Pending"),
-}  # fmt: skip
+}
 
 
 class Pods(NamedTuple):
@@ -81,12 +81,16 @@ def pods_of(objects: Iterable[tuple[Obj, Manifest | None]]) -> Iterator[Pods]:
     for obj, manifest in objects:
         space = get(obj, "metadata", "namespace", default="")
         if obj["kind"] == "Pod":
-            yield Pods(obj, manifest, "spec", space, get(obj, "metadata", "labels", default={}), get(obj, "spec", default={}))
+            yield Pods(
+                obj, manifest, "spec", space, get(obj, "metadata", "labels", default={}), get(obj, "spec", default={})
+            )
             continue
         path = "spec.jobTemplate.spec.template" if obj["kind"] == "CronJob" else "spec.template"
         template = get(obj, *path.split("."))
         if isinstance(template, dict) and isinstance(template.get("spec"), dict):
-            yield Pods(obj, manifest, path + ".spec", space, get(template, "metadata", "labels", default={}), template["spec"])
+            yield Pods(
+                obj, manifest, path + ".spec", space, get(template, "metadata", "labels", default={}), template["spec"]
+            )
 
 
 # -- ports -------------------------------------------------------------------------------------------------------------
@@ -126,24 +130,23 @@ def _service_ports(manifests: Sequence[Manifest], pods: Sequence[Pods], hooked: 
                 if any((d.get("protocol") or "TCP") == protocol for d in same):
                     continue
                 if same:
-                    hint = (
-                        f"the container's {target} is {same[0].get('protocol') or 'TCP'}, the Service's port is {protocol}: write the same"
-                    )
+                    hint = f"the container's {target} is {same[0].get('protocol') or 'TCP'}, the Service's port is {protocol}: write the same"
                 else:
                     hint = _named(target, [str(d["name"]) for d in declared if d.get("name")], "port")
                 says = f"{what} the port named {target}, which no container of {owners} has: nobody ever answers there"
                 yield Note("KC317", "warning" if hooked else "error", one.file, line, says, hint, one.id)
             elif declared and isinstance(target, int) and all(d.get("containerPort") != target for d in declared):
                 numbers = ", ".join(dict.fromkeys(str(d.get("containerPort")) for d in declared))
-                says = (
-                    f"{what} {target}, which no container of {owners} declares ({numbers}): it works only if one listens there all the same"
-                )
+                says = f"{what} {target}, which no container of {owners} declares ({numbers}): it works only if one listens there all the same"
                 yield Note("KC317", "info", one.file, line, says, "", one.id)
 
 
 def _probe_ports(pods: Sequence[Pods], hooked: bool) -> Iterator[Note]:
     effects = {
-        "startupProbe": ("error", "the kubelet never gets an answer, so the container never counts as started nor ready"),
+        "startupProbe": (
+            "error",
+            "the kubelet never gets an answer, so the container never counts as started nor ready",
+        ),
         "readinessProbe": ("error", "the kubelet never gets an answer, so the pods never become ready"),
         "livenessProbe": ("warning", "the kubelet throws each result away, so the probe never restarts anything"),
     }
@@ -160,7 +163,13 @@ def _probe_ports(pods: Sequence[Pods], hooked: bool) -> Iterator[Note]:
                     says = f"{probe} of container {container.get('name', '')} of {one.words} asks the port named {port}, which the container does not have: {effect}"
                     at = one.manifest.at(f"{path}.{probe}.{sort}.port")
                     yield Note(
-                        "KC318", "warning" if hooked else level, one.manifest.file, at, says, _named(port, names, "port"), one.manifest.id
+                        "KC318",
+                        "warning" if hooked else level,
+                        one.manifest.file,
+                        at,
+                        says,
+                        _named(port, names, "port"),
+                        one.manifest.id,
                     )
 
 
@@ -192,7 +201,11 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
         if not wanted or (space, wanted) in services:
             continue
         labels = get(one.obj, "spec", "template", "metadata", "labels", default={})
-        own = [_name(obj) for obj in found if _space(obj) == space and from_map(get(obj, "spec", "selector", default={}))(labels)]
+        own = [
+            _name(obj)
+            for obj in found
+            if _space(obj) == space and from_map(get(obj, "spec", "selector", default={}))(labels)
+        ]
         near = closest(wanted, own, cutoff=0.75)
         elsewhere = next((where for where, name in services if name == wanted), "")
         if near:
@@ -205,7 +218,15 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
         said = said or b"\n".join(encode(m.obj) for m in manifests)
         asked = f".{wanted}".encode() in said  # as in web-0.wanted.namespace.svc
         slip = bool(near) and abs(len(near) - len(wanted)) <= 2  # rather than another Service of the same chart
-        yield Note("KC320", "warning" if slip or elsewhere or asked else "info", one.file, one.at("spec.serviceName"), says, hint, one.id)
+        yield Note(
+            "KC320",
+            "warning" if slip or elsewhere or asked else "info",
+            one.file,
+            one.at("spec.serviceName"),
+            says,
+            hint,
+            one.id,
+        )
 
 
 def _needs(one: Pods) -> Iterator[Need]:
@@ -256,7 +277,9 @@ class _Gap(NamedTuple):
     users: list[Pods]
 
 
-def _missing(loaded: Loaded, manifests: Sequence[Manifest], context: Sequence[Obj], pods: Sequence[Pods]) -> Iterator[Note]:
+def _missing(
+    loaded: Loaded, manifests: Sequence[Manifest], context: Sequence[Obj], pods: Sequence[Pods]
+) -> Iterator[Note]:
     there: dict[tuple[str, str], dict[str, Obj]] = {}
     for obj in [*context, *(m.obj for m in manifests)]:
         if obj["kind"] in ("ConfigMap", "Secret", "ServiceAccount", CLAIM):
@@ -270,7 +293,9 @@ def _missing(loaded: Loaded, manifests: Sequence[Manifest], context: Sequence[Ob
         for need in _needs(one):
             found = there.get((need.kind, one.space), {}).get(need.name)
             if found is None:
-                if need.name not in ALWAYS.get(need.kind, ()) and not (need.kind == CLAIM and made.fullmatch(f"{one.space}/{need.name}")):
+                if need.name not in ALWAYS.get(need.kind, ()) and not (
+                    need.kind == CLAIM and made.fullmatch(f"{one.space}/{need.name}")
+                ):
                     gaps.setdefault((need.kind, one.space, need.name), _Gap(one.space, need, [])).users.append(one)
             elif need.key and (need.kind, one.space, need.name, need.key) not in said:
                 said[need.kind, one.space, need.name, need.key] = None
@@ -296,7 +321,9 @@ def _key(one: Pods, need: Need, found: Obj) -> Iterator[Note]:
     keys = [key for part in ("data", "binaryData", "stringData") for key in get(found, part, default={})]
     if need.key in keys or one.manifest is None:
         return
-    says = f"{one.words} needs the key {need.key} of {need.kind} {need.name}, which has no such key: its pods can't start"
+    says = (
+        f"{one.words} needs the key {need.key} of {need.kind} {need.name}, which has no such key: its pods can't start"
+    )
     near = closest(need.key, keys, cutoff=0.6)
     if not keys:  # something may fill it
         level, hint = "info", ""
@@ -309,7 +336,10 @@ def _key(one: Pods, need: Need, found: Obj) -> Iterator[Note]:
 
 
 def _gap(
-    gap: _Gap, there: dict[tuple[str, str], dict[str, Obj]], makers: Sequence[tuple[str, str, str]], encrypted: Sequence[str]
+    gap: _Gap,
+    there: dict[tuple[str, str], dict[str, Obj]],
+    makers: Sequence[tuple[str, str, str]],
+    encrypted: Sequence[str],
 ) -> Note:
     """Say of one missing object what comes of that. ``encrypted``: files that may hold it."""
     need, users = gap.first, list(dict.fromkeys(one.words for one in gap.users))
@@ -323,7 +353,9 @@ def _gap(
     maker = ""
     hidden = (hashed(need.name), hashed(f"{gap.space}/{need.name}"))  # the loader hides what follows --secret-name
     for text, who, words in makers:
-        release = need.kind == CLAIM and who.endswith(f" {text}") and text in need.name  # data-postgres-0 of HelmRelease postgres
+        release = (
+            need.kind == CLAIM and who.endswith(f" {text}") and text in need.name
+        )  # data-postgres-0 of HelmRelease postgres
         fits = need.name == text or (len(need.name) > 5 and need.name in text) or any(one in text for one in hidden)
         if who not in users and (fits or release):
             maker = f"{who} {words}"
@@ -336,11 +368,23 @@ def _gap(
     verb, effect = _HOW[need.how]
     names = [*there.get((need.kind, gap.space), {})]
     if need.kind == CLAIM and (meant := near_claim(need.name, names)):  # its pods wait, and that is a finding already
-        return Note("KC319", "info", manifest.file, line, f"{users[0]}{more} mounts claim {need.name}: did you mean {meant}?", "", ident)
+        return Note(
+            "KC319",
+            "info",
+            manifest.file,
+            line,
+            f"{users[0]}{more} mounts claim {need.name}: did you mean {meant}?",
+            "",
+            ident,
+        )
     near = closest(need.name, names, cutoff=0.8)
     elsewhere = next((space for (kind, space), table in there.items() if kind == need.kind and need.name in table), "")
     hint = (
-        f"did you mean {near}?" if near else f"there is one in namespace {elsewhere}: it must be in {gap.space}" if elsewhere else _GIVE
+        f"did you mean {near}?"
+        if near
+        else f"there is one in namespace {elsewhere}: it must be in {gap.space}"
+        if elsewhere
+        else _GIVE
     )
     says = f"{users[0]}{more} {verb} {what}, which is not in these files: without it {effect}; assumed to exist"
     return Note("KC319", "warning", manifest.file, line, says, hint, ident)

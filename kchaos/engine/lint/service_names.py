@@ -15,7 +15,9 @@ from kchaos.engine.lint.references import Pods
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.redact import hashed
 
-_HOST = re.compile(r"(?P<scheme>://(?:[^/@\s]*@)?)?(?<![\w.-])(?P<name>[a-z0-9](?:[-a-z0-9.]*[a-z0-9])?)(?::(?P<port>\d{1,5}))?(?![\w.-])")
+_HOST = re.compile(
+    r"(?P<scheme>://(?:[^/@\s]*@)?)?(?<![\w.-])(?P<name>[a-z0-9](?:[-a-z0-9.]*[a-z0-9])?)(?::(?P<port>\d{1,5}))?(?![\w.-])"
+)
 _CALLED_SO = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|SERVER|ENDPOINT|SERVICE)$", re.IGNORECASE)
 SCHEMES = ("http", "https", "tcp", "udp", "grpc", "redis", "amqp", "mongodb", "mysql", "postgres", "postgresql", "nats")
 Services = Mapping[str, Obj]

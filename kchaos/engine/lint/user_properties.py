@@ -15,6 +15,8 @@ from kchaos.properties.user.state import State
 
 KNOWN = 6
 """Names that are told of what there is."""
+
+
 def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
     """Raise InvalidScenario if an expression names a workload or a Service that is not in the input: it could never be evaluated."""
     state = State(Context(View(booted.image.store.tables)))
@@ -28,6 +30,12 @@ def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
                 if key in names:
                     continue
                 near = closest(key, names)
-                there = f"known: {', '.join(names[:KNOWN])}{' …' if len(names) > KNOWN else ''}" if names else "the input has none"
+                there = (
+                    f"known: {', '.join(names[:KNOWN])}{' …' if len(names) > KNOWN else ''}"
+                    if names
+                    else "the input has none"
+                )
                 hint = f"did you mean {near}?" if near else there
-                raise InvalidScenario(f"{one.id}: no {what[table]} {key} in the input", location=Location(one.file, one.line), hint=hint)
+                raise InvalidScenario(
+                    f"{one.id}: no {what[table]} {key} in the input", location=Location(one.file, one.line), hint=hint
+                )

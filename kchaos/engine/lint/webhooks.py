@@ -32,7 +32,10 @@ def _known(one: Manifest, hook: Obj, objects: Sequence[Obj], said: Said) -> bool
     place = place_of(hook)
     owners = [obj for obj in objects if obj["kind"] in ANSWERING]
     for service in objects:
-        if service["kind"] == "Service" and f"{get(service, 'metadata', 'namespace')}/{get(service, 'metadata', 'name')}" == place:
+        if (
+            service["kind"] == "Service"
+            and f"{get(service, 'metadata', 'namespace')}/{get(service, 'metadata', 'name')}" == place
+        ):
             return backed(service, owners)
     return False
 
@@ -43,7 +46,12 @@ def unknown_answers(manifests: Sequence[Manifest], context: Sequence[Obj], said:
     told: dict[str, None] = {}
     for one, index, hook in _hooks(manifests):
         rules = [rule for rule in hook.get("rules") or () if _matters(rule)]
-        if not rules or hook.get("failurePolicy", "Fail") != "Fail" or one.id in told or _known(one, hook, objects, said):
+        if (
+            not rules
+            or hook.get("failurePolicy", "Fail") != "Fail"
+            or one.id in told
+            or _known(one, hook, objects, said)
+        ):
             continue
         told[one.id] = None
         name = hook.get("name", "")
@@ -56,7 +64,8 @@ def _matters(rule: Obj) -> bool:
     groups, resources = rule.get("apiGroups") or (), rule.get("resources") or ()
     core = any(g in ("", "*", "apps", "batch") for g in groups)
     return core and any(
-        r.partition("/")[0] in ("*", "pods", "deployments", "statefulsets", "replicasets", "daemonsets", "jobs") for r in resources
+        r.partition("/")[0] in ("*", "pods", "deployments", "statefulsets", "replicasets", "daemonsets", "jobs")
+        for r in resources
     )
 
 
@@ -84,7 +93,15 @@ def unfit_answers(settings: Settings, manifests: Sequence[Manifest]) -> Iterator
 
     def note(name: str, field: str, says: str, hint: str) -> Note:
         at = settings.at(f'webhooks["{name}"]{field and "." + field}')
-        return Note("KC315", "warning", at.file, at.line, says, hint, f"webhook/{name}" + ("/down_with" if field == "down_with" else ""))
+        return Note(
+            "KC315",
+            "warning",
+            at.file,
+            at.line,
+            says,
+            hint,
+            f"webhook/{name}" + ("/down_with" if field == "down_with" else ""),
+        )
 
     for name, own in settings.webhooks.items():
         if name not in mutating:

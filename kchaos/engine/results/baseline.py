@@ -25,8 +25,15 @@ def against(result: Result, before: Result, file: str) -> Result:
     gone = [one for one in before.findings if one.fingerprint not in now]
     mended = tuple(one for one in gone if tried(one, before, result))
     verdict = judge(findings, Severity(result.fail_on), unknown=bool(result.reasons))
-    baseline = BaselineResult(file=file, known=sum(one.known for one in findings), mended=mended, untried=tuple(one for one in gone if one not in mended))
-    return msgspec.structs.replace(result, findings=findings, verdict=verdict.value, exit_code=int(verdict.exit_code), baseline=baseline)
+    baseline = BaselineResult(
+        file=file,
+        known=sum(one.known for one in findings),
+        mended=mended,
+        untried=tuple(one for one in gone if one not in mended),
+    )
+    return msgspec.structs.replace(
+        result, findings=findings, verdict=verdict.value, exit_code=int(verdict.exit_code), baseline=baseline
+    )
 
 
 def judge(findings: Iterable[Finding], fail_on: Severity, unknown: bool) -> Verdict:

@@ -37,12 +37,17 @@ def compared(now: Result, before: Result, file: str) -> Result:
     current = {print_ for one in now.findings for print_ in (one.fingerprint, *one.earlier)}
     gone = [one for one in before.findings if one.fingerprint not in current]
     comparison = Comparison(
-        file=file, verdict=before.verdict, examples=before.examples.run, differs=tuple(_differs(before, now)),
+        file=file,
+        verdict=before.verdict,
+        examples=before.examples.run,
+        differs=tuple(_differs(before, now)),
         new=tuple(one.fingerprint for one in now.findings if not one.among(old)),
         still=tuple(_still(_then(old, one), one) for one in now.findings if one.among(old)),
-        mended=tuple(one for one in gone if tried(one, before, now)), untried=tuple(one for one in gone if not tried(one, before, now)),
-        cells=tuple(_cells(before.matrix, now.matrix)), workloads=tuple(sorted(_workloads(before, now), key=_weight)),
-    )  # fmt: skip
+        mended=tuple(one for one in gone if tried(one, before, now)),
+        untried=tuple(one for one in gone if not tried(one, before, now)),
+        cells=tuple(_cells(before.matrix, now.matrix)),
+        workloads=tuple(sorted(_workloads(before, now), key=_weight)),
+    )
     return msgspec.structs.replace(now, comparison=comparison)
 
 
@@ -65,8 +70,9 @@ def _differs(before: Result, now: Result) -> Iterator[str]:
     old, new = _relative(before.inputs), _relative(now.inputs)
     sorts = {
         "changed": [name for name, sha in new.items() if old.get(name, sha) != sha],
-        "new": [name for name in new if name not in old], "gone": [name for name in old if name not in new],
-    }  # fmt: skip
+        "new": [name for name in new if name not in old],
+        "gone": [name for name in old if name not in new],
+    }
     for sort, names in sorts.items():
         if names:
             more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
@@ -110,13 +116,23 @@ def _workloads(before: Result, now: Result) -> Iterator[WorkloadChange]:
             past = then.faults.get(fault) if then is not None else None
             if past is None or not past.examples or not cell.examples:
                 continue
-            if abs(cell.outage_s - past.outage_s) >= LEAST_S or abs(cell.lost_requests - past.lost_requests) >= LEAST_LOST:
+            if (
+                abs(cell.outage_s - past.outage_s) >= LEAST_S
+                or abs(cell.lost_requests - past.lost_requests) >= LEAST_LOST
+            ):
                 yield WorkloadChange(
-                    workload=workload.workload, fault=fault, outage_s=(past.outage_s, cell.outage_s),
+                    workload=workload.workload,
+                    fault=fault,
+                    outage_s=(past.outage_s, cell.outage_s),
                     lost_requests=(past.lost_requests, cell.lost_requests),
-                )  # fmt: skip
+                )
 
 
 def _weight(one: WorkloadChange) -> tuple[float, float, str, str]:
     """Return what sorts changes, the largest first."""
-    return -abs(one.outage_s[1] - one.outage_s[0]), -abs(one.lost_requests[1] - one.lost_requests[0]), one.workload, one.fault
+    return (
+        -abs(one.outage_s[1] - one.outage_s[0]),
+        -abs(one.lost_requests[1] - one.lost_requests[0]),
+        one.workload,
+        one.fault,
+    )

@@ -79,9 +79,13 @@ def of_result(file: str, result: Result, faults: Sequence[str] | None, known: Se
     for print_, plain in result.scenarios.items():
         rest = {key: value for key, value in plain.items() if key != "masters"}
         try:
-            scenario = msgspec.convert({**rest, "topology": {"masters": plain.get("masters", 1)}, "inputs": {}}, Scenario)
+            scenario = msgspec.convert(
+                {**rest, "topology": {"masters": plain.get("masters", 1)}, "inputs": {}}, Scenario
+            )
         except msgspec.ValidationError as error:
-            raise InvalidScenario(f"scenarios.{print_} is no scenario: {error}", location=Location(file), hint=WRITE_ANEW) from error
+            raise InvalidScenario(
+                f"scenarios.{print_} is no scenario: {error}", location=Location(file), hint=WRITE_ANEW
+            ) from error
         fit = faults is None or all(step.do in faults for step in scenario.steps)
         if fit and scenario.steps and print_ not in anyway and not any(print_.startswith(one) for one in known if one):
             out.append(Kept(f"{OF_BASELINE}{print_}", print_, scenario))
@@ -95,9 +99,12 @@ def told_again(kept: Sequence[Kept], gone: Mapping[str, str], examples: Sequence
     files = [one for one in kept if not one.file.startswith(OF_BASELINE)]
     other = {file: why for file, why in gone.items() if not file.startswith(OF_BASELINE)}
     return {
-        "replayed": len(files), "mended": [one.file for one in fine if one in files], "other": list(other), "why": other,
+        "replayed": len(files),
+        "mended": [one.file for one in fine if one in files],
+        "other": list(other),
+        "why": other,
         "passed": [one.fingerprint for one in fine if one not in files],
-    }  # fmt: skip
+    }
 
 
 def _again(one: Kept, example: Example) -> bool:

@@ -54,8 +54,13 @@ def matrix(examples: Iterable[Example], klass: Mapping[str, str], properties: Se
             row = violated.setdefault(ident, {})
             for name in met:
                 before = row.get(name)
-                row[name] = Violated(examples=before.examples + 1 if before else 1, first=before.first if before else one.label)
-    rows = (Judged(id=prop.id, name=prop.name, violated=violated[prop.id], judged=judged.get(prop.id)) for prop in properties)
+                row[name] = Violated(
+                    examples=before.examples + 1 if before else 1, first=before.first if before else one.label
+                )
+    rows = (
+        Judged(id=prop.id, name=prop.name, violated=violated[prop.id], judged=judged.get(prop.id))
+        for prop in properties
+    )
     return Matrix(classes=classes, properties=tuple(rows))
 
 
@@ -71,7 +76,9 @@ def _added(rows: Sequence[Judged]) -> Judged:
     for row in rows:
         for name, found in row.violated.items():
             before = violated.get(name)
-            violated[name] = Violated(examples=before.examples + found.examples, first=before.first) if before else found
+            violated[name] = (
+                Violated(examples=before.examples + found.examples, first=before.first) if before else found
+            )
     judged = rows[0].judged
     if judged is not None:
         judged = {name: sum((row.judged or {}).get(name, 0) for row in rows) for name in judged}

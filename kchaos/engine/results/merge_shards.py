@@ -23,7 +23,16 @@ from kchaos.engine.findings.sensitivity import Flips
 from kchaos.engine.results import recovery
 from kchaos.engine.results.baseline import judge
 from kchaos.engine.results.matrix import added
-from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, NoteResult, PropertyResult, Result, WorkloadResult
+from kchaos.engine.results.result import (
+    Cell,
+    Counts,
+    CoverageResult,
+    FaultResult,
+    NoteResult,
+    PropertyResult,
+    Result,
+    WorkloadResult,
+)
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.results.user_properties import undecided_in
 from kchaos.engine.story.timeline import Timeline
@@ -42,7 +51,9 @@ def merge(results: Sequence[Result]) -> Result:
     _refuse_strangers(parts, shards)
     missing = [n for n in range(1, shards[0].of + 1) if n not in {shard.number for shard in shards}]
     reasons = [reason for reason in parts[0].reasons if all(reason in one.reasons for one in parts)]
-    reasons += [unfinished(c.level1_done, c.level1, one.shard) for one in parts if (c := one.examples).level1_done < c.level1]
+    reasons += [
+        unfinished(c.level1_done, c.level1, one.shard) for one in parts if (c := one.examples).level1_done < c.level1
+    ]
     reasons += [f"shard {n}/{shards[0].of} is missing: what it would have run is not known" for n in missing]
     findings = _findings(parts)
     reasons += undecided_in(findings)
@@ -50,15 +61,33 @@ def merge(results: Sequence[Result]) -> Result:
     if baseline is not None:  # what is mended only a comparison with the whole can tell
         there = [print_ for one in findings for print_ in (one.fingerprint, *one.earlier)]
         untried = tuple(one for one in baseline.untried if one.fingerprint not in there)
-        baseline = msgspec.structs.replace(baseline, known=sum(one.known for one in findings), mended=(), untried=untried)
+        baseline = msgspec.structs.replace(
+            baseline, known=sum(one.known for one in findings), mended=(), untried=untried
+        )
     verdict = judge(findings, Severity(parts[0].fail_on), unknown=bool(reasons))
     return msgspec.structs.replace(
-        parts[0], verdict=verdict.value, exit_code=int(verdict.exit_code), reasons=tuple(dict.fromkeys(reasons)), shard="",
-        digest=digest([one.digest for one in parts]), examples=_counts(parts), workloads=_workloads(parts), findings=findings,
-        faults=_faults(parts), notes=_notes(parts), coverage=_coverage(parts), command=_command(parts[0].command),
-        corpus=_corpus(parts), properties=_properties(parts), baseline=baseline, matrix=added([one.matrix for one in parts]), timelines=_timelines(parts, findings),
-        flips=_flips(parts), duration_s=max(one.duration_s for one in parts), scenarios=_scenarios(parts, findings),
-    )  # fmt: skip
+        parts[0],
+        verdict=verdict.value,
+        exit_code=int(verdict.exit_code),
+        reasons=tuple(dict.fromkeys(reasons)),
+        shard="",
+        digest=digest([one.digest for one in parts]),
+        examples=_counts(parts),
+        workloads=_workloads(parts),
+        findings=findings,
+        faults=_faults(parts),
+        notes=_notes(parts),
+        coverage=_coverage(parts),
+        command=_command(parts[0].command),
+        corpus=_corpus(parts),
+        properties=_properties(parts),
+        baseline=baseline,
+        matrix=added([one.matrix for one in parts]),
+        timelines=_timelines(parts, findings),
+        flips=_flips(parts),
+        duration_s=max(one.duration_s for one in parts),
+        scenarios=_scenarios(parts, findings),
+    )
 
 
 def unfinished(done: int, of: int, shard: str = "") -> str:
@@ -69,7 +98,8 @@ def unfinished(done: int, of: int, shard: str = "") -> str:
 def _shard(one: Result) -> Shard:
     if not one.shard:
         raise InvalidScenario(
-            "several results can be merged only if they are shards of one run", hint="give one result, or run with --shard 1/4 …"
+            "several results can be merged only if they are shards of one run",
+            hint="give one result, or run with --shard 1/4 …",
         )
     return Shard.parse(one.shard)
 
@@ -78,10 +108,13 @@ def _refuse_strangers(parts: Sequence[Result], shards: Sequence[Shard]) -> None:
     for one, shard in zip(parts, shards, strict=True):
         if (one.baseline is None) != (parts[0].baseline is None):
             raise InvalidScenario(
-                f"of shards {shards[0]} and {shard} only one has a baseline", hint="give --baseline to all, or to `kchaos report` only"
+                f"of shards {shards[0]} and {shard} only one has a baseline",
+                hint="give --baseline to all, or to `kchaos report` only",
             )
         if shard.of != shards[0].of:
-            raise InvalidScenario(f"shards {shards[0]} and {shard} are not of one run", hint="give results with the same number of shards")
+            raise InvalidScenario(
+                f"shards {shards[0]} and {shard} are not of one run", hint="give results with the same number of shards"
+            )
         for name in SAME:
             if getattr(one, name) != getattr(parts[0], name):
                 raise InvalidScenario(
@@ -114,8 +147,17 @@ def _findings(parts: Sequence[Result]) -> tuple[Finding, ...]:
         rare = sum(1 for name in steps if name in kinds and not kinds.get(name).planned)
         away_s = float(one.figures.get("outage_s", 0.0))
         return (
-            bool(one.accepted), one.known, one.severity.rank, bool(steps), harm(Shown(one, None)), rare, -away_s, -one.examples, one.id, one.fingerprint,
-        )  # fmt: skip
+            bool(one.accepted),
+            one.known,
+            one.severity.rank,
+            bool(steps),
+            harm(Shown(one, None)),
+            rare,
+            -away_s,
+            -one.examples,
+            one.id,
+            one.fingerprint,
+        )
 
     return tuple(sorted(found, key=key))
 
@@ -125,7 +167,12 @@ def _one(group: Sequence[Finding]) -> Finding:
 
     def key(one: Finding) -> tuple[int, int, bool, float]:
         steps = 0 if one.fault in ("", NO_FAULT) else len(one.fault.split(THEN))
-        return (one.severity.rank, steps, not one.figures.get("unbounded"), -float(one.figures.get("outage_s", one.figures.get("lost_requests", 0.0))))
+        return (
+            one.severity.rank,
+            steps,
+            not one.figures.get("unbounded"),
+            -float(one.figures.get("outage_s", one.figures.get("lost_requests", 0.0))),
+        )
 
     best = min(group, key=key)
     if not best.examples:
@@ -136,14 +183,23 @@ def _one(group: Sequence[Finding]) -> Finding:
     figures = _with_others(best, group)
     earlier = [print_ for one in group if one.severity is best.severity for print_ in one.earlier]
     return msgspec.structs.replace(
-        best, figures=figures, earlier=tuple(dict.fromkeys(earlier)), affected=affected, faults=tuple(dict.fromkeys(name for one in group for name in one.faults)),
-        examples=sum(one.examples for one in group), summary=summary + words(figures) + (f" (and {more} more like it)" if more else ""),
-    )  # fmt: skip
+        best,
+        figures=figures,
+        earlier=tuple(dict.fromkeys(earlier)),
+        affected=affected,
+        faults=tuple(dict.fromkeys(name for one in group for name in one.faults)),
+        examples=sum(one.examples for one in group),
+        summary=summary + words(figures) + (f" (and {more} more like it)" if more else ""),
+    )
 
 
 def _with_others(best: Finding, group: Sequence[Finding]) -> dict[str, Any]:
     """Return the figures of a finding with what other shards know of the same outage under other faults."""
-    alike = [one for one in group if one.object == best.object and "outage_s" in one.figures and THEN not in one.fault and OF in one.fault]
+    alike = [
+        one
+        for one in group
+        if one.object == best.object and "outage_s" in one.figures and THEN not in one.fault and OF in one.fault
+    ]
     if best not in alike:
         return best.figures
     found = [(one.fault.partition(OF)[0], outage(one.figures)) for one in alike]
@@ -154,24 +210,36 @@ def _with_others(best: Finding, group: Sequence[Finding]) -> dict[str, Any]:
 
 def _properties(parts: Sequence[Result]) -> tuple[PropertyResult, ...]:
     return tuple(
-        msgspec.structs.replace(rows[0], exercised=sum(one.exercised for one in rows), violated=sum(one.violated for one in rows))
+        msgspec.structs.replace(
+            rows[0], exercised=sum(one.exercised for one in rows), violated=sum(one.violated for one in rows)
+        )
         for rows in zip(*(one.properties for one in parts), strict=True)
     )
 
 
 def _corpus(parts: Sequence[Result]) -> dict[str, Any]:
     mended = [file for one in parts for file in one.corpus.get("mended", ())]
-    return {**parts[0].corpus, "replayed": sum(one.corpus.get("replayed", 0) for one in parts), "mended": list(dict.fromkeys(mended))}
+    return {
+        **parts[0].corpus,
+        "replayed": sum(one.corpus.get("replayed", 0) for one in parts),
+        "mended": list(dict.fromkeys(mended)),
+    }
 
 
 def _counts(parts: Sequence[Result]) -> Counts:
     counts = [one.examples for one in parts]
     return Counts(
-        run=sum(c.run for c in counts), level1_done=sum(c.level1_done for c in counts), level1=sum(c.level1 for c in counts),
-        pairs_done=sum(c.pairs_done for c in counts), pairs=counts[0].pairs, drawn=sum(c.drawn for c in counts),
-        triggered=sum(c.triggered for c in counts), triggers=sum(c.triggers for c in counts),
-        corpus=sum(c.corpus for c in counts), interrupted=any(c.interrupted for c in counts),
-    )  # fmt: skip
+        run=sum(c.run for c in counts),
+        level1_done=sum(c.level1_done for c in counts),
+        level1=sum(c.level1 for c in counts),
+        pairs_done=sum(c.pairs_done for c in counts),
+        pairs=counts[0].pairs,
+        drawn=sum(c.drawn for c in counts),
+        triggered=sum(c.triggered for c in counts),
+        triggers=sum(c.triggers for c in counts),
+        corpus=sum(c.corpus for c in counts),
+        interrupted=any(c.interrupted for c in counts),
+    )
 
 
 def _workloads(parts: Sequence[Result]) -> tuple[WorkloadResult, ...]:
@@ -180,7 +248,9 @@ def _workloads(parts: Sequence[Result]) -> tuple[WorkloadResult, ...]:
     for rows in zip(*(one.workloads for one in parts), strict=True):
         faults = dict.fromkeys(name for row in rows for name in row.faults)
         cells = {name: _cell([row.faults[name] for row in rows if name in row.faults]) for name in faults}
-        out.append(msgspec.structs.replace(rows[0], faults=cells, recovery=recovery.added([row.recovery for row in rows])))
+        out.append(
+            msgspec.structs.replace(rows[0], faults=cells, recovery=recovery.added([row.recovery for row in rows]))
+        )
     return tuple(out)
 
 
@@ -188,9 +258,13 @@ def _cell(cells: Sequence[Cell]) -> Cell:
     judged = [one for one in cells if one.severity]
     worst = min(judged, key=lambda one: Severity(one.severity).rank) if judged else Cell()
     return Cell(
-        outage_s=max(one.outage_s for one in cells), lost_requests=max(one.lost_requests for one in cells), severity=worst.severity,
-        rule=worst.rule, examples=sum(one.examples for one in cells), unbounded=any(one.unbounded for one in cells),
-    )  # fmt: skip
+        outage_s=max(one.outage_s for one in cells),
+        lost_requests=max(one.lost_requests for one in cells),
+        severity=worst.severity,
+        rule=worst.rule,
+        examples=sum(one.examples for one in cells),
+        unbounded=any(one.unbounded for one in cells),
+    )
 
 
 def _faults(parts: Sequence[Result]) -> tuple[FaultResult, ...]:
@@ -201,11 +275,15 @@ def _faults(parts: Sequence[Result]) -> tuple[FaultResult, ...]:
     order = [kind.name for kind in catalog()]
     return tuple(
         FaultResult(
-            name=name, summary=rows[name][0].summary, exercised=sum(row.exercised for row in rows[name]),
-            bit=sum(row.bit for row in rows[name]), inert=sum(row.inert for row in rows[name]),
+            name=name,
+            summary=rows[name][0].summary,
+            exercised=sum(row.exercised for row in rows[name]),
+            bit=sum(row.bit for row in rows[name]),
+            inert=sum(row.inert for row in rows[name]),
         )
-        for name in order if name in rows
-    )  # fmt: skip
+        for name in order
+        if name in rows
+    )
 
 
 def _notes(parts: Sequence[Result]) -> tuple[NoteResult, ...]:
@@ -219,9 +297,12 @@ def _coverage(parts: Sequence[Result]) -> CoverageResult:
     pairs = dict.fromkeys(pair for one in each for pair in one.pairs_seen)
     seen = dict.fromkeys(name for one in each for name in one.transitions_seen)
     return CoverageResult(
-        faults=(each[0].faults[1] - len(never), each[0].faults[1]), pairs=(len(pairs), each[0].pairs[1]), never=never,
-        transitions=len(seen), by_component=by_component(seen),
-    )  # fmt: skip
+        faults=(each[0].faults[1] - len(never), each[0].faults[1]),
+        pairs=(len(pairs), each[0].pairs[1]),
+        never=never,
+        transitions=len(seen),
+        by_component=by_component(seen),
+    )
 
 
 def _timelines(parts: Sequence[Result], findings: Sequence[Finding]) -> dict[str, Timeline]:
@@ -239,18 +320,21 @@ def _scenarios(parts: Sequence[Result], findings: Sequence[Finding]) -> dict[str
     """Return what showed each finding, from the shard whose run is told."""
     return {
         finding.fingerprint: one.scenarios[finding.fingerprint]
-        for finding in findings for one in reversed(parts)
-        if finding.fingerprint in one.scenarios and any(own.fingerprint == finding.fingerprint and own.replay == finding.replay for own in one.findings)
-    }  # fmt: skip
+        for finding in findings
+        for one in reversed(parts)
+        if finding.fingerprint in one.scenarios
+        and any(own.fingerprint == finding.fingerprint and own.replay == finding.replay for own in one.findings)
+    }
 
 
 def _flips(parts: Sequence[Result]) -> Flips:
     """Return the changes that each shard tried on what decided there; what the verdict would be only the whole could tell."""
     tried = [msgspec.structs.replace(one, verdict="") for part in parts for one in part.flips.tried]
     return Flips(
-        scenarios=tuple(dict.fromkeys(name for part in parts for name in part.flips.scenarios)), tried=tuple(dict.fromkeys(tried)),
+        scenarios=tuple(dict.fromkeys(name for part in parts for name in part.flips.scenarios)),
+        tried=tuple(dict.fromkeys(tried)),
         left_out=max(part.flips.left_out for part in parts),
-    )  # fmt: skip
+    )
 
 
 def _command(command: str) -> str:

@@ -53,12 +53,19 @@ def together(parts: Sequence[Recovery]) -> Recovery:
     for one in parts:
         for seconds, count in one.times:
             times[seconds] = times.get(seconds, 0) + count
-    return Recovery(times=tuple(sorted(times.items())), healed=sum(one.healed for one in parts), never=sum(one.never for one in parts))
+    return Recovery(
+        times=tuple(sorted(times.items())),
+        healed=sum(one.healed for one in parts),
+        never=sum(one.never for one in parts),
+    )
 
 
 def added(rows: Sequence[Mapping[str, Recovery]]) -> dict[str, Recovery]:
     """Return the recoveries of one workload in several parts of a campaign, by fault."""
-    return {name: together([row[name] for row in rows if name in row]) for name in dict.fromkeys(name for row in rows for name in row)}
+    return {
+        name: together([row[name] for row in rows if name in row])
+        for name in dict.fromkeys(name for row in rows for name in row)
+    }
 
 
 def _rounded(seconds: float) -> float:

@@ -9,9 +9,18 @@ from typing import Any
 
 WITH = "--with"
 FLAGS = {
-    "nodes": "--nodes", "zones": "--zones", "topology": "--topology", "beside": "--context", "config": "--config", "python": "--properties",
-    "version": "--kubernetes", "namespace": "--namespace", "values": "--values", "sets": "--set", "release_name": "--release-name",
-}  # fmt: skip
+    "nodes": "--nodes",
+    "zones": "--zones",
+    "topology": "--topology",
+    "beside": "--context",
+    "config": "--config",
+    "python": "--properties",
+    "version": "--kubernetes",
+    "namespace": "--namespace",
+    "values": "--values",
+    "sets": "--set",
+    "release_name": "--release-name",
+}
 """The options that say something of an application, beside its paths; each has a value."""
 DEFAULTS = {"namespace": "default", "release_name": "release"}
 

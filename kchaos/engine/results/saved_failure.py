@@ -37,22 +37,37 @@ class Saved(NamedTuple):
     namespace: str = "default"
     judge: tuple[Path, str] | None = None
     """File and class that know the claim, if it is its author's own."""
+
+
 def mark_of(ident: str, root: str) -> str:
     """Return what stands for a problem in the names of its files: the begin of its fingerprint."""
     return fingerprint(ident, root)[:8]
+
+
 def test_name_of(who: str, problem: str) -> str:
     """Return the name of a pytest file: one of its own among all folders, as pytest wants it."""
     words = re.sub(r"\W+", "_", f"{who}_{problem}").strip("_")
     return f"test_{words.removeprefix('test_')}.py"
+
+
 def write(case: Saved, folder: Path) -> tuple[list[Path], list[str]]:
     """Write a case's files, to a temporary folder if need be; return where they are and what went wrong, in words."""
     names = [case.scenario_file, case.test_file] if case.test_file else [case.scenario_file]
-    where, problems = write_all(folder, lambda place: {
-        name: case.scenario.save if name == case.scenario_file else _text_writer(pytest_file(case, place)) for name in names
-    }, keep=True)  # fmt: skip
+    where, problems = write_all(
+        folder,
+        lambda place: {
+            name: case.scenario.save if name == case.scenario_file else _text_writer(pytest_file(case, place))
+            for name in names
+        },
+        keep=True,
+    )
     return ([where / name for name in names] if where is not None else []), problems
+
+
 def _text_writer(text: str) -> Callable[[Path], object]:
     return lambda path: path.write_text(text, encoding="utf-8")
+
+
 _TEST = '''"""{title}
 
 {steps}
@@ -75,6 +90,8 @@ def {name}() -> None:
 
 # {command}
 '''
+
+
 def pytest_file(case: Saved, folder: Path) -> str:
     """Return a pytest file that runs a saved scenario in the same folder and asserts that nothing is violated."""
     options = ""
@@ -89,23 +106,36 @@ def pytest_file(case: Saved, folder: Path) -> str:
     steps = "\n".join(call_of(step) for step in case.scenario.steps) or "Nothing is done to it."
     place = _relative(folder, Path.cwd())
     return _TEST.format(
-        title=_quotable(f"{case.who}: {case.prop}: {case.summary}"), steps=_quotable(steps), version=__version__,
+        title=_quotable(f"{case.who}: {case.prop}: {case.summary}"),
+        steps=_quotable(steps),
+        version=__version__,
         on="" if case.judge is not None or case.manifests else " in the manifests that the scenario holds",
-        name=case.test_file.removesuffix(".py"), claim=_quotable(case.claim), scenario=case.scenario_file, options=options,
+        name=case.test_file.removesuffix(".py"),
+        claim=_quotable(case.claim),
+        scenario=case.scenario_file,
+        options=options,
         command=f"python -m pytest {place}/{case.test_file}" if case.judge is not None else replayed(case, folder),
-    )  # fmt: skip
+    )
+
+
 def replayed(case: Saved, folder: Path) -> str:
     """Return the command that shows a case again, on its manifests as they are then."""
     here = Path.cwd()
     options = {"config": _relative(case.config, here) if case.config is not None else None, "namespace": case.namespace}
     more = again([_relative(Path(one), here) for one in case.manifests], options)
     return replay_command(f"{_relative(folder, here)}/{case.scenario_file}", more)
+
+
 def _quotable(text: str) -> str:
     """Return text that can stand in a docstring."""
     return harmless(text).replace("\\", "\\\\").replace('"""', "'''")
+
+
 def python_text(text: str) -> str:
     """Return text as a string in Python's source. JSON's escapes would do, but for characters above U+FFFF, which are two there."""
     return '"' + "".join(json.dumps(one)[1:-1] if one <= "\uffff" else f"\\U{ord(one):08x}" for one in text) + '"'
+
+
 def _relative(path: Path, base: Path) -> str:
     try:
         return Path(os.path.relpath(path.absolute(), base.absolute())).as_posix()

@@ -20,18 +20,31 @@ from kchaos.models.faults.catalog import catalog
 def counts(done: Done) -> Counts:
     """Return how much ran."""
     return Counts(
-        run=len(done.examples), level1_done=done.level1[0], level1=done.level1[1], pairs_done=done.pairs[0], pairs=done.pairs[1],
-        drawn=done.count(Sort.DRAWN), triggered=done.triggers[0], triggers=done.triggers[1], corpus=done.count(Sort.CORPUS), interrupted=done.interrupted,
-    )  # fmt: skip
+        run=len(done.examples),
+        level1_done=done.level1[0],
+        level1=done.level1[1],
+        pairs_done=done.pairs[0],
+        pairs=done.pairs[1],
+        drawn=done.count(Sort.DRAWN),
+        triggered=done.triggers[0],
+        triggers=done.triggers[1],
+        corpus=done.count(Sort.CORPUS),
+        interrupted=done.interrupted,
+    )
 
 
 def coverage(done: Done, shard: Shard) -> CoverageResult:
     """Return what was exercised."""
     found = done.coverage
     return CoverageResult(
-        faults=found.faults, pairs=found.pairs, transitions=found.transitions, by_component=dict(found.by_component), never=found.never,
-        pairs_seen=() if shard.whole else found.pairs_seen, transitions_seen=() if shard.whole else found.transitions_seen,
-    )  # fmt: skip
+        faults=found.faults,
+        pairs=found.pairs,
+        transitions=found.transitions,
+        by_component=dict(found.by_component),
+        never=found.never,
+        pairs_seen=() if shard.whole else found.pairs_seen,
+        transitions_seen=() if shard.whole else found.transitions_seen,
+    )
 
 
 def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[WorkloadResult, ...]:
@@ -42,7 +55,9 @@ def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[Work
             continue
         fault = one.steps[0].do
         bit = any(line["status"] == "bit" for line in one.report)
-        severities = {v.object: (v.severity, rule) for rule, v in sorted(one.violations, key=lambda pair: -pair[1].severity.rank)}
+        severities = {
+            v.object: (v.severity, rule) for rule, v in sorted(one.violations, key=lambda pair: -pair[1].severity.rank)
+        }
         lost_by: dict[str, float] = {}
         for service, lost in one.figures.lost.items():
             for workload in booted.backing.get(service, ()):
@@ -55,19 +70,28 @@ def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[Work
             severity, rule = severities.get(workload, (None, ""))
             worse = severity is not None and (not before.severity or severity.rank < Severity(before.severity).rank)
             row[fault] = Cell(
-                outage_s=max(before.outage_s, one.figures.outage_s.get(workload, 0.0)), examples=before.examples + bit,
+                outage_s=max(before.outage_s, one.figures.outage_s.get(workload, 0.0)),
+                examples=before.examples + bit,
                 lost_requests=max(before.lost_requests, lost_by.get(workload, 0.0)),
                 severity=severity.value if worse and severity is not None else before.severity,
                 rule=rule if worse else before.rule,
-                unbounded=before.unbounded or any(v.object == workload and bool(v.figures.get("unbounded")) for _, v in one.violations),
-            )  # fmt: skip
+                unbounded=before.unbounded
+                or any(v.object == workload and bool(v.figures.get("unbounded")) for _, v in one.violations),
+            )
     out, times = [], recoveries(done.examples)
     for workload in sorted(cells):
         manifest = manifests.get(workload)
-        out.append(WorkloadResult(
-            workload=workload, replicas=booted.workloads[workload].replicas, ready=booted.ready_before.get(workload, 0), file=manifest.file if manifest else "",
-            line=manifest.line if manifest else 0, faults=cells[workload], recovery=times.get(workload, {}),
-        ))  # fmt: skip
+        out.append(
+            WorkloadResult(
+                workload=workload,
+                replicas=booted.workloads[workload].replicas,
+                ready=booted.ready_before.get(workload, 0),
+                file=manifest.file if manifest else "",
+                line=manifest.line if manifest else 0,
+                faults=cells[workload],
+                recovery=times.get(workload, {}),
+            )
+        )
     return tuple(out)
 
 
@@ -91,4 +115,8 @@ def faults(done: Done) -> tuple[FaultResult, ...]:
 def assumptions(system: System, booted: Boot, settings: Settings) -> dict[str, Any]:
     """Return what was assumed where YAML does not tell."""
     base = msgspec.to_builtins(system.assumptions.default)
-    return {"defaults": base, "workloads": settings.workloads, "storage_class": "standard: a zonal disk, made where its first pod goes"}
+    return {
+        "defaults": base,
+        "workloads": settings.workloads,
+        "storage_class": "standard: a zonal disk, made where its first pod goes",
+    }

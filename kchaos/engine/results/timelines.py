@@ -76,9 +76,16 @@ class _Reader:
         lanes = self._lanes.lanes(hit, start, end)
         self._left_out += self._lanes.left_out
         return Timeline(
-            steps=steps, start_s=round(start, 3), end_s=round(end, 3), violated_s=self._violated, lanes=lanes, bands=self._bands(end),
-            ticks=self._few_ticks(end), curves=self._curves(start, end), left_out=tuple(self._left_out),
-        )  # fmt: skip
+            steps=steps,
+            start_s=round(start, 3),
+            end_s=round(end, 3),
+            violated_s=self._violated,
+            lanes=lanes,
+            bands=self._bands(end),
+            ticks=self._few_ticks(end),
+            curves=self._curves(start, end),
+            left_out=tuple(self._left_out),
+        )
 
     def _began(self) -> float:
         """Return when it was first to be seen that the property is violated: its own time may be that of the fault."""
@@ -108,7 +115,11 @@ class _Reader:
         new = condition(entry.obj, "Ready")
         if t < 0 or old is None or new is None or old["status"] == new["status"]:
             return
-        self._tick(t, f"{entry.key} is {'Ready again' if new['status'] == 'True' else 'found not Ready'}", new["status"] != "True")
+        self._tick(
+            t,
+            f"{entry.key} is {'Ready again' if new['status'] == 'True' else 'found not Ready'}",
+            new["status"] != "True",
+        )
 
     def _decided(self, entry: Write, t: float) -> None:
         name = entry.obj["metadata"]["name"]
@@ -116,7 +127,9 @@ class _Reader:
             return
         if entry.type == "ADDED":
             self._tick(t, f"{entry.actor} makes {name}")
-        elif entry.type == "DELETED" or (entry.prev is not None and terminating(entry.obj) and not terminating(entry.prev)):
+        elif entry.type == "DELETED" or (
+            entry.prev is not None and terminating(entry.obj) and not terminating(entry.prev)
+        ):
             self._tick(t, f"{entry.actor} deletes {name}")
         elif entry.prev is not None and entry.obj["spec"].get("nodeName") and not entry.prev["spec"].get("nodeName"):
             self._tick(t, f"{entry.actor} places {name} on {entry.obj['spec']['nodeName']}")
@@ -175,7 +188,9 @@ class _Reader:
         if len(found) > BANDS:
             self._left_out.append(f"{len(found) - BANDS} faults")
         return tuple(
-            msgspec.structs.replace(one, start=round(one.start, 3), end=round(min(one.end, end), 3), lanes=one.lanes[:LANES])
+            msgspec.structs.replace(
+                one, start=round(one.start, 3), end=round(min(one.end, end), 3), lanes=one.lanes[:LANES]
+            )
             for one in found[:BANDS]
         )
 
@@ -185,18 +200,27 @@ class _Reader:
         for bucket in _together(self._ticks, near):
             texts = list(dict.fromkeys(one.text for one in bucket))
             more = f" and {len(texts) - 3} more" if len(texts) > 3 else ""
-            out.append(Tick(t=bucket[0].t, text=f"{'; '.join(texts[:3])}{more}"[:SAID], refused=any(one.refused for one in bucket)))
+            out.append(
+                Tick(
+                    t=bucket[0].t,
+                    text=f"{'; '.join(texts[:3])}{more}"[:SAID],
+                    refused=any(one.refused for one in bucket),
+                )
+            )
         if len(out) < len(self._ticks):
             self._left_out.append(f"ticks closer together than {near:.1f} s: they are drawn as one")
         return tuple(out)
 
     def _curves(self, start: float, end: float) -> tuple[Curve, ...]:
         """Return what is counted over time: of the object at fault first, then of those that it shares its fate with, the worst first."""
-        found = [Curve(of=name, label=ANSWERING, points=tuple(_changes(points, end))) for name, points in self._points.items()]
+        found = [
+            Curve(of=name, label=ANSWERING, points=tuple(_changes(points, end)))
+            for name, points in self._points.items()
+        ]
         found += [
             Curve(of=f"Service/{name}", label=LOST, points=tuple(_changes([(-LONG, 0.0), *sorted(losses)], end)))
             for name, losses in self._losses.items()
-        ]  # fmt: skip
+        ]
         found = [one for one in found if one.of == self._about or len(one.points) > 1]
         found.sort(key=lambda one: (one.of != self._about, one.label, _badness(one), one.of))
         if len(found) > CURVES:
@@ -208,10 +232,14 @@ class _Reader:
         """Return a curve with few enough points; of those too close together the worst is drawn."""
         points = list(curve.points)
         if len(points) > most:
-            self._left_out.append(f"changes of the curve of {curve.of} closer together than {end / most:.1f} s: the worst of them is drawn")
+            self._left_out.append(
+                f"changes of the curve of {curve.of} closer together than {end / most:.1f} s: the worst of them is drawn"
+            )
             worst = min if curve.label == ANSWERING else max
             points = [(at, worst(values)) for at, values in _bucketed(points, end / most)]
-        return msgspec.structs.replace(curve, points=tuple((round(max(t, start), 3), round(value, 3)) for t, value in points))
+        return msgspec.structs.replace(
+            curve, points=tuple((round(max(t, start), 3), round(value, 3)) for t, value in points)
+        )
 
 
 def _badness(curve: Curve) -> float:
@@ -220,7 +248,9 @@ def _badness(curve: Curve) -> float:
     return min(values) if curve.label == ANSWERING else -max(values)
 
 
-def timelines(findings: Sequence[Finding], replays: Mapping[str, Replay], rates: Mapping[str, float]) -> dict[str, Timeline]:
+def timelines(
+    findings: Sequence[Finding], replays: Mapping[str, Replay], rates: Mapping[str, float]
+) -> dict[str, Timeline]:
     """Return those of the worst findings that have a run, by fingerprint."""
     shown = [one for one in findings if one.fingerprint in replays and not one.accepted][:TIMELINES]
     return {one.fingerprint: timeline(replays[one.fingerprint], one, rates) for one in shown}

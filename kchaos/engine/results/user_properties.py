@@ -15,12 +15,20 @@ from kchaos.properties.user.declared import UNDECIDED
 def never_exercised(properties: Iterable[Property], examples: Sequence[Example]) -> Iterator[Note]:
     """Say which properties no example put to the test: that they hold says nothing."""
     met = dict.fromkeys(ident for one in examples for ident in one.exercised)
-    undecided = dict.fromkeys(ident for one in examples for ident, violation in one.violations if violation.figures.get(UNDECIDED))
+    undecided = dict.fromkeys(
+        ident for one in examples for ident, violation in one.violations if violation.figures.get(UNDECIDED)
+    )
     for prop in properties:
         if prop.id not in met and prop.id not in undecided and examples:
             text = f"{prop.id} was never exercised: in no example was there a moment to judge it ({prop.claim})"
             yield Note(
-                "KC331", "warning", prop.file, prop.line, text, "widen `when`, or choose faults that bring it about", f"property/{prop.id}"
+                "KC331",
+                "warning",
+                prop.file,
+                prop.line,
+                text,
+                "widen `when`, or choose faults that bring it about",
+                f"property/{prop.id}",
             )
 
 
@@ -40,8 +48,15 @@ def own_properties(properties: Iterable[Property], examples: Sequence[Example]) 
                 table[ident] = table.get(ident, 0) + 1
     return tuple(
         PropertyResult(
-            id=prop.id, name=prop.name, claim=prop.claim, source=prop.source, file=prop.file, line=prop.line, liveness=prop.liveness,
-            exercised=counts.get(prop.id, 0), violated=broken.get(prop.id, 0),
+            id=prop.id,
+            name=prop.name,
+            claim=prop.claim,
+            source=prop.source,
+            file=prop.file,
+            line=prop.line,
+            liveness=prop.liveness,
+            exercised=counts.get(prop.id, 0),
+            violated=broken.get(prop.id, 0),
         )
         for prop in properties
-    )  # fmt: skip
+    )

@@ -33,11 +33,37 @@ CONFIGURATIONS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguratio
 ANSWERING = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
 PODS_OF = (*ANSWERING, "Job", "CronJob")
 INSTALL_ORDER = (
-    "Namespace", "NetworkPolicy", "ResourceQuota", "LimitRange", "PodDisruptionBudget", "ServiceAccount", "Secret", "ConfigMap",
-    "StorageClass", "PersistentVolume", "PersistentVolumeClaim", "CustomResourceDefinition", "ClusterRole", "ClusterRoleBinding",
-    "Role", "RoleBinding", "PriorityClass", "Service", "DaemonSet", "Pod", "ReplicationController", "ReplicaSet", "Deployment",
-    "HorizontalPodAutoscaler", "StatefulSet", "Job", "CronJob", "IngressClass", "Ingress", "APIService",
-)  # fmt: skip
+    "Namespace",
+    "NetworkPolicy",
+    "ResourceQuota",
+    "LimitRange",
+    "PodDisruptionBudget",
+    "ServiceAccount",
+    "Secret",
+    "ConfigMap",
+    "StorageClass",
+    "PersistentVolume",
+    "PersistentVolumeClaim",
+    "CustomResourceDefinition",
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "Role",
+    "RoleBinding",
+    "PriorityClass",
+    "Service",
+    "DaemonSet",
+    "Pod",
+    "ReplicationController",
+    "ReplicaSet",
+    "Deployment",
+    "HorizontalPodAutoscaler",
+    "StatefulSet",
+    "Job",
+    "CronJob",
+    "IngressClass",
+    "Ingress",
+    "APIService",
+)
 """The order in which helm installs kinds (helm.sh/helm/v3/pkg/releaseutil/kind_sorter.go)."""
 
 
@@ -116,13 +142,19 @@ def staged(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:
 def backing_of(configurations: Sequence[Obj], objects: Sequence[Obj]) -> list[Obj]:
     """Return the workloads among ``objects`` that stand behind the Services of webhooks."""
     places = {place_of(hook) for one in configurations for hook in one.get("webhooks") or ()}
-    services = [obj for obj in objects if obj["kind"] == "Service" and f"{namespace(obj)}/{obj['metadata'].get('name')}" in places]
+    services = [
+        obj
+        for obj in objects
+        if obj["kind"] == "Service" and f"{namespace(obj)}/{obj['metadata'].get('name')}" in places
+    ]
     return [obj for obj in objects if obj["kind"] in ANSWERING and any(backed(service, [obj]) for service in services)]
 
 
 def boot(system: System, seed: int = 0) -> Boot:
     """Apply the objects to a fresh cluster and let it come to rest."""
-    cluster = Cluster(system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks)
+    cluster = Cluster(
+        system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks
+    )
     try:
         return _boot(cluster, system)
     finally:
@@ -138,8 +170,12 @@ def _boot(cluster: Cluster, system: System) -> Boot:
         refused += _apply(cluster, [*configurations, *later])
     at_rest = cluster.run_until_quiet(BOOT_S, QUIET_S) or cluster.still(STILL_S)
     store = cluster.control.store
-    for volume in settled(store.table("persistentvolumes").values(), store.table("pods").values(), store.table("nodes")):
-        cluster.execute(Request("update", "persistentvolumes", "", volume["metadata"]["name"], body=volume, identity=USER))
+    for volume in settled(
+        store.table("persistentvolumes").values(), store.table("pods").values(), store.table("nodes")
+    ):
+        cluster.execute(
+            Request("update", "persistentvolumes", "", volume["metadata"]["name"], body=volume, identity=USER)
+        )
     counts = ready_counts(store)
     services, backing, pods_behind = _services(cluster)
     under_test = {f"{obj['kind']}/{obj['metadata'].get('namespace', '')}" for obj in system.objects}
@@ -198,7 +234,11 @@ def _apply(cluster: Cluster, objects: Sequence[Obj]) -> list[Refusal]:
 
 def _create(cluster: Cluster, plural: str, space: str, obj: Obj) -> None:
     """Create one object. A namespace that is there already takes the labels; a node that is there stays as it is."""
-    there = cluster.control.store.get(plural, obj["metadata"].get("name", "")) if plural in ("namespaces", "nodes") else None
+    there = (
+        cluster.control.store.get(plural, obj["metadata"].get("name", ""))
+        if plural in ("namespaces", "nodes")
+        else None
+    )
     if there is None:
         body = mirror(obj, cluster.control.store.table("nodes")) if is_static(obj) else obj
         cluster.execute(Request("create", plural, space, body=body, identity=USER))
@@ -224,7 +264,11 @@ def _services(cluster: Cluster) -> tuple[tuple[str, ...], dict[str, tuple[str, .
             continue
         fits = from_map(spec["selector"])
         space = key.partition("/")[0] + "/"
-        owners = [workload_id(pod, store.get) for k, pod in sorted(store.table("pods").items()) if k.startswith(space) and fits(labels(pod))]
+        owners = [
+            workload_id(pod, store.get)
+            for k, pod in sorted(store.table("pods").items())
+            if k.startswith(space) and fits(labels(pod))
+        ]
         backing[key] = tuple(dict.fromkeys(owners))
         pods_behind[key] = len(owners)
         if spec.get("clusterIP") != "None" and owners and _lets_in(cluster, key):

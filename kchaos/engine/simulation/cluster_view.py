@@ -61,7 +61,9 @@ class Seen:
         key, history = f"{space}/{name}", self._cluster.recorder.so_far()
         if self.get(target) is not None or key in history.header.initial.get(resource.plural, {}):
             return True
-        return any(isinstance(one, Write) and one.resource == resource.plural and one.key == key for one in history.entries)
+        return any(
+            isinstance(one, Write) and one.resource == resource.plural and one.key == key for one in history.entries
+        )
 
     def _near(self, target: str) -> str:
         kind = target.partition("/")[0]

@@ -49,7 +49,9 @@ def measure(run: Run, rates: Mapping[str, float]) -> Figures:
                 lost[data["service"]] = lost.get(data["service"], 0.0) + sum(data["lost"].values()) * rate * length
     members.finish(last)
     return Figures(
-        {k: round(v, 1) for k, v in members.outage.items()}, {k: round(v, 1) for k, v in lost.items() if v >= 0.05}, dict(members.back)
+        {k: round(v, 1) for k, v in members.outage.items()},
+        {k: round(v, 1) for k, v in lost.items() if v >= 0.05},
+        dict(members.back),
     )
 
 

@@ -80,7 +80,9 @@ def check_now(step: Step, system: System, store: Store) -> None:
 
 def _objects(where: str, found: Any) -> None:
     if not isinstance(found, list):
-        raise InvalidScenario(f"{where} must be a list of Kubernetes objects", hint="run `kchaos run` again to write it anew")
+        raise InvalidScenario(
+            f"{where} must be a list of Kubernetes objects", hint="run `kchaos run` again to write it anew"
+        )
     for index, obj in enumerate(found):
         at = f"{where}[{index}]"
         is_object = isinstance(obj, dict) and isinstance(obj.get("metadata"), dict)
@@ -132,7 +134,8 @@ def _applied(where: str, step: Step) -> Obj:
     target = step.args["target"]
     if not obj["metadata"].get("name") or as_target(obj) != target:
         raise InvalidScenario(
-            f"{where}: args.target is {target}, but args.object is another", hint="write the object's Kind/namespace/name"
+            f"{where}: args.target is {target}, but args.object is another",
+            hint="write the object's Kind/namespace/name",
         )
     return obj
 
@@ -154,9 +157,15 @@ def scope_of(system: System) -> Scope:
         "workload": [
             name
             for obj in [*system.objects, *system.context]
-            for name in ([object_id(obj, "default"), job_of(object_id(obj, "default"))] if obj["kind"] == "CronJob" else [object_id(obj, "default")])
+            for name in (
+                [object_id(obj, "default"), job_of(object_id(obj, "default"))]
+                if obj["kind"] == "CronJob"
+                else [object_id(obj, "default")]
+            )
         ],
-        "generated": [object_id(obj, "default") for obj in [*system.objects, *system.context] if obj["metadata"].get("generateName")],
+        "generated": [
+            object_id(obj, "default")
+            for obj in [*system.objects, *system.context]
+            if obj["metadata"].get("generateName")
+        ],
     }
-
-

@@ -87,7 +87,12 @@ class Session:
     """
 
     def __init__(
-        self, system: System, booted: Boot, scenario: Scenario, properties: Sequence[Property] | None = None, look: Look | None = None
+        self,
+        system: System,
+        booted: Boot,
+        scenario: Scenario,
+        properties: Sequence[Property] | None = None,
+        look: Look | None = None,
     ) -> None:
         noise: Noise = msgspec.convert(scenario.noise, Noise)
         self._scenario = scenario
@@ -96,19 +101,30 @@ class Session:
         self._look = look
         self._looked = -1
         self.cluster = Cluster(
-            system.topology, seed=scenario.seed, noise=noise, constants=system.constants, assumptions=system.assumptions, image=booted.image,
-            webhooks=system.webhooks, jobs=runs(list(system.objects)),
-        )  # fmt: skip
+            system.topology,
+            seed=scenario.seed,
+            noise=noise,
+            constants=system.constants,
+            assumptions=system.assumptions,
+            image=booted.image,
+            webhooks=system.webhooks,
+            jobs=runs(list(system.objects)),
+        )
         self._loop = self.cluster.world.loop
         self._began_s = self._loop.time()
         self._facts: dict[str, Any] = {
-            "epoch_s": EPOCH_S, "ready_before": booted.ready_before, "noise": scenario.noise.get("type", "quiet") != "quiet",
-        }  # fmt: skip
+            "epoch_s": EPOCH_S,
+            "ready_before": booted.ready_before,
+            "noise": scenario.noise.get("type", "quiet") != "quiet",
+        }
         self._monitors = self._judged_by([*CATALOG.values(), *system.properties] if properties is None else properties)
         self._nemesis: Nemesis[Cluster] = Nemesis(
-            self.cluster, catalog(), scenario.steps, lambda delay, callback: self._loop.schedule(self._loop.time() + delay, callback, (), None),
+            self.cluster,
+            catalog(),
+            scenario.steps,
+            lambda delay, callback: self._loop.schedule(self._loop.time() + delay, callback, (), None),
             self.cluster.recorder.mark,
-        )  # fmt: skip
+        )
         self._listens = False
         self._followed = False
         self.t = 0.0
@@ -147,7 +163,9 @@ class Session:
         if self._followed:
             return self._scenario
         least = max(self._scenario.budget.chaos_at_least_s, self.t)
-        budget = msgspec.structs.replace(self._scenario.budget, chaos_at_least_s=least, chaos_s=max(self._scenario.budget.chaos_s, least))
+        budget = msgspec.structs.replace(
+            self._scenario.budget, chaos_at_least_s=least, chaos_s=max(self._scenario.budget.chaos_s, least)
+        )
         return msgspec.structs.replace(self._scenario, steps=self._nemesis.steps, budget=budget)
 
     # -- driving -------------------------------------------------------------------------------------------------------
@@ -177,7 +195,9 @@ class Session:
         """
         if isinstance(step.when, Nth):
             if self.t > 0:
-                raise HarnessError("a step that waits for an event must be armed when chaos begins: events are counted from then on")
+                raise HarnessError(
+                    "a step that waits for an event must be armed when chaos begins: events are counted from then on"
+                )
             index = self._nemesis.add(step)
             self._listen()
             return index
@@ -228,7 +248,9 @@ class Session:
         cluster.traffic_changed()
         cluster.recorder.mark("phase", name="settle")
         cluster.run_until_quiet(scenario.budget.settle_s, QUIET_S)
-        if not self._recovered():  # a back-off may still run out: containers and images are tried again within five minutes
+        if (
+            not self._recovered()
+        ):  # a back-off may still run out: containers and images are tried again within five minutes
             cluster.last_change_s = self._loop.time()  # of healing, which a kubelet that waits does not notice
             cluster.run_until_quiet(scenario.budget.settle_s, BACKOFF_S)
         cluster.traffic.finish()
@@ -240,21 +262,34 @@ class Session:
         cluster.recorder.mark("phase", name="final")
         self._ask(True)
         violations = self._monitors.finish(self._loop.time())
-        cluster.recorder.describe({**msgspec.to_builtins(scenario), "topology": {}, "inputs": {"digest": self._system.digest}})
+        cluster.recorder.describe(
+            {**msgspec.to_builtins(scenario), "topology": {}, "inputs": {"digest": self._system.digest}}
+        )
         made = cluster.world.picker.made() if cluster.world.picker is not None else Deviations()
         finished = cluster.recorder.finish()
         found = attributed(one_cause(violations), finished)
-        return Outcome(scenario, finished, found, steps, self._loop.time() - self._began_s, self._monitors.exercised(), made)
+        return Outcome(
+            scenario, finished, found, steps, self._loop.time() - self._began_s, self._monitors.exercised(), made
+        )
 
     def _recovered(self) -> bool:
         """Tell whether every workload that nobody has resized has as many ready pods as before, and every Job that was made has ended."""
         store = self.cluster.control.store
-        made = [store.get("jobs", job_of(target).partition("/")[2]) for target in self.cluster.jobs if target not in self._booted.workloads]
+        made = [
+            store.get("jobs", job_of(target).partition("/")[2])
+            for target in self.cluster.jobs
+            if target not in self._booted.workloads
+        ]
         counts = ready_counts(store)
-        if any(job is not None and not (is_true(job, "Complete") or is_true(job, "Failed") or counts.get(_id(job))) for job in made):
+        if any(
+            job is not None and not (is_true(job, "Complete") or is_true(job, "Failed") or counts.get(_id(job)))
+            for job in made
+        ):
             return False
         resized = self._targets(*faults_with(Trait.RESIZES))
-        return all(counts.get(owner, 0) >= count for owner, count in self._booted.ready_before.items() if owner not in resized)
+        return all(
+            counts.get(owner, 0) >= count for owner, count in self._booted.ready_before.items() if owner not in resized
+        )
 
     def _targets(self, *names: str) -> tuple[str, ...]:
         """Return what steps of some names were done to."""
@@ -293,16 +328,30 @@ class Session:
 
         def on_request(request: Request) -> None:
             if nemesis.listens:
-                nemesis.observe({
-                    "on": "request", "verb": request.verb, "resource": request.resource, "subresource": request.subresource,
-                    "name": request.name, "namespace": request.namespace, "actor": request.identity.actor,
-                })  # fmt: skip
+                nemesis.observe(
+                    {
+                        "on": "request",
+                        "verb": request.verb,
+                        "resource": request.resource,
+                        "subresource": request.subresource,
+                        "name": request.name,
+                        "namespace": request.namespace,
+                        "actor": request.identity.actor,
+                    }
+                )
 
         def on_commit(event: Event) -> None:
             if nemesis.listens:
                 told = {"phase": phase(event.obj)} if event.resource == "pods" else {}
                 nemesis.observe(
-                    {"on": "commit", "type": event.type, "resource": event.resource, "key": event.key, "actor": event.actor, **told}
+                    {
+                        "on": "commit",
+                        "type": event.type,
+                        "resource": event.resource,
+                        "key": event.key,
+                        "actor": event.actor,
+                        **told,
+                    }
                 )
 
         self.cluster.control.hooks.on_request.append(on_request)
@@ -310,7 +359,11 @@ class Session:
 
 
 def run(
-    system: System, booted: Boot, scenario: Scenario, properties: Sequence[Property] | None = None, look: Look | None = None
+    system: System,
+    booted: Boot,
+    scenario: Scenario,
+    properties: Sequence[Property] | None = None,
+    look: Look | None = None,
 ) -> Outcome:
     """Run one scenario from the booted image and judge it."""
     session = Session(system, booted, scenario, properties, look)

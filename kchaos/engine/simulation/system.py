@@ -24,7 +24,11 @@ PROPERTIES = "properties"
 
 
 def inputs_of(
-    objects: Sequence[Obj], context: Sequence[Obj], settings: Settings, kubernetes: str, declared: Sequence[Declared] | None = None
+    objects: Sequence[Obj],
+    context: Sequence[Obj],
+    settings: Settings,
+    kubernetes: str,
+    declared: Sequence[Declared] | None = None,
 ) -> dict[str, Any]:
     """Return the inputs of a scenario. ``declared``: the properties of users, else those of the settings."""
     own = settings.declared() if declared is None else declared
@@ -58,7 +62,9 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
             if isinstance(error, KeyError)
             else str(error)
         )
-        raise InvalidScenario(f"the scenario's inputs can't be used: {why}", hint="run `kchaos run` again to write it anew") from error
+        raise InvalidScenario(
+            f"the scenario's inputs can't be used: {why}", hint="run `kchaos run` again to write it anew"
+        ) from error
     starts = {"*": base.start_s, **{key: own.start_s for key, own in table.items()}}
     expected = {**settings.expectations(), **_requests(objects, table, base), "start_s": starts}
     assumed = AssumptionTable(table, base)
@@ -66,7 +72,9 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
     run_by = {key: value for key, value in plain.items() if key != PROPERTIES}  # a run does not depend on who judges it
     stamp = digest([run_by, msgspec.to_builtins(machines)])
     own = [property_of(one) for one in declared]
-    return System(objects, machines, constants(plain["kubernetes"]), assumed, expected, context, stamp, plain, answers, own)
+    return System(
+        objects, machines, constants(plain["kubernetes"]), assumed, expected, context, stamp, plain, answers, own
+    )
 
 
 def _requests(objects: Sequence[Obj], table: Mapping[str, Assumptions], base: Assumptions) -> dict[str, Any]:
@@ -90,7 +98,10 @@ def _requests(objects: Sequence[Obj], table: Mapping[str, Assumptions], base: As
         space = meta.get("namespace", "default")
         key = f"{space}/{meta.get('name', '')}"
         selector = get(one, "spec", "selector", default={})
-        found = next((own for where, labels, own in reversed(told) if where == space and selector.items() <= labels.items()), base)
+        found = next(
+            (own for where, labels, own in reversed(told) if where == space and selector.items() <= labels.items()),
+            base,
+        )
         found = table.get(key, found)
         rates[key] = found.requests_per_s
         if found.keeps_connections:
@@ -104,6 +115,7 @@ def of_scenario(scenario: Scenario) -> System:
     """Return the system that a saved scenario describes."""
     if scenario.system != "kubernetes":
         raise InvalidScenario(
-            f"a scenario for {scenario.system!r}, which this kchaos does not know", hint="this kchaos runs system: kubernetes"
+            f"a scenario for {scenario.system!r}, which this kchaos does not know",
+            hint="this kchaos runs system: kubernetes",
         )
     return build(scenario.topology, scenario.inputs)

@@ -16,13 +16,21 @@ from kchaos.models.security.webhooks import place_of
 from kchaos.nemesis.fault import Catalog, Needs
 
 FIXED = {
-    "component": COMPONENTS, "cluster": ("cluster",), "resource": ("pods", "replicasets", "endpointslices"),
+    "component": COMPONENTS,
+    "cluster": ("cluster",),
+    "resource": ("pods", "replicasets", "endpointslices"),
     "actor": (
-        "deployment-controller", "replicaset-controller", "statefulset-controller", "endpointslice-controller",
-        "kube-scheduler", "kubelet",
+        "deployment-controller",
+        "replicaset-controller",
+        "statefulset-controller",
+        "endpointslice-controller",
+        "kube-scheduler",
+        "kubelet",
     ),
-}  # fmt: skip
+}
 """Targets of a sort that does not hang on the application: components, kinds whose watches go wrong, who asks."""
+
+
 def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster]) -> Iterator[str]:
     """Yield the targets on which the named fault is worth trying."""
     kind = kinds.get(name)
@@ -35,7 +43,9 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
         return  # the loss of the only zone is the loss of the cluster
     elif kind.target == "zone":
         yield from dict.fromkeys(
-            node.zone for node in sorted(system.topology.nodes, key=lambda n: n.zone) if node.zone and node.name in nodes
+            node.zone
+            for node in sorted(system.topology.nodes, key=lambda n: n.zone)
+            if node.zone and node.name in nodes
         )
     elif kind.klass == "corruption":
         store = Store.from_image(booted.image.store)
@@ -54,11 +64,14 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
         yield from FIXED[kind.target]
     else:
         raise InvalidScenario(f"{name} has targets of a sort that the sweep does not know: {kind.target}")
+
+
 def webhook_places(objects: Iterable[Obj]) -> list[str]:
     """Return the services (or URLs) behind the admission webhooks among some objects."""
     kinds = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
     hooks = (hook for obj in objects if obj["kind"] in kinds for hook in obj.get("webhooks") or ())
     return list(dict.fromkeys(place_of(hook) for hook in hooks))
+
 
 def _fits(needs: Needs, workload: str, booted: Boot) -> bool:
     kind, facts = workload.partition("/")[0], booted.workloads[workload]

@@ -108,7 +108,9 @@ class Subject(NamedTuple):
             for claim in self.claims:
                 if at_end or not claim.at_end_only:
                     try:
-                        yield from [(claim.property, found) for found in claim.judge(machine, cluster.world.loop.time())]
+                        yield from [
+                            (claim.property, found) for found in claim.judge(machine, cluster.world.loop.time())
+                        ]
                     except InvalidScenario:
                         raise
                     except Exception as error:
@@ -157,27 +159,46 @@ def _made(machine: type[ClusterMachine]) -> Subject:
     if not machine.manifests:
         raise InvalidScenario("no manifests", location=where, hint='write manifests = ("shop/*.yaml",), or YAML text')
     settings = load_settings(folder / machine.config) if machine.config else Settings()
-    prepared = prepare(Question(
-        texts=texts_of(machine.manifests, folder, f"{name}.manifests"), context=texts_of(machine.context, folder, f"{name}.context"),
-        machines=_machines(machine, folder), settings=settings, seed=machine.seed or 0, kubernetes=settings.kubernetes or DEFAULT,
-    ))  # fmt: skip
+    prepared = prepare(
+        Question(
+            texts=texts_of(machine.manifests, folder, f"{name}.manifests"),
+            context=texts_of(machine.context, folder, f"{name}.context"),
+            machines=_machines(machine, folder),
+            settings=settings,
+            seed=machine.seed or 0,
+            kubernetes=settings.kubernetes or DEFAULT,
+        )
+    )
     for note in prepared.loaded.notes:
         if note.level == "error":
             raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
     for refusal in prepared.booted.refused:
         meta = refusal.obj["metadata"]
-        raise InvalidScenario(f"the API server refuses {refusal.obj['kind']} {meta.get('name', '')}: {refusal.message}", location=where)
+        raise InvalidScenario(
+            f"the API server refuses {refusal.obj['kind']} {meta.get('name', '')}: {refusal.message}", location=where
+        )
     names = _names(machine.faults)
     system, booted = prepared.system, prepared.booted
-    single = sweep(system, booted, [one for one in names if catalog().get(one).klass != KLASS and one not in OWN_RULES]).level1
+    single = sweep(
+        system, booted, [one for one in names if catalog().get(one).klass != KLASS and one not in OWN_RULES]
+    ).level1
     kinds = {workload: workload.partition("/")[0] for workload in booted.workloads}
     return Subject(
-        name=name, folder=folder, system=system, booted=booted,
-        scenario=Scenario(seed=machine.seed or 0, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)),
-        faults=tuple(names), menu=tuple(steps[0] for steps in single if steps),
-        scaled=tuple(one for one, kind in kinds.items() if kind in SCALED), objects=tuple(system.objects),
-        claims=tuple(_claims(machine)), accepts=settings.accept, fail_on=_severity(machine.fail_on),
-    )  # fmt: skip
+        name=name,
+        folder=folder,
+        system=system,
+        booted=booted,
+        scenario=Scenario(
+            seed=machine.seed or 0, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
+        ),
+        faults=tuple(names),
+        menu=tuple(steps[0] for steps in single if steps),
+        scaled=tuple(one for one, kind in kinds.items() if kind in SCALED),
+        objects=tuple(system.objects),
+        claims=tuple(_claims(machine)),
+        accepts=settings.accept,
+        fail_on=_severity(machine.fail_on),
+    )
 
 
 def texts_of(manifests: Sequence[str] | str, folder: Path, name: str) -> list[Text]:
@@ -221,7 +242,12 @@ def _claims(machine: type[ClusterMachine]) -> Iterable[Claim]:
         if when:
             told = (inspect.getdoc(function) or name.replace("_", " ")).partition("\n")[0]
             prop = Property(
-                id=name, name=name.replace("_", "-"), claim=told, source=f"{machine.__name__}.{name}", guarantee=Guarantee.ALWAYS,
-                liveness=when == "eventually", monitor=BaseMonitor,
-            )  # fmt: skip
+                id=name,
+                name=name.replace("_", "-"),
+                claim=told,
+                source=f"{machine.__name__}.{name}",
+                guarantee=Guarantee.ALWAYS,
+                liveness=when == "eventually",
+                monitor=BaseMonitor,
+            )
             yield Claim(function, prop, when == "eventually")

@@ -16,6 +16,8 @@ class Broken(AssertionError):
         self.violation = violation
         self.scenario = scenario
         super().__init__(f"{prop.id} {violation.object}: {violation.summary}")
+
+
 @lru_cache(maxsize=256)
 def type_for(ident: str) -> type[Broken]:
     """Return an exception type of its own for each property: Hypothesis tells failures apart by type and place."""

@@ -14,7 +14,16 @@ from functools import lru_cache
 from typing import Any, ClassVar
 
 from hypothesis import strategies as st
-from hypothesis.stateful import Bundle, MultipleResults, RuleBasedStateMachine, consumes, initialize, multiple, precondition, rule
+from hypothesis.stateful import (
+    Bundle,
+    MultipleResults,
+    RuleBasedStateMachine,
+    consumes,
+    initialize,
+    multiple,
+    precondition,
+    rule,
+)
 from hypothesis.stateful import invariant as after_each_rule
 
 from kchaos.check.property import Property, Violation
@@ -46,10 +55,6 @@ DONE_AT_ONCE = faults_with(Trait.AT_ONCE, without=Trait.RESIZES_UNTIL_HEALED)
 """What leaves nothing to undo."""
 
 
-
-
-
-
 class _TestCase:
     """``Shop.TestCase``: a unittest.TestCase that explores Shop; pytest collects it under the name it is given."""
 
@@ -64,12 +69,18 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
         try:
             explore(machine, self.settings, self.kchaos_wish)
         except InvalidScenario as error:
-            raise error.with_traceback(None) from None  # the author's mistake, not ours: nobody has to see where it was noticed
+            raise error.with_traceback(
+                None
+            ) from None  # the author's mistake, not ours: nobody has to see where it was noticed
 
     space = {
-        "settings": None, "kchaos_machine": machine, "kchaos_wish": None, "runTest": run_test, "__doc__": machine.__doc__,
+        "settings": None,
+        "kchaos_machine": machine,
+        "kchaos_wish": None,
+        "runTest": run_test,
+        "__doc__": machine.__doc__,
         "__module__": machine.__module__,
-    }  # fmt: skip
+    }
     return type(f"{machine.__name__}.TestCase", (unittest.TestCase,), space)
 
 
@@ -247,7 +258,10 @@ class ClusterMachine(RuleBasedStateMachine):
         self.undo(step)
 
     @precondition(lambda self: "scale" in self._subject.faults and self._subject.scaled)
-    @rule(workload=st.runner().flatmap(lambda self: st.sampled_from(self._subject.scaled)), replicas=st.sampled_from(REPLICAS))
+    @rule(
+        workload=st.runner().flatmap(lambda self: st.sampled_from(self._subject.scaled)),
+        replicas=st.sampled_from(REPLICAS),
+    )
     def scale(self, workload: str, replicas: int) -> None:
         """Give a workload another number of replicas, for good."""
         self.do("scale", workload, replicas=replicas)
@@ -306,5 +320,3 @@ def _objects(obj: Obj | str) -> list[Obj]:
         if note.level == "error":
             raise InvalidScenario(note.message, hint=note.hint)
     return [one.obj for one in loaded.manifests]
-
-

@@ -37,9 +37,14 @@ class Replayed(NamedTuple):
 
 
 def replay(
-    scenario: Path | str, *, manifests: Sequence[Path | str] = (), machine: Path | str = "", config: Path | str = "", fail_on: str = "error",
+    scenario: Path | str,
+    *,
+    manifests: Sequence[Path | str] = (),
+    machine: Path | str = "",
+    config: Path | str = "",
+    fail_on: str = "error",
     namespace: str = "default",
-) -> Replayed:  # fmt: skip
+) -> Replayed:
     """Run a saved scenario, on the application as it is now if that is named.
 
     ``manifests``: paths and globs of its objects; ``machine``: instead ``path/test_shop.py::Shop``, whose manifests, claims and settings
@@ -51,7 +56,9 @@ def replay(
     least, look = Severity(fail_on), None
     if machine:
         subject, look = _machine(str(machine))
-        found = msgspec.structs.replace(load_scenario(path), topology=subject.scenario.topology, inputs=subject.scenario.inputs)
+        found = msgspec.structs.replace(
+            load_scenario(path), topology=subject.scenario.topology, inputs=subject.scenario.inputs
+        )
         system, booted, accepts, least = checked(found), subject.booted, subject.accepts, subject.fail_on
     else:
         found = load_scenario(path)
@@ -74,7 +81,9 @@ def replay(
     return Replayed(words, tuple(story(outcome.run, bad[0][1].object if bad else "")), outcome.run.digest)
 
 
-def _with(scenario: Scenario, manifests: Sequence[str], settings: Settings, configured: bool, namespace: str) -> Scenario:
+def _with(
+    scenario: Scenario, manifests: Sequence[str], settings: Settings, configured: bool, namespace: str
+) -> Scenario:
     """Return a scenario with objects, and assumptions if there are any, as they are in files now."""
     inputs = dict(scenario.inputs)
     if manifests:

@@ -19,9 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import hypothesis
 import msgspec
 from hypothesis.errors import FlakyStrategyDefinition
-from hypothesis.stateful import (
-    run_state_machine_as_test,
-)
+from hypothesis.stateful import run_state_machine_as_test
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.campaign.examples import call_of
@@ -119,7 +117,9 @@ def search_with(make: Callable[[], ClusterMachine], settings: hypothesis.setting
     run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do
 
 
-def explore(machine: type[ClusterMachine], settings: hypothesis.settings | None = None, wish: Wish | None = None) -> None:
+def explore(
+    machine: type[ClusterMachine], settings: hypothesis.settings | None = None, wish: Wish | None = None
+) -> None:
     """Run a machine's saved failures again, then search. Raises Failed with the whole story; InvalidScenario for the author's mistakes.
 
     Ctrl-C and SIGTERM end the search: what it had found is saved and told by Stopped.
@@ -181,7 +181,9 @@ def _again(machine: type[ClusterMachine], subject: Subject, paths: Sequence[Path
         scenario = msgspec.structs.replace(saved, topology=subject.scenario.topology, inputs=subject.scenario.inputs)
         try:
             check_steps(scenario.steps, subject.system)
-            outcome = run(subject.system, subject.booted, scenario, look=subject.look(machine.__new__(machine), whole=False))
+            outcome = run(
+                subject.system, subject.booted, scenario, look=subject.look(machine.__new__(machine), whole=False)
+            )
         except InvalidScenario as error:
             hint = "delete the file if the application has no such thing any more"
             raise InvalidScenario(error.message, location=Location(str(path)), hint=hint) from error
@@ -192,11 +194,15 @@ def _again(machine: type[ClusterMachine], subject: Subject, paths: Sequence[Path
         found = _worst(subject, outcome)
         if found is not None:
             same = path.name == _file_of(*found)
-            text = [f"{subject.name} {'is still broken' if same else 'breaks another way than before'}: {_title(*found)}"]
+            text = [
+                f"{subject.name} {'is still broken' if same else 'breaks another way than before'}: {_title(*found)}"
+            ]
             if saved.topology != subject.scenario.topology:
                 text.append("on other machines than it was found on")
             text += _told(outcome, found[1])
-            raise Failed("\n".join([*text, "", f"found before and saved: {path}", _command(machine, subject, found[0], path)])) from None
+            raise Failed(
+                "\n".join([*text, "", f"found before and saved: {path}", _command(machine, subject, found[0], path)])
+            ) from None
 
 
 def _worst(subject: Subject, outcome: Outcome) -> tuple[Property, Violation] | None:
@@ -209,7 +215,9 @@ def _failure(machine: type[ClusterMachine], subject: Subject, search: _Search, b
     head = f"{subject.name} found after {search.examples} example{'s' if search.examples > 1 else ''}: "
     wanted = Wanted.of(best.property, best.violation)
     own = any(claim.property.id == best.property.id for claim in subject.claims)
-    scenario = msgspec.structs.replace(best.scenario, name=f"{_who(subject.name)}: {_title(best.property, best.violation)}"[:300])
+    scenario = msgspec.structs.replace(
+        best.scenario, name=f"{_who(subject.name)}: {_title(best.property, best.violation)}"[:300]
+    )
     look = subject.look(machine.__new__(machine))
     confirm = partial(run, subject.system, subject.booted, look=look)
     try:
@@ -221,10 +229,14 @@ def _failure(machine: type[ClusterMachine], subject: Subject, search: _Search, b
     if not shown and own:
         return _unsaid(head, best, "the same steps alone do not break it: it needs what the rules keep")
     if not shown:
-        raise HarnessError(f"{_title(best.property, best.violation)}, but the scenario of that run does not show it: please report this")
+        raise HarnessError(
+            f"{_title(best.property, best.violation)}, but the scenario of that run does not show it: please report this"
+        )
     systems = Systems()
     systems.add(scenario, subject.system, subject.booted)
-    found = shrink_scenario(scenario, wanted, systems, tries=0 if search.stopped else machine.shrinks, whole=False, look=look)
+    found = shrink_scenario(
+        scenario, wanted, systems, tries=0 if search.stopped else machine.shrinks, whole=False, look=look
+    )
     smallest, search.stopped = found.scenario, search.stopped or found.stopped is not None
     outcome = confirm(smallest)
     prop, violation = next((p, v) for p, v in outcome.violations if wanted.best([(p, v)]) is not None)
@@ -247,11 +259,18 @@ def _case(
     manifests = [machine.manifests] if isinstance(machine.manifests, str) else machine.manifests
     written = () if any("\n" in one for one in manifests) else tuple(str(subject.folder / one) for one in manifests)
     case = Saved(
-        who=_who(subject.name), scenario=scenario, prop=prop.name, claim=prop.claim, summary=violation.summary, scenario_file=name,
+        who=_who(subject.name),
+        scenario=scenario,
+        prop=prop.name,
+        claim=prop.claim,
+        summary=violation.summary,
+        scenario_file=name,
         test_file="" if own and not importable else test_name_of(key_of(machine), name.removesuffix(SUFFIX)),
-        manifests=written, config=subject.folder / machine.config if machine.config else None, fail_on=subject.fail_on,
+        manifests=written,
+        config=subject.folder / machine.config if machine.config else None,
+        fail_on=subject.fail_on,
         judge=(Path(file), machine.__qualname__) if own and importable and file is not None else None,
-    )  # fmt: skip
+    )
     said = f"no pytest file: class {machine.__qualname__} is not at the top of a file, so that file can't import it"
     return case, [said] if not case.test_file else []
 
@@ -282,7 +301,11 @@ def _title(prop: Property, violation: Violation) -> str:
 def _steps(scenario: Scenario, before: int) -> list[str]:
     count = len(scenario.steps)
     smaller = f" (of {before})" if before > count else ""
-    return ["", f"after {count} step{'s' if count != 1 else ''}{smaller}:", *(f"  {call_of(step)}" for step in scenario.steps)]
+    return [
+        "",
+        f"after {count} step{'s' if count != 1 else ''}{smaller}:",
+        *(f"  {call_of(step)}" for step in scenario.steps),
+    ]
 
 
 def _told(outcome: Outcome, violation: Violation) -> list[str]:
@@ -309,14 +332,22 @@ def _files(machine: type[ClusterMachine], subject: Subject) -> str:
 
     topology = machine.topology
     nodes, zones = topology if isinstance(topology, tuple) else (None, None)
-    return again(found(machine.manifests), {
-        "nodes": nodes, "zones": zones, "topology": found(topology)[0] if isinstance(topology, str) else None, "beside": found(machine.context),
-        "config": found(machine.config)[0] if machine.config else None,
-    })  # fmt: skip
+    return again(
+        found(machine.manifests),
+        {
+            "nodes": nodes,
+            "zones": zones,
+            "topology": found(topology)[0] if isinstance(topology, str) else None,
+            "beside": found(machine.context),
+            "config": found(machine.config)[0] if machine.config else None,
+        },
+    )
 
 
 def _words(scenario: Path) -> str:
     return re.sub(r"\W+", "_", scenario.name.removesuffix(SUFFIX))
+
+
 def profile(machine: type[ClusterMachine], base: hypothesis.settings | None) -> hypothesis.settings:
     """Return the Hypothesis settings of a run: our own, whatever profile is loaded.
 
@@ -324,9 +355,13 @@ def profile(machine: type[ClusterMachine], base: hypothesis.settings | None) -> 
     ``base``: what its author set as ``TestShop.settings``; number of examples and steps, phases and verbosity are taken from it.
     """
     own: dict[str, Any] = {
-        "derandomize": False, "database": None, "deadline": None, "print_blob": False, "report_multiple_bugs": False,
+        "derandomize": False,
+        "database": None,
+        "deadline": None,
+        "print_blob": False,
+        "report_multiple_bugs": False,
         "suppress_health_check": list(hypothesis.HealthCheck),
-    }  # fmt: skip
+    }
     if base is not None:
         return hypothesis.settings(base, **own)
     phases = (hypothesis.Phase.generate, hypothesis.Phase.shrink)

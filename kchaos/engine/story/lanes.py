@@ -97,8 +97,9 @@ class Lanes:
         for bar in found[:BARS]:
             parts = [
                 Part(round(max(start, p.start), 3), round(min(end, p.end), 3), p.state)
-                for p in bar.parts if p.start < end and p.end > start
-            ]  # fmt: skip
+                for p in bar.parts
+                if p.start < end and p.end > start
+            ]
             if len(parts) > PARTS:
                 parts = [*parts[: PARTS - 1], Part(parts[PARTS - 1].start, parts[-1].end, "changing")]
                 self.left_out.append(f"what {bar.pod} went through after its first {PARTS - 1} changes")

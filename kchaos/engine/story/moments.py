@@ -130,7 +130,11 @@ class _Reader:
         data, step = mark.data, int(mark.data["step"])
         if data["action"] == "injected":
             target = str(data["args"].get("target", ""))
-            hit = tuple(name for name in self._view.table("nodes") if name == target or ((zone := self._zone(name)) and zone == target))
+            hit = tuple(
+                name
+                for name in self._view.table("nodes")
+                if name == target or ((zone := self._zone(name)) and zone == target)
+            )
             known = self._faults.get(step, (data["name"], ()))
             self._faults[step] = (known[0], (*known[1], *hit))
             self.met.update(dict.fromkeys(hit))
@@ -191,7 +195,9 @@ class _Reader:
             yield Change(what=f"{_several(kind, names)}{f', {label}' if label else ''}", before=before, after=after)
 
 
-def _named_facts(resource: str, obj: Obj, old: Obj | None, new: Obj | None) -> tuple[str, str, Facts | None, Facts | None]:
+def _named_facts(
+    resource: str, obj: Obj, old: Obj | None, new: Obj | None
+) -> tuple[str, str, Facts | None, Facts | None]:
     """Return kind and name of what a person calls it, and what is to be known of it before and now (None: it is not there)."""
     if resource != "endpointslices":
         past, now = (facts(resource, one) if one is not None else None for one in (old, new))
@@ -205,7 +211,11 @@ def _differing(past: Facts | None, now: Facts | None) -> Iterator[tuple[str, str
     """Yield (label, before, after) of what differs; of an object that is new or gone its state alone."""
     if past is None or now is None:
         if (past is None) != (now is None):
-            yield "", "" if past is None else past.get("", THERE)[:LETTERS], "" if now is None else now.get("", THERE)[:LETTERS]
+            yield (
+                "",
+                "" if past is None else past.get("", THERE)[:LETTERS],
+                "" if now is None else now.get("", THERE)[:LETTERS],
+            )
         return
     for label, after in now.items():
         before = past.get(label, "")
@@ -238,6 +248,11 @@ def _moments(shots: Sequence[_Snapshot], reader: _Reader) -> Iterator[Moment]:
         if UNPLACED in shot.nodes and shot.nodes[UNPLACED].pods:
             places.append(shot.nodes[UNPLACED])
         yield Moment(
-            t=round(shot.group.t, 3), first=shot.group.first, last=shot.group.last, changes=tuple(shot.changes[:CHANGES]),
-            more=max(0, len(shot.changes) - CHANGES), places=tuple(places), elsewhere=len(names) - len(kept),
-        )  # fmt: skip
+            t=round(shot.group.t, 3),
+            first=shot.group.first,
+            last=shot.group.last,
+            changes=tuple(shot.changes[:CHANGES]),
+            more=max(0, len(shot.changes) - CHANGES),
+            places=tuple(places),
+            elsewhere=len(names) - len(kept),
+        )

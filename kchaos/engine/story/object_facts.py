@@ -16,9 +16,24 @@ Facts = Mapping[str, str]
 OPAQUE = ("template", "data")
 """Facts of which only a change is told."""
 TOLD = (
-    "nodes", "services", "deployments", "statefulsets", "daemonsets", "replicationcontrollers", "jobs", "pods", "replicasets",
-    "poddisruptionbudgets", "persistentvolumeclaims", "volumeattachments", "cronjobs", "configmaps", "secrets", "networkpolicies", "namespaces",
-)  # fmt: skip
+    "nodes",
+    "services",
+    "deployments",
+    "statefulsets",
+    "daemonsets",
+    "replicationcontrollers",
+    "jobs",
+    "pods",
+    "replicasets",
+    "poddisruptionbudgets",
+    "persistentvolumeclaims",
+    "volumeattachments",
+    "cronjobs",
+    "configmaps",
+    "secrets",
+    "networkpolicies",
+    "namespaces",
+)
 """Resources that are told of, the most telling first."""
 
 
@@ -34,7 +49,10 @@ def pod_status(pod: Obj) -> str:
         return "Terminating"
     if get(pod, "status", "reason"):
         return str(pod["status"]["reason"])
-    for one in (*get(pod, "status", "initContainerStatuses", default=()), *get(pod, "status", "containerStatuses", default=())):
+    for one in (
+        *get(pod, "status", "initContainerStatuses", default=()),
+        *get(pod, "status", "containerStatuses", default=()),
+    ):
         state = one.get("state") or {}
         said = (state.get("waiting") or {}).get("reason")
         if said and said not in ("ContainerCreating", "PodInitializing"):
@@ -65,11 +83,13 @@ def _node(node: Obj) -> Facts:
         if not str(one["key"]).startswith("node.kubernetes.io/")
     ]
     return {
-        "": {"True": "Ready", "False": "NotReady"}.get(found["status"], "Unknown") if found is not None else "not reported",
+        "": {"True": "Ready", "False": "NotReady"}.get(found["status"], "Unknown")
+        if found is not None
+        else "not reported",
         "scheduling": "off (cordoned)" if node["spec"].get("unschedulable") else "on",
         "disk": "full (DiskPressure)" if is_true(node, "DiskPressure") else "has room",
         "taints": ", ".join(taints) or "none",
-    }  # fmt: skip
+    }
 
 
 def _replicated(obj: Obj) -> Facts:
@@ -83,7 +103,10 @@ def _replicated(obj: Obj) -> Facts:
 def _daemons(obj: Obj) -> Facts:
     status = obj.get("status") or {}
     wanted = status.get("desiredNumberScheduled") or 0
-    return {"ready": f"{status.get('numberReady') or 0}/{wanted}", "template": digest(get(obj, "spec", "template", default={}))}
+    return {
+        "ready": f"{status.get('numberReady') or 0}/{wanted}",
+        "template": digest(get(obj, "spec", "template", default={})),
+    }
 
 
 def _job(obj: Obj) -> Facts:
@@ -108,7 +131,17 @@ def _data(obj: Obj) -> Facts:
 
 
 _OF: dict[str, Callable[[Obj], Facts]] = {
-    "pods": _pod, "nodes": _node, "deployments": _replicated, "statefulsets": _replicated, "replicasets": _replicated,
-    "replicationcontrollers": _replicated, "daemonsets": _daemons, "jobs": _job, "poddisruptionbudgets": _budget,
-    "persistentvolumeclaims": lambda obj: {"": phase(obj)}, "volumeattachments": _attachment, "configmaps": _data, "secrets": _data,
-}  # fmt: skip
+    "pods": _pod,
+    "nodes": _node,
+    "deployments": _replicated,
+    "statefulsets": _replicated,
+    "replicasets": _replicated,
+    "replicationcontrollers": _replicated,
+    "daemonsets": _daemons,
+    "jobs": _job,
+    "poddisruptionbudgets": _budget,
+    "persistentvolumeclaims": lambda obj: {"": phase(obj)},
+    "volumeattachments": _attachment,
+    "configmaps": _data,
+    "secrets": _data,
+}

@@ -12,11 +12,16 @@ LISTED = 6
 CUT = re.compile(r"^the link from (\S+) to (\S+) is cut$")
 ANSWER = "the answer: "
 REASONS = {
-    "no endpoints": "refused: no endpoint", "dropped": "dropped: no endpoint on that node", "refused": "refused: nothing listens",
-    "timeout": "no answer", "overlay": "lost between nodes", "policy": "forbidden by NetworkPolicies",
-    "no record": "no address: the name was looked up while no pod was ready", "stale record": "sent to an address that is nobody's any more",
+    "no endpoints": "refused: no endpoint",
+    "dropped": "dropped: no endpoint on that node",
+    "refused": "refused: nothing listens",
+    "timeout": "no answer",
+    "overlay": "lost between nodes",
+    "policy": "forbidden by NetworkPolicies",
+    "no record": "no address: the name was looked up while no pod was ready",
+    "stale record": "sent to an address that is nobody's any more",
     "dns": "no address: every try of a look-up reached a dead DNS replica",
-}  # fmt: skip
+}
 Zones = Mapping[str, str]
 """The zone of each node."""
 
@@ -41,8 +46,15 @@ def lost_paths(lost: Iterable[Sequence[str]], zones: Zones) -> Iterator[str]:
         by.setdefault(_general(why, source, target), {}).setdefault(frozenset((source, target)), []).append(why)
     for pairs in by.values():
         for here, there in _sides(list(pairs)):
-            whys = [why for pair, told in pairs.items() if pair & set(here) and pair & set(there) for why in dict.fromkeys(told)]
-            between = f"packets between pods on {nodes_words(here, zones)} and pods on {nodes_words(there, zones)} are lost"
+            whys = [
+                why
+                for pair, told in pairs.items()
+                if pair & set(here) and pair & set(there)
+                for why in dict.fromkeys(told)
+            ]
+            between = (
+                f"packets between pods on {nodes_words(here, zones)} and pods on {nodes_words(there, zones)} are lost"
+            )
             yield f"{between}: {_together(list(dict.fromkeys(whys)), here, there)}"
     if not by:
         yield "packets between pods of all nodes arrive again"
@@ -115,7 +127,9 @@ class Losses:
             if totals[service] >= 0.5:
                 fates.setdefault(self._fate(service, zones), []).append(service)
         for text, services in list(fates.items())[:LISTED]:
-            names = ", ".join(services[:LISTED]) + (f" and {len(services) - LISTED} more" if len(services) > LISTED else "")
+            names = ", ".join(services[:LISTED]) + (
+                f" and {len(services) - LISTED} more" if len(services) > LISTED else ""
+            )
             yield f"Service {names} lost {text}" if len(services) == 1 else f"Services {names} lost, each, {text}"
         if len(fates) > LISTED:
             rest = [one for services in list(fates.values())[LISTED:] for one in services]

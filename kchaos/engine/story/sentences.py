@@ -18,9 +18,14 @@ from kchaos.properties.common import workload_of
 LONGEST = 28
 """Sentences of a story at most; the middle of a longer one is left out."""
 _WHO = {
-    "kubelet": "the kubelet", "scheduler": "the scheduler", "user": "the user", "kube-scheduler": "the scheduler",
-    "node-controller": "the node controller", "garbage-collector": "the garbage collector", "pod-garbage-collector": "the pod garbage collector",
-}  # fmt: skip
+    "kubelet": "the kubelet",
+    "scheduler": "the scheduler",
+    "user": "the user",
+    "kube-scheduler": "the scheduler",
+    "node-controller": "the node controller",
+    "garbage-collector": "the garbage collector",
+    "pod-garbage-collector": "the pod garbage collector",
+}
 
 
 class Sentence(NamedTuple):
@@ -83,8 +88,14 @@ class _Teller:
         self._end_s = run.entries[-1].t if run.entries else 0.0
         kind = about.partition("/")[0]
         self._all = kind in ("", "Node", "Service", "Cluster") or kind not in (
-            "Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job", "Pod",
-        )  # fmt: skip
+            "Deployment",
+            "StatefulSet",
+            "DaemonSet",
+            "ReplicaSet",
+            "ReplicationController",
+            "Job",
+            "Pod",
+        )
         self._kinds = catalog()
         self._serving: dict[str, int] = {}
         self._losses = Losses()
@@ -108,11 +119,17 @@ class _Teller:
         if self._all:
             return True
         owner = workload_of(self._context, pod)
-        return owner == self._about or f"Pod/{pod['metadata'].get('namespace', '')}/{pod['metadata']['name']}" == self._about
+        return (
+            owner == self._about
+            or f"Pod/{pod['metadata'].get('namespace', '')}/{pod['metadata']['name']}" == self._about
+        )
 
     def _zones(self) -> dict[str, str]:
         nodes = self._view.table("nodes").items()
-        return {name: get(node, "metadata", "labels", default={}).get("topology.kubernetes.io/zone", "") for name, node in nodes}
+        return {
+            name: get(node, "metadata", "labels", default={}).get("topology.kubernetes.io/zone", "")
+            for name, node in nodes
+        }
 
     def _scene(self) -> Iterator[Sentence]:
         if self._all:
@@ -127,7 +144,8 @@ class _Teller:
         if places:
             more = f" and {len(places) - 8} more" if len(places) > 8 else ""
             yield Sentence(
-                -1.0, f"{_words(self._about)} has {len(places)} pod{'s' if len(places) > 1 else ''}: {'; '.join(places[:8])}{more}"
+                -1.0,
+                f"{_words(self._about)} has {len(places)} pod{'s' if len(places) > 1 else ''}: {'; '.join(places[:8])}{more}",
             )
 
     # -- marks ---------------------------------------------------------------------------------------------------------
@@ -164,7 +182,10 @@ class _Teller:
             said = f"{data['reason']} {data['kind']} {_GENERATED.sub('-…', data['message'])}"
             if said not in self._refusals and self._concerns(data):
                 self._refusals[said] = None
-                yield Sentence(t, f"{data['by']} reports {data['reason']} for {data['kind']} {data['name']}: {data['message'][:200]}")
+                yield Sentence(
+                    t,
+                    f"{data['by']} reports {data['reason']} for {data['kind']} {data['name']}: {data['message'][:200]}",
+                )
         elif mark.what == "traffic" and t >= 0 and self._traffic(data["service"]):
             self._losses.add(data, self._chaos_s)
         elif mark.what == "corruption":
@@ -189,9 +210,13 @@ class _Teller:
         pod = self._view.get("pods", data["pod"])
         if self._all or (pod is not None and self._mine(pod)):
             how = {
-                "answered": "is answered again", "unanswered": "gets no answer", "forbidden": "is forbidden", "unauthorized": "is not known",
-                "refused": "is refused at admission", "missing": "finds nothing",
-            }[data["state"]]  # fmt: skip
+                "answered": "is answered again",
+                "unanswered": "gets no answer",
+                "forbidden": "is forbidden",
+                "unauthorized": "is not known",
+                "refused": "is refused at admission",
+                "missing": "finds nothing",
+            }[data["state"]]
             yield Sentence(t, f"{asked} {how}:|{data['pod'].partition('/')[2]}", f"call {asked} {how}")
 
     def _traffic(self, service: str) -> bool:
@@ -242,7 +267,12 @@ class _Teller:
             words = {"True": "is Ready again", "Unknown": "has been silent too long: its Ready condition turns Unknown"}
             yield Sentence(t, f"{name} {words.get(new['status'], 'is not Ready')}")
         full, was = (condition(one, "DiskPressure") if one is not None else None for one in (entry.obj, entry.prev))
-        if full is not None and was is not None and full["status"] != was["status"] and "True" in (full["status"], was["status"]):
+        if (
+            full is not None
+            and was is not None
+            and full["status"] != was["status"]
+            and "True" in (full["status"], was["status"])
+        ):
             pressed = (
                 "is under DiskPressure: its kubelet evicts pods and takes no others"
                 if full["status"] == "True"
@@ -259,7 +289,10 @@ class _Teller:
 
     def _pod(self, entry: Write, t: float) -> Iterator[Sentence]:
         pod, old = entry.obj, entry.prev
-        name, who = pod["metadata"]["name"], _WHO.get(entry.actor, f"the {entry.actor}" if "controller" in entry.actor else entry.actor)
+        name, who = (
+            pod["metadata"]["name"],
+            _WHO.get(entry.actor, f"the {entry.actor}" if "controller" in entry.actor else entry.actor),
+        )
         if entry.type == "ADDED":
             yield Sentence(t, f"{who} makes|{name}", f"make {who}")
         elif entry.type == "DELETED":
@@ -277,7 +310,11 @@ class _Teller:
             if was != now:
                 yield Sentence(t, f"{'ready' if now else 'no longer ready'}:|{name}", f"ready {now}")
             found, before = condition(pod, "PodScheduled"), condition(old, "PodScheduled")
-            if found is not None and found["status"] == "False" and (before is None or before.get("message") != found.get("message")):
+            if (
+                found is not None
+                and found["status"] == "False"
+                and (before is None or before.get("message") != found.get("message"))
+            ):
                 yield Sentence(t, f"no node for {name}: {found.get('message', '')}")
             yield from self._waiting(pod, old, name, t)
 
@@ -320,5 +357,7 @@ def _target(data: dict[str, Any]) -> str:
 
 def _set(args: dict[str, Any]) -> str:
     """Return the arguments that a step sets, in brackets."""
-    given = ", ".join(f"{name} {value}" for name, value in args.items() if name != "target" and not isinstance(value, dict))
+    given = ", ".join(
+        f"{name} {value}" for name, value in args.items() if name != "target" and not isinstance(value, dict)
+    )
     return f" ({given})" if given else ""

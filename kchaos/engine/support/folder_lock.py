@@ -21,7 +21,9 @@ def claimed(folder: Path) -> Iterator[None]:
     try:
         handle = _locked(folder)
     except BlockingIOError as error:
-        raise InvalidScenario(f"another run is writing to {folder}", hint="wait until it has ended, or name another folder by --out") from error
+        raise InvalidScenario(
+            f"another run is writing to {folder}", hint="wait until it has ended, or name another folder by --out"
+        ) from error
     except OSError:  # nothing to hold: the run goes on without, as its results will
         handle = None
     try:

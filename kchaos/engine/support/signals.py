@@ -65,7 +65,9 @@ class _Ears:
             sys.__unraisablehook__(unraisable)
         elif not sys.is_finalizing():
             self._since = -math.inf
-            again = threading.Timer(AGAIN_S, _send, [signal.SIGTERM if issubclass(unraisable.exc_type, Terminated) else signal.SIGINT])
+            again = threading.Timer(
+                AGAIN_S, _send, [signal.SIGTERM if issubclass(unraisable.exc_type, Terminated) else signal.SIGINT]
+            )
             again.daemon = True
             again.start()
 
@@ -88,7 +90,9 @@ def listening(heard: list[KeyboardInterrupt] | None = None) -> Iterator[None]:
         return
     ears = _Ears(heard)
     handlers = {signal.SIGINT: ears.interrupted, signal.SIGTERM: ears.terminated}
-    if hasattr(signal, "SIGHUP"):  # the terminal is closed: what was started goes with it (not so under nohup, which ignores it)
+    if hasattr(
+        signal, "SIGHUP"
+    ):  # the terminal is closed: what was started goes with it (not so under nohup, which ignores it)
         handlers[signal.SIGHUP] = ears.terminated
     before = {number: signal.getsignal(number) for number in handlers}
     hook = sys.unraisablehook
@@ -124,7 +128,11 @@ def cancelling(task: asyncio.Task[object]) -> Iterator[list[KeyboardInterrupt]]:
     errors = {signal.SIGINT: KeyboardInterrupt(), signal.SIGTERM: Terminated()}
     if hasattr(signal, "SIGHUP"):
         errors[signal.SIGHUP] = Terminated()
-    before = {number: signal.getsignal(number) for number in errors} if threading.current_thread() is threading.main_thread() else {}
+    before = (
+        {number: signal.getsignal(number) for number in errors}
+        if threading.current_thread() is threading.main_thread()
+        else {}
+    )
     taken = {number: old for number, old in before.items() if old is not signal.SIG_IGN}
     try:
         for number in taken:

@@ -138,7 +138,9 @@ class Workers:
     def _ended(self, pipe: Connection) -> WorkerGone:
         process = self._pipes[pipe]
         process.join(5.0)
-        return WorkerGone(f"a worker process ended by itself (exit code {process.exitcode}); with fewer -j there is more memory for each")
+        return WorkerGone(
+            f"a worker process ended by itself (exit code {process.exitcode}); with fewer -j there is more memory for each"
+        )
 
     def answers(self, questions: Iterator[Any]) -> Generator[Any, None, None]:
         """Yield the answers in the order of the questions."""

@@ -101,11 +101,15 @@ def _asked(one: Operation) -> str:
         return f"read {', '.join(one.reads)} (serializable)"
     parts = []
     if one.writes:
-        parts.append(", ".join(f"wrote {key}={value}" if value is not None else f"deleted {key}" for key, value in one.writes))
+        parts.append(
+            ", ".join(f"wrote {key}={value}" if value is not None else f"deleted {key}" for key, value in one.writes)
+        )
     if one.reads:
         parts.append("read " + ", ".join(one.reads))
     if one.compares:
-        wanted = " and ".join(f"{key} is absent" if mod == 0 else f"{key} is of revision {mod}" for key, mod in one.compares)
+        wanted = " and ".join(
+            f"{key} is absent" if mod == 0 else f"{key} is of revision {mod}" for key, mod in one.compares
+        )
         return f"{' and '.join(parts) or 'asked'} if {wanted}"
     return " and ".join(parts) or "asked nothing"
 

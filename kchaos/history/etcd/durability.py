@@ -16,13 +16,19 @@ LOST = "lost"
 OTHERWISE = "otherwise"
 
 
-def durable(operations: Sequence[Operation], logs: Mapping[str, Log], lives: Sequence[Life] = (), final_s: float | None = None) -> Judgement:
+def durable(
+    operations: Sequence[Operation], logs: Mapping[str, Log], lives: Sequence[Life] = (), final_s: float | None = None
+) -> Judgement:
     """Judge a history by each member's log; where there is none, by the reads that were called from ``final_s`` on."""
     written = [(number, one) for number, one in enumerate(operations) if one.outcome == Outcome.OK and is_write(one)]
     anomalies: list[Anomaly] = []
     untold = 0
     for log in _distinct(logs):
-        lost = [pair for pair in written if pair[1].revision >= log.first and not _told(pair[1], log.revisions.get(pair[1].revision, ()))]
+        lost = [
+            pair
+            for pair in written
+            if pair[1].revision >= log.first and not _told(pair[1], log.revisions.get(pair[1].revision, ()))
+        ]
         anomalies += [_lost(number, one, log, logs, lives) for number, one in lost[:MOST]]
         untold += len(lost[MOST:])
     if not logs and final_s is not None:
@@ -67,7 +73,9 @@ def _lost(number: int, one: Operation, log: Log, logs: Mapping[str, Log], lives:
     events = log.revisions.get(one.revision, ())
     whose = f"the history of {log.member}"
     if events:
-        told = f"{whose} holds something else at revision {one.revision}: {'; '.join(event.words() for event in events)}"
+        told = (
+            f"{whose} holds something else at revision {one.revision}: {'; '.join(event.words() for event in events)}"
+        )
     elif one.revision > log.last:
         told = f"{whose} ends at revision {log.last}"
     else:
@@ -76,8 +84,16 @@ def _lost(number: int, one: Operation, log: Log, logs: Mapping[str, Log], lives:
     elsewhere = _found(one, log)
     if elsewhere is not None:
         seen.append(Witness(-1, None, f"{whose} holds it elsewhere: {elsewhere.words()}"))
-    holding = [name for name, other in logs.items() if other.covers(one.revision) and _told(one, other.revisions.get(one.revision, ()))]
-    where = f"it is, at revision {one.revision}, in the history of {', '.join(holding)}" if holding else "it is at its revision in no member's history"
+    holding = [
+        name
+        for name, other in logs.items()
+        if other.covers(one.revision) and _told(one, other.revisions.get(one.revision, ()))
+    ]
+    where = (
+        f"it is, at revision {one.revision}, in the history of {', '.join(holding)}"
+        if holding
+        else "it is at its revision in no member's history"
+    )
     seen.append(Witness(-1, None, where))
     killed = "; ".join(killed_after(lives, member, one.return_s) for member in log.member.split(", "))
     words = f"revision {one.revision}, acknowledged at {seconds(one.return_s)}, is not in {whose} as it was acknowledged; {killed}"
@@ -94,7 +110,9 @@ def _found(one: Operation, log: Log) -> Event | None:
     return None
 
 
-def _by_reads(operations: Sequence[Operation], written: Sequence[tuple[int, Operation]], final_s: float) -> list[Anomaly]:
+def _by_reads(
+    operations: Sequence[Operation], written: Sequence[tuple[int, Operation]], final_s: float
+) -> list[Anomaly]:
     """Hold the final reads against the last acknowledged change of each key: they must know of that one or a later one."""
     last: dict[str, tuple[int, Operation]] = {}
     deleted = {key for one in operations if one.outcome != Outcome.FAILED for key, value in one.writes if value is None}

@@ -59,7 +59,13 @@ def log_of(member: str, events: Iterable[Event], first: int, last: int) -> Log:
             newest = event
         elif misplaced is None:
             misplaced = ("order", newest, event)
-    return Log(member, first, last, {revision: tuple(sorted(found, key=_key)) for revision, found in by_revision.items()}, misplaced)
+    return Log(
+        member,
+        first,
+        last,
+        {revision: tuple(sorted(found, key=_key)) for revision, found in by_revision.items()},
+        misplaced,
+    )
 
 
 def _key(event: Event) -> str:

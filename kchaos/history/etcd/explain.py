@@ -37,7 +37,9 @@ class Explainer:
         if failure.what == "deleted":
             there = sorted(key for key, have in failure.have.items() if have is not None)
             told = f"it is said to have deleted {one.deleted} keys, yet as of then there were: {', '.join(there) or 'none'}"
-            return self._contradicted("wrong-delete-count", told + self._whatever(), self._changing(failure, failure.have), failure)
+            return self._contradicted(
+                "wrong-delete-count", told + self._whatever(), self._changing(failure, failure.have), failure
+            )
         if failure.what == "log":
             return self._log_differs(failure, one)
         keys = tuple(failure.have)
@@ -54,10 +56,17 @@ class Explainer:
         author = self._placed.writer.get(seen.mod_revision, -1)
         if seen.value is None and tuple(seen[1:]) == NOTHING:
             told = f"{here} {key} is absent, although {self._name(last)} and no acknowledged delete came after it"
-            return self._contradicted("lost-write" if last else "unexplained", told + self._whatever(), self._changing(failure, (key,)), failure)
+            return self._contradicted(
+                "lost-write" if last else "unexplained",
+                told + self._whatever(),
+                self._changing(failure, (key,)),
+                failure,
+            )
         if seen.mod_revision > as_of:
             told = f"{here} {key} is told to be of revision {seen.mod_revision}, which was not there yet"
-            return self._contradicted("from-the-future", told, [author] if author >= 0 else self._changing(failure, (key,)), failure)
+            return self._contradicted(
+                "from-the-future", told, [author] if author >= 0 else self._changing(failure, (key,)), failure
+            )
         if author >= 0 and (key, seen.value) not in self._operations[author].writes:
             told = f"{here} {key}={seen.value} is told to have been written at revision {seen.mod_revision}, which was another change"
             return self._contradicted("wrong-value", told, [author], failure)
@@ -75,11 +84,15 @@ class Explainer:
         return self._contradicted(rule, told + self._whatever(), [*putting[:MANY], *last], failure)
 
     def _compare(self, failure: Failure, one: Operation) -> Anomaly:
-        now = "; ".join(f"{key} was {'absent' if have is None else f'of revision {have[2]}'}" for key, have in failure.have.items())
+        now = "; ".join(
+            f"{key} was {'absent' if have is None else f'of revision {have[2]}'}" for key, have in failure.have.items()
+        )
         verb = "succeeded" if one.succeeded else "failed"
         told = f"its comparison {verb}, although right before it {now or 'there was nothing that it compared'}"
         compared = [self._placed.writer[mod] for _, mod in one.compares if mod in self._placed.writer][:1]
-        return self._contradicted("wrong-compare", told + self._whatever(), self._changing(failure, failure.have) or compared, failure)
+        return self._contradicted(
+            "wrong-compare", told + self._whatever(), self._changing(failure, failure.have) or compared, failure
+        )
 
     def _log_differs(self, failure: Failure, one: Operation) -> Anomaly:
         assert self._log is not None
@@ -100,23 +113,53 @@ class Explainer:
             for seen in one.seen:
                 if seen.mod_revision == gap and not self._putting(seen.key, seen.value):
                     told = f"{as_seen(seen)}: {NOBODY}"
-                    beside = refused(self._operations, {(seen.key, seen.value)}) or [i for i in before or after if i != index] or self._placed.unknown[:1]
-                    return anomaly("value-from-nowhere", told, one.return_s, [*self._witnesses(beside), *there, *self._witnesses([index])])
+                    beside = (
+                        refused(self._operations, {(seen.key, seen.value)})
+                        or [i for i in before or after if i != index]
+                        or self._placed.unknown[:1]
+                    )
+                    return anomaly(
+                        "value-from-nowhere",
+                        told,
+                        one.return_s,
+                        [*self._witnesses(beside), *there, *self._witnesses([index])],
+                    )
         events = self._log.revisions.get(gap, ()) if self._log is not None else ()
         what = f" ({'; '.join(event.words() for event in events)})" if events else ""
         told = (
             f"revision {gap}{what} was taken by nobody: no acknowledged change has it, and none of the {len(self._placed.unknown)} writes without "
             "an answer can have taken it so that all answers are explained"
         )
-        naming = [i for i in self._placed.order if any(gap in (s.mod_revision, s.create_revision) for s in self._operations[i].seen)][:1]
-        telling = (naming or after or [i for i in self._placed.order if self._placed.position[i] >> 1 >= gap][:1]) if not covered else naming
+        naming = [
+            i
+            for i in self._placed.order
+            if any(gap in (s.mod_revision, s.create_revision) for s in self._operations[i].seen)
+        ][:1]
+        telling = (
+            (naming or after or [i for i in self._placed.order if self._placed.position[i] >> 1 >= gap][:1])
+            if not covered
+            else naming
+        )
         there = there if telling else held(self._log, gap)  # who tells of revisions behind the gap, if no answer does
         shown = [*before, *self._placed.unknown[:1], *telling]
         at_s = max((self._operations[i].return_s for i in (*before, *telling)), default=0.0)
-        return anomaly("gap", told, at_s, [*self._witnesses(shown[:-1] if telling else shown), *there, *self._witnesses(shown[-1:] if telling else [])])
+        return anomaly(
+            "gap",
+            told,
+            at_s,
+            [
+                *self._witnesses(shown[:-1] if telling else shown),
+                *there,
+                *self._witnesses(shown[-1:] if telling else []),
+            ],
+        )
 
     def _whatever(self) -> str:
-        return f" (whichever of {len(self._placed.unknown)} unanswered writes took the {self._gaps} free revisions)" if self._gaps else ""
+        return (
+            f" (whichever of {len(self._placed.unknown)} unanswered writes took the {self._gaps} free revisions)"
+            if self._gaps
+            else ""
+        )
 
     def _name(self, indices: Sequence[int]) -> str:
         if not indices:
@@ -140,7 +183,10 @@ class Explainer:
     def _changing(self, failure: Failure, keys: Iterable[str]) -> list[int]:
         """Return the last acknowledged change of these keys before a failure, or, if there is none, unanswered writes that may have changed them."""
         wanted = set(keys)
-        return self._last(failure, wanted) or [i for i in self._placed.unknown if any(key in wanted for key, _ in self._operations[i].writes)][:MANY]
+        return (
+            self._last(failure, wanted)
+            or [i for i in self._placed.unknown if any(key in wanted for key, _ in self._operations[i].writes)][:MANY]
+        )
 
     def _contradicted(self, rule: str, told: str, by: Sequence[int], failure: Failure, revision: int = 0) -> Anomaly:
         """Return the anomaly of an answer that other operations contradict: it is the last of the witnesses.
@@ -150,11 +196,21 @@ class Explainer:
         """
         one = self._operations[failure.number]
         others = [i for i in dict.fromkeys(by) if i != failure.number]
-        at_s = max((self._operations[i].return_s for i in (*others, failure.number) if self._operations[i].outcome == Outcome.OK), default=0.0)
+        at_s = max(
+            (
+                self._operations[i].return_s
+                for i in (*others, failure.number)
+                if self._operations[i].outcome == Outcome.OK
+            ),
+            default=0.0,
+        )
         logged: list[Witness] = []
         if not others:
             others = nearest(self._placed.order, failure.at)
-            told += "".join(f"; next to it by revision: {self._operations[i].revision}, answered at {seconds(self._operations[i].return_s)}" for i in others)
+            told += "".join(
+                f"; next to it by revision: {self._operations[i].revision}, answered at {seconds(self._operations[i].return_s)}"
+                for i in others
+            )
             logged = held(self._log, revision or one.revision)
         return anomaly(rule, told, at_s, [*self._witnesses(others), *logged, witness(failure.number, one)])
 

@@ -19,7 +19,11 @@ class Past:
         self.last = log.last if log is not None else 0
         self._revisions: dict[str, list[int]] = {}
         self._events: dict[str, list[Event]] = {}
-        events = [event for found in log.revisions.values() for event in found] if log is not None else _acknowledged(operations)
+        events = (
+            [event for found in log.revisions.values() for event in found]
+            if log is not None
+            else _acknowledged(operations)
+        )
         for event in sorted(events, key=_revision):
             self._revisions.setdefault(event.key, []).append(event.mod_revision)
             self._events.setdefault(event.key, []).append(event)
@@ -37,7 +41,9 @@ def _acknowledged(operations: Sequence[Operation]) -> list[Event]:
     for one in operations:
         if one.outcome == Outcome.OK and is_write(one):
             gone = sum(value is None for _, value in one.writes)
-            out += [Event(key, value, one.revision) for key, value in one.writes if value is not None or one.deleted == gone]
+            out += [
+                Event(key, value, one.revision) for key, value in one.writes if value is not None or one.deleted == gone
+            ]
     return out
 
 

@@ -48,7 +48,10 @@ def linearizable(operations: Sequence[Operation], log: Log | None = None, effort
     if not found.exhausted:
         reason = f"{len(free)} revisions were taken by some of {len(placed.unknown)} unanswered writes, and no assignment was found that explains all answers"
         return judgement(anomalies, f"{reason}; the search was given up after {effort} steps", untold)
-    return judgement([*anomalies, explainer.failure(found.failure) if found.failure is not None else explainer.gap(found.empty_gap)], untold=untold)
+    return judgement(
+        [*anomalies, explainer.failure(found.failure) if found.failure is not None else explainer.gap(found.empty_gap)],
+        untold=untold,
+    )
 
 
 def _replayed(replay: Replay, explainer: Explainer) -> list[Anomaly]:

@@ -25,22 +25,40 @@ class Lately(NamedTuple):
         one = _last(self.lives, member, t)
         if one is None:
             return None
-        return Witness(-1, None, f"{became(one)}, the last that is on record of its process by then; {times_killed(self.lives, member)}")
+        return Witness(
+            -1,
+            None,
+            f"{became(one)}, the last that is on record of its process by then; {times_killed(self.lives, member)}",
+        )
 
     def status(self, member: str, t: float) -> Witness | None:
         """Return its answer to a status request."""
         one = _last(self.statuses, member, t)
-        return None if one is None else Witness(-1, None, f"{member} said at {seconds(one.t)} that it is at revision {one.revision}, {_led(one)}")
+        return (
+            None
+            if one is None
+            else Witness(
+                -1, None, f"{member} said at {seconds(one.t)} that it is at revision {one.revision}, {_led(one)}"
+            )
+        )
 
     def leader(self, member: str, t: float) -> Witness | None:
         """Return the answer in which it still knew a leader."""
         one = _last([one for one in self.statuses if one.leader], member, t)
-        return None if one is None else Witness(-1, None, f"{member} last knew a leader at {seconds(one.t)}: it was {_led(one)}")
+        return (
+            None
+            if one is None
+            else Witness(-1, None, f"{member} last knew a leader at {seconds(one.t)}: it was {_led(one)}")
+        )
 
     def silence(self, member: str, t: float) -> Witness | None:
         """Return its failure to answer a status request."""
         one = _last(self.silences, member, t)
-        return None if one is None else Witness(-1, None, f"{member} had no answer to a status request at {seconds(one.t)}: {one.error}")
+        return (
+            None
+            if one is None
+            else Witness(-1, None, f"{member} had no answer to a status request at {seconds(one.t)}: {one.error}")
+        )
 
     def answer(self, member: str, t: float) -> Witness | None:
         """Return its last answer to anything: to a client's call, or, if that came later, to a status request."""
@@ -57,7 +75,11 @@ class Lately(NamedTuple):
         return f"its last answer on record came at {seconds(max(times))}" if times else "no answer of it is on record"
 
     def _call(self, member: str, t: float) -> tuple[float, int] | None:
-        found = ((one.return_s, number) for number, one in enumerate(self.operations) if one.member == member and one.outcome == Outcome.OK and one.return_s <= t)
+        found = (
+            (one.return_s, number)
+            for number, one in enumerate(self.operations)
+            if one.member == member and one.outcome == Outcome.OK and one.return_s <= t
+        )
         return max(found, default=None)
 
 

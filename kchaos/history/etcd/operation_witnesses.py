@@ -27,13 +27,32 @@ def held_of(log: Log | None, key: str, revision: int) -> list[Witness]:
     whose = f"the history of {log.member}"
     events = [event for at, found in log.revisions.items() if at <= revision for event in found if event.key == key]
     if not events:
-        return [Witness(-1, None, f"{whose}, which begins at revision {log.first}, holds no change of {key} up to revision {revision}")]
-    return [Witness(-1, None, f"{whose} holds as the last change of {key} up to revision {revision}: {max(events, key=lambda one: one.mod_revision).words()}")]
+        return [
+            Witness(
+                -1,
+                None,
+                f"{whose}, which begins at revision {log.first}, holds no change of {key} up to revision {revision}",
+            )
+        ]
+    return [
+        Witness(
+            -1,
+            None,
+            f"{whose} holds as the last change of {key} up to revision {revision}: {max(events, key=lambda one: one.mod_revision).words()}",
+        )
+    ]
 
 
 def refused(operations: Sequence[Operation], wanted: Collection[tuple[str, str | None]]) -> list[int]:
     """Return the first call that failed and would have written one of these (key, value): what is there all the same may be its."""
-    return next(([number] for number, one in enumerate(operations) if one.outcome == Outcome.FAILED and not set(wanted).isdisjoint(one.writes)), [])
+    return next(
+        (
+            [number]
+            for number, one in enumerate(operations)
+            if one.outcome == Outcome.FAILED and not set(wanted).isdisjoint(one.writes)
+        ),
+        [],
+    )
 
 
 def nearest(order: Sequence[int], place: int) -> list[int]:
@@ -44,6 +63,9 @@ def nearest(order: Sequence[int], place: int) -> list[int]:
 def told_of(operations: Sequence[Operation], number: int, key: str) -> list[int]:
     """Return the other answer that is nearest to one by revision: of those that speak of a key, or, if none does, of all."""
     one = operations[number]
-    answers = [(not any(seen.key == key for seen in other.seen), abs(other.revision - one.revision), i)
-               for i, other in enumerate(operations) if other.outcome == Outcome.OK and i != number]  # fmt: skip
+    answers = [
+        (not any(seen.key == key for seen in other.seen), abs(other.revision - one.revision), i)
+        for i, other in enumerate(operations)
+        if other.outcome == Outcome.OK and i != number
+    ]
     return [min(answers)[2]] if answers else []

@@ -80,7 +80,9 @@ _FIELDS = frozenset(Operation._fields)
 
 def mark_data(operation: Operation) -> dict[str, Any]:
     """Return an operation as the data of a mark; what is as by default is left out."""
-    return {name: value for name, value in operation._asdict().items() if name not in _DEFAULTS or value != _DEFAULTS[name]}
+    return {
+        name: value for name, value in operation._asdict().items() if name not in _DEFAULTS or value != _DEFAULTS[name]
+    }
 
 
 def operation_of(mark: Mark) -> Operation:
@@ -89,6 +91,8 @@ def operation_of(mark: Mark) -> Operation:
     if not data.keys() <= _FIELDS:
         raise msgspec.ValidationError(f"an operation has no `{min(data.keys() - _FIELDS)}`")
     try:
-        return msgspec.convert([data[name] if name in data else _DEFAULTS[name] for name in Operation._fields], Operation)
+        return msgspec.convert(
+            [data[name] if name in data else _DEFAULTS[name] for name in Operation._fields], Operation
+        )
     except KeyError as error:
         raise msgspec.ValidationError(f"an operation needs `{error.args[0]}`") from error

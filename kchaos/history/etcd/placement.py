@@ -57,7 +57,11 @@ def place(operations: Sequence[Operation]) -> Placed:
     for index, (_, _, kind, _, _, outcome, _, writes, _, revision, succeeded, _, deleted, _) in enumerate(operations):
         if outcome == ok and kind != "serializable-get":
             order.append(index)
-            if writes and succeeded and (deleted > 0 or writes[0][1] is not None or any(value is not None for _, value in writes)):
+            if (
+                writes
+                and succeeded
+                and (deleted > 0 or writes[0][1] is not None or any(value is not None for _, value in writes))
+            ):
                 put(2 * revision)
                 if writer.setdefault(revision, index) != index:
                     doubled.append((writer[revision], index))
@@ -114,7 +118,7 @@ def two_at_one_revision(operations: Sequence[Operation], placed: Placed) -> list
             (witness(a, operations[a]), witness(b, operations[b])),
         )
         for a, b in placed.doubled[:MOST]
-    ]  # fmt: skip
+    ]
 
 
 def against_real_time(operations: Sequence[Operation], timed_: Timed) -> list[Anomaly]:
@@ -136,7 +140,9 @@ def against_real_time(operations: Sequence[Operation], timed_: Timed) -> list[An
     return out
 
 
-def gaps(operations: Sequence[Operation], placed: Placed, timed_: Timed, log: Log | None = None) -> tuple[list[int], list[Anomaly]]:
+def gaps(
+    operations: Sequence[Operation], placed: Placed, timed_: Timed, log: Log | None = None
+) -> tuple[list[int], list[Anomaly]]:
     """Return the revisions that no acknowledged change took, which unknown writes must have taken; or why they can't have.
 
     By a ``log`` the revisions up to its last are known to exist, whether or not an answer told of them.
@@ -165,17 +171,31 @@ def gaps(operations: Sequence[Operation], placed: Placed, timed_: Timed, log: Lo
     return found, []
 
 
-def _nobody(operations: Sequence[Operation], placed: Placed, log: Log | None, span: tuple[int, int], at: int, able: int) -> Anomaly:
+def _nobody(
+    operations: Sequence[Operation], placed: Placed, log: Log | None, span: tuple[int, int], at: int, able: int
+) -> Anomaly:
     """Return the anomaly of revisions that nobody took, right before a place in the order: who tells of them, or else what else counts."""
     low, high = span
     taken = f"revision {low} was" if low == high else f"revisions {low} to {high} were"
-    short = "no call without an answer can have taken it" if low == high else "the calls without an answer are too few to have taken them"
+    short = (
+        "no call without an answer can have taken it"
+        if low == high
+        else "the calls without an answer are too few to have taken them"
+    )
     told = f"{taken} taken by nobody: no acknowledged change has it, and {short} ({able} could have taken it or an earlier gap)"
     before, after = placed.order[max(0, at - 1) : at], placed.order[at : at + 1]
     events = log.revisions.get(low, ()) if log is not None else ()
     beside = refused(operations, {(event.key, event.value) for event in events})
-    logged = held(log, low) if log is None or log.covers(low) or not (before and after) else []  # that it does not go there proves little
+    logged = (
+        held(log, low) if log is None or log.covers(low) or not (before and after) else []
+    )  # that it does not go there proves little
     if len(before) + len(after) + len(beside) + len(logged) < 2:
-        beside = placed.unknown[:1] or placed.order[at + 1 : at + 2]  # what came too late or was one too few; or who else was told of a later revision
-    shown = [*(witness(i, operations[i]) for i in (*before, *beside)), *logged, *(witness(i, operations[i]) for i in after)]
+        beside = (
+            placed.unknown[:1] or placed.order[at + 1 : at + 2]
+        )  # what came too late or was one too few; or who else was told of a later revision
+    shown = [
+        *(witness(i, operations[i]) for i in (*before, *beside)),
+        *logged,
+        *(witness(i, operations[i]) for i in after),
+    ]
     return anomaly("gap", told, max((operations[i].return_s for i in (*before, *after)), default=0.0), shown)

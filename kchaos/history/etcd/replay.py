@@ -40,7 +40,9 @@ class Stop(NamedTuple):
 class Replay:
     """A store that is driven along the order; ``rewind`` takes changes back, so that a search can try another way."""
 
-    def __init__(self, operations: Sequence[Operation], placed: Placed, log: Log | None = None, undoable: bool = False) -> None:
+    def __init__(
+        self, operations: Sequence[Operation], placed: Placed, log: Log | None = None, undoable: bool = False
+    ) -> None:
         self._operations = operations
         self._placed = placed
         self._log = log
@@ -52,7 +54,13 @@ class Replay:
 
     def run(self, at: int) -> Stop:
         """Replay from a place in the order on, until something stops it; a change that is at fault is made all the same."""
-        operations, position, order, state, undo = self._operations, self._placed.position, self._placed.order, self.state, self._undo
+        operations, position, order, state, undo = (
+            self._operations,
+            self._placed.position,
+            self._placed.order,
+            self.state,
+            self._undo,
+        )
         revision, log = self.revision, self._log
         get = state.get
         for place in range(at, len(order)):
@@ -103,7 +111,9 @@ class Replay:
                     else:
                         state[key] = (key, value, revision, have[3] + 1, have[4])
                 if gone != deleted:
-                    failure = Failure(place, index, "deleted", {key: get(key) for key, value in writes if value is None})
+                    failure = Failure(
+                        place, index, "deleted", {key: get(key) for key, value in writes if value is None}
+                    )
                 if log is not None and not self._told(log, revision, before):
                     failure = Failure(place, index, "log", {key: get(key) for key, _ in writes})
             if failure is not None:

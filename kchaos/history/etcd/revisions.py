@@ -33,17 +33,34 @@ Told = tuple[float, float, int, Source]
 
 
 def never_back(
-    operations: Sequence[Operation], statuses: Sequence[Status] = (), lives: Sequence[Life] = (), stretches: Sequence[Stretch] = ()
-) -> Judgement:  # fmt: skip
+    operations: Sequence[Operation],
+    statuses: Sequence[Status] = (),
+    lives: Sequence[Life] = (),
+    stretches: Sequence[Stretch] = (),
+) -> Judgement:
     """Judge all answers, by every member and among members; the first few of each that went back are told."""
-    answered: list[Told] = [(one.call_s, one.return_s, one.revision, number) for number, one in enumerate(operations) if one.outcome == Outcome.OK]
+    answered: list[Told] = [
+        (one.call_s, one.return_s, one.revision, number)
+        for number, one in enumerate(operations)
+        if one.outcome == Outcome.OK
+    ]
     said: list[Told] = [(one.asked_s, one.t, one.revision, one) for one in statuses]
-    watched: list[Told] = [(one.t, one.t, _revision(one), (stretch, one)) for stretch in stretches for one in stretch.responses]
+    watched: list[Told] = [
+        (one.t, one.t, _revision(one), (stretch, one)) for stretch in stretches for one in stretch.responses
+    ]
     latest: list[Told] = [
-        (one.call_s, one.return_s, one.revision - is_write(one), number)  # a change was made of what is one revision before it
-        for number, one in enumerate(operations) if one.outcome == Outcome.OK and not one.serializable
-    ]  # fmt: skip
-    anomalies = [_anomaly("revision-went-back", "", pair, operations) for pair in _falls([*answered, *said, *watched], latest)]
+        (
+            one.call_s,
+            one.return_s,
+            one.revision - is_write(one),
+            number,
+        )  # a change was made of what is one revision before it
+        for number, one in enumerate(operations)
+        if one.outcome == Outcome.OK and not one.serializable
+    ]
+    anomalies = [
+        _anomaly("revision-went-back", "", pair, operations) for pair in _falls([*answered, *said, *watched], latest)
+    ]
     by_member: dict[str, list[Told]] = {}
     for one, told in zip((one for one in operations if one.outcome == Outcome.OK), answered, strict=True):
         by_member.setdefault(one.member, []).append(told)
@@ -52,9 +69,13 @@ def never_back(
     for member, told_by in by_member.items():
         breaks = sorted(one.t for one in lives if one.member == member and one.event in ENDS)
         for found in _by_life(told_by, breaks):
-            later = [one for one in found if not isinstance(one[3], int) or operations[one[3]].serializable]  # the others have been compared with everything
+            later = [
+                one for one in found if not isinstance(one[3], int) or operations[one[3]].serializable
+            ]  # the others have been compared with everything
             anomalies += [_anomaly("member-went-back", member, pair, operations) for pair in _falls(found, later)]
-            terms: list[Told] = [(one[0], one[1], one[3].raft_term, one[3]) for one in found if isinstance(one[3], Status)]
+            terms: list[Told] = [
+                (one[0], one[1], one[3].raft_term, one[3]) for one in found if isinstance(one[3], Status)
+            ]
             anomalies += [_fell(member, pair) for pair in _falls(terms, terms)]
     return judgement(anomalies)
 
@@ -121,11 +142,18 @@ def _witness(source: Source, operations: Sequence[Operation]) -> Witness:
     if isinstance(source, int):
         return witness(source, operations[source])
     if isinstance(source, Status):
-        return Witness(-1, None, f"{source.member} said at {seconds(source.t)} that it is at revision {source.revision}")
+        return Witness(
+            -1, None, f"{source.member} said at {seconds(source.t)} that it is at revision {source.revision}"
+        )
     return response(*source)
 
 
 def _fell(member: str, pair: tuple[Told, Told]) -> Anomaly:
     first, then = pair
     words = f"{member} went back from term {first[2]} to {then[2]} without a restart"
-    return Anomaly("term-went-back", words, then[1], tuple(Witness(-1, None, f"{member} said at {seconds(t)} that it is in term {term}") for _, t, term, _ in pair))
+    return Anomaly(
+        "term-went-back",
+        words,
+        then[1],
+        tuple(Witness(-1, None, f"{member} said at {seconds(t)} that it is in term {term}") for _, t, term, _ in pair),
+    )

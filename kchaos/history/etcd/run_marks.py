@@ -164,10 +164,23 @@ class Collected:
     def handlers(self) -> Mapping[str, Callable[[Mark], None]]:
         """Return what takes each sort of mark."""
         return {
-            OP: self._op, "watch": self._watch, "watch-created": self._created, "watched": self._watched, "progress": self._progress,
-            "watch-ended": self._ended, "status": self._status, "hash": self._hash, "log": self._log, "final": self._final, "member": self._member,
-            "panic": self._panic, "phase": self._phase, "watch-late": self._late, "unread": self._unread, "versions": self._versions,
-        }  # fmt: skip
+            OP: self._op,
+            "watch": self._watch,
+            "watch-created": self._created,
+            "watched": self._watched,
+            "progress": self._progress,
+            "watch-ended": self._ended,
+            "status": self._status,
+            "hash": self._hash,
+            "log": self._log,
+            "final": self._final,
+            "member": self._member,
+            "panic": self._panic,
+            "phase": self._phase,
+            "watch-late": self._late,
+            "unread": self._unread,
+            "versions": self._versions,
+        }
 
     def _versions(self, mark: Mark) -> None:
         self._confirms_late = confirms_late(str(mark.data.get("etcd", "")))
@@ -187,7 +200,14 @@ class Collected:
 
     def _watch(self, mark: Mark) -> None:
         data = mark.data
-        stretch = Stretch(str(data["watcher"]), data["member"], data["prefix"], _number(data["from_revision"]), mark.t, bool(data.get("single")))
+        stretch = Stretch(
+            str(data["watcher"]),
+            data["member"],
+            data["prefix"],
+            _number(data["from_revision"]),
+            mark.t,
+            bool(data.get("single")),
+        )
         stretch.confirmed_late, stretch.known_revision = self._confirms_late, self._reached.get(stretch.member, 0)
         self._current[stretch.watcher] = stretch
         self.stretches.append(stretch)
@@ -223,12 +243,16 @@ class Collected:
         else:
             term = _number(data.get("raft_term", 0), "term")
             self._reaches(member, _number(data["revision"]))
-            self.statuses.append(Status(mark.t, member, _number(data["revision"]), term, data.get("leader", ""), float(asked_s)))
+            self.statuses.append(
+                Status(mark.t, member, _number(data["revision"]), term, data.get("leader", ""), float(asked_s))
+            )
 
     def _hash(self, mark: Mark) -> None:
         data = mark.data
         if "hash" in data:
-            self.hashes.append(Hash(mark.t, data["member"], _number(data["revision"]), data["hash"], _number(data["compact_revision"])))
+            self.hashes.append(
+                Hash(mark.t, data["member"], _number(data["revision"]), data["hash"], _number(data["compact_revision"]))
+            )
 
     def _log(self, mark: Mark) -> None:
         data = mark.data
@@ -242,13 +266,22 @@ class Collected:
         data = mark.data
         self.members.setdefault(data["member"])
         self.finals.append(
-            Final(mark.t, data["member"], bool(data.get("reachable", True)), data.get("leader", 0), data.get("raft_term", 0), data.get("revision", 0))
+            Final(
+                mark.t,
+                data["member"],
+                bool(data.get("reachable", True)),
+                data.get("leader", 0),
+                data.get("raft_term", 0),
+                data.get("revision", 0),
+            )
         )
 
     def _member(self, mark: Mark) -> None:
         self.members.setdefault(mark.data["member"])
         self.lives.append(Life(mark.t, mark.data["member"], mark.data["event"]))
-        self._reached.pop(mark.data["member"], None)  # a member that starts again may serve before it has applied all that it had
+        self._reached.pop(
+            mark.data["member"], None
+        )  # a member that starts again may serve before it has applied all that it had
 
     def _panic(self, mark: Mark) -> None:
         self.panics.append(Panic(mark.t, mark.data["member"], str(mark.data["line"])))
@@ -262,9 +295,14 @@ class Collected:
     def logs(self) -> dict[str, Log]:
         """Return each member's whole history, of those that told it."""
         out = {
-            member: log_of(member, (event for _, _, events in parts for event in events), min(p[0] for p in parts), max(p[1] for p in parts))
+            member: log_of(
+                member,
+                (event for _, _, events in parts for event in events),
+                min(p[0] for p in parts),
+                max(p[1] for p in parts),
+            )
             for member, parts in self._parts.items()
-        }  # fmt: skip
+        }
         for member, other in self._same.items():
             if other in out:
                 out[member] = out[other]._replace(member=member)
@@ -301,7 +339,9 @@ def killed_after(lives: Sequence[Life], member: str, since_s: float) -> str:
     first = next((one.t for one in kills if one.t >= since_s), None)
     if first is None:
         return times_killed(lives, member)
-    return f"{member} was killed {first - since_s:.3f} s later" + (f" ({len(kills)} times in all)" if len(kills) > 1 else "")
+    return f"{member} was killed {first - since_s:.3f} s later" + (
+        f" ({len(kills)} times in all)" if len(kills) > 1 else ""
+    )
 
 
 def times_killed(lives: Sequence[Life], member: str) -> str:

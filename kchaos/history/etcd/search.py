@@ -77,8 +77,14 @@ class Search:
     """One search over one history. ``effort``: how many operations may be replayed or looked at beyond the first time."""
 
     def __init__(
-        self, operations: Sequence[Operation], placed: Placed, timed: Timed, gaps: Sequence[int], log: Log | None, effort: int
-    ) -> None:  # fmt: skip
+        self,
+        operations: Sequence[Operation],
+        placed: Placed,
+        timed: Timed,
+        gaps: Sequence[int],
+        log: Log | None,
+        effort: int,
+    ) -> None:
         self._operations = operations
         self._placed = placed
         self._gaps = gaps
@@ -304,8 +310,15 @@ class Search:
         key = min(demand, key=lambda one: (demand[one] == ANY, demand[one] is None, one))
         exact = self._log is not None and self._log.covers(gap)
         for one in self._by_key.get(key, ()) if demand[key] == ANY else self._putting.get((key, demand[key]), ()):
-            fits = all(k in one.effects and (one.effects[k] == told or (told == ANY and one.effects[k] is not None)) for k, told in demand.items())
-            if fits and one.floors[0] < gap and not (exact and any(k not in demand for k, told in one.effects.items() if told is not None)):
+            fits = all(
+                k in one.effects and (one.effects[k] == told or (told == ANY and one.effects[k] is not None))
+                for k, told in demand.items()
+            )
+            if (
+                fits
+                and one.floors[0] < gap
+                and not (exact and any(k not in demand for k, told in one.effects.items() if told is not None))
+            ):
                 yield one
 
     # -- what the next answers say -------------------------------------------------------------------------------------
@@ -368,7 +381,9 @@ class Search:
             have = state.get(key)
             if key not in node.touches:
                 continue
-            if seen[2] == 0 or (not mod_only and seen[4] > node.gap):  # absent as of then, or made only later: what is there must be deleted before
+            if seen[2] == 0 or (
+                not mod_only and seen[4] > node.gap
+            ):  # absent as of then, or made only later: what is there must be deleted before
                 if have is None and not self._deletable(key):
                     absent.add(key)
                 elif seen[2] == 0 and puts == 0 and gaps == 1:
@@ -394,8 +409,15 @@ class Search:
         if len(left) < len(node.options):
             for key in barred | forced | absent:
                 node.conflicts.update(self._before(len(self._nodes) - 1, key))
-        never = len(self._placed.order)  # whose answer comes first is served first, which is the best for jobs of one gap each (Jackson's rule)
-        left.sort(key=lambda one: (min(asked.get(key, never) for key in one.effects), sum(value != ANY for value in one.effects.values())))
+        never = len(
+            self._placed.order
+        )  # whose answer comes first is served first, which is the best for jobs of one gap each (Jackson's rule)
+        left.sort(
+            key=lambda one: (
+                min(asked.get(key, never) for key in one.effects),
+                sum(value != ANY for value in one.effects.values()),
+            )
+        )
         node.options = left
 
 

@@ -30,7 +30,9 @@ def too_soon(stretch: Stretch, authors: Authors, operations: Sequence[Operation]
             if author is None or operations[author].call_s <= one.t:
                 continue
             words = f"{event.words()} was told at {seconds(one.t)}, but it was asked for only at {seconds(operations[author].call_s)}"
-            yield Anomaly("future", words, one.t, (asked(stretch), response(stretch, one), witness(author, operations[author])))
+            yield Anomaly(
+                "future", words, one.t, (asked(stretch), response(stretch, one), witness(author, operations[author]))
+            )
             found += 1
             if found == MOST:
                 return
@@ -44,7 +46,9 @@ def vanished(stretch: Stretch, log: Log, final_s: float) -> Iterator[Anomaly]:
             event = next((each for each in one.events if each.mod_revision > log.last), None)
             what = event.words() if event is not None else f"that all up to revision {one.revision} had been told"
             words = f"it was told: {what}; the history ends at revision {log.last}, although it was read later"
-            ends = Witness(-1, None, f"the history of {log.member}, read from {seconds(final_s)} on, ends at revision {log.last}")
+            ends = Witness(
+                -1, None, f"the history of {log.member}, read from {seconds(final_s)} on, ends at revision {log.last}"
+            )
             yield Anomaly("invented", words, one.t, (asked(stretch), response(stretch, one), ends))
             return
 
@@ -55,5 +59,13 @@ def misplaced(log: Log) -> Iterator[Anomaly]:
         return
     rule, before, then = log.misplaced
     what = f"{then.words()} after {before.words()}" if rule == "order" else f"{then.words()} twice"
-    shown = [Witness(-1, None, f"a watch of the history of {log.member} told {when}: {one.words()}") for when, one in (("first", before), ("later", then))]
-    yield Anomaly(rule, f"the history of {log.member}, as watches from its first revision on told it, holds {what}", 0.0, tuple(shown))
+    shown = [
+        Witness(-1, None, f"a watch of the history of {log.member} told {when}: {one.words()}")
+        for when, one in (("first", before), ("later", then))
+    ]
+    yield Anomaly(
+        rule,
+        f"the history of {log.member}, as watches from its first revision on told it, holds {what}",
+        0.0,
+        tuple(shown),
+    )

@@ -15,11 +15,15 @@ def asked(stretch: Stretch) -> Witness:
     """Return who asked whom for what."""
     what = f"from revision {stretch.from_revision}" if stretch.from_revision else "from then on"
     key = f"{stretch.prefix}{'' if stretch.single else '*'}"
-    return Witness(-1, None, f"watcher {stretch.watcher} asked {stretch.member} at {seconds(stretch.asked_s)} for {key} {what}")
+    return Witness(
+        -1, None, f"watcher {stretch.watcher} asked {stretch.member} at {seconds(stretch.asked_s)} for {key} {what}"
+    )
 
 
 def response(stretch: Stretch, one: Response) -> Witness:
     """Return what it was told in one response."""
-    told = "; ".join(event.words() for event in one.events[:4]) or f"that all up to revision {one.revision} had been told"
+    told = (
+        "; ".join(event.words() for event in one.events[:4]) or f"that all up to revision {one.revision} had been told"
+    )
     more = f"; and {len(one.events) - 4} more" if len(one.events) > 4 else ""
     return Witness(-1, None, f"watcher {stretch.watcher} was told at {seconds(one.t)}: {told}{more}")

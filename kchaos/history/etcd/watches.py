@@ -55,7 +55,9 @@ def truth(operations: Sequence[Operation], log: Log | None) -> Truth:
     for revision, number in authors.acknowledged.items():
         one = operations[number]
         gone = sum(value is None for _, value in one.writes)
-        found[revision] = tuple(Event(key, value, revision) for key, value in one.writes if value is not None or gone == one.deleted)
+        found[revision] = tuple(
+            Event(key, value, revision) for key, value in one.writes if value is not None or gone == one.deleted
+        )
     order = sorted(found)
     return Truth(found, order, False, order[0] if order else 1, order[-1] if order else 0, authors)
 
@@ -67,9 +69,13 @@ LATE = "late"
 
 
 def watches(
-    stretches: Sequence[Stretch], operations: Sequence[Operation], log: Log | None, late: Sequence[Late] = (),
-    logs: Sequence[Log] = (), final_s: float | None = None,
-) -> Watched:  # fmt: skip
+    stretches: Sequence[Stretch],
+    operations: Sequence[Operation],
+    log: Log | None,
+    late: Sequence[Late] = (),
+    logs: Sequence[Log] = (),
+    final_s: float | None = None,
+) -> Watched:
     """Judge all watchers, and the watches that told ``logs``, the members' histories; ``final_s``: when the reads began that say how far these go.
 
     A watcher that is only late leaves it unknown whether all are told everything.
@@ -103,7 +109,9 @@ def watches(
         if found:
             reasons.append(f"watcher {one.watcher}: {found[0].words}")
         elif asked_for and asked_for[-1].begins is None and one.watcher not in told_to:
-            reasons.append(f"the request of watcher {one.watcher} was never confirmed by {asked_for[-1].member}, although all faults are healed")
+            reasons.append(
+                f"the request of watcher {one.watcher} was never confirmed by {asked_for[-1].member}, although all faults are healed"
+            )
     whole = judgement([*complete, *overdue])
     if reasons and not complete:
         whole = whole._replace(verdict="unknown", reason="; ".join(reasons))
@@ -138,14 +146,22 @@ def _ordered(stretch: Stretch, resumed_after: int | None) -> Iterable[Anomaly]:
 
 def _out_of_place(
     response: Response, begins: int | None, resumed_after: int | None, before: Response | None, highest: int
-) -> tuple[str, str, bool] | None:  # fmt: skip
+) -> tuple[str, str, bool] | None:
     """Return the rule that a response breaks, in words, and whether the response before it shows that; None: it breaks none."""
     revisions = [event.mod_revision for event in response.events]
     first, last = min(revisions), max(revisions)
     if begins is not None and first < begins:
-        return "too-early", f"an event of revision {first} was told to a watcher that asked for {begins} and later", False
+        return (
+            "too-early",
+            f"an event of revision {first} was told to a watcher that asked for {begins} and later",
+            False,
+        )
     if resumed_after is not None and first <= resumed_after:
-        return "twice", f"an event of revision {first} was told after the watcher had been told of all up to revision {resumed_after}", False
+        return (
+            "twice",
+            f"an event of revision {first} was told after the watcher had been told of all up to revision {resumed_after}",
+            False,
+        )
     if before is not None and not before.events and first <= highest:
         words = f"an event of revision {first} was told after the notification that all up to revision {highest} had been told"
         return "bookmark", f"{words} ({KNOWN})", True
@@ -159,7 +175,11 @@ def _out_of_place(
         if revisions != sorted(revisions):
             return "order", f"one response holds revisions out of order: {_out_of_order(revisions)}", False
     if last > response.revision:
-        return "future", f"an event of revision {last} was told by a store that was at revision {response.revision}", False
+        return (
+            "future",
+            f"an event of revision {last} was told by a store that was at revision {response.revision}",
+            False,
+        )
     return None
 
 
@@ -173,16 +193,22 @@ def _split(stretch: Stretch) -> Iterable[Anomaly]:
     told = [response for response in stretch.responses if response.events]
     for before, then in pairwise(told):
         revision = then.events[0].mod_revision
-        if before.events[-1].mod_revision == revision and _keys(before, revision).isdisjoint(_keys(then, revision)):  # else one came twice, which is another claim
+        if before.events[-1].mod_revision == revision and _keys(before, revision).isdisjoint(
+            _keys(then, revision)
+        ):  # else one came twice, which is another claim
             words = f"the events of revision {revision} came in two responses"
-            yield Anomaly("split", words, then.t, (asked(stretch), told_witness(stretch, before), told_witness(stretch, then)))
+            yield Anomaly(
+                "split", words, then.t, (asked(stretch), told_witness(stretch, before), told_witness(stretch, then))
+            )
 
 
 def _keys(one: Response, revision: int) -> set[str]:
     return {event.key for event in one.events if event.mod_revision == revision}
 
 
-def _against(stretch: Stretch, last: int | None, known: Truth, operations: Sequence[Operation]) -> tuple[int, int, list[Anomaly], list[Anomaly]]:
+def _against(
+    stretch: Stretch, last: int | None, known: Truth, operations: Sequence[Operation]
+) -> tuple[int, int, list[Anomaly], list[Anomaly]]:
     """Hold what was told against what happened: events due, revisions of several events due, what is missing or wrong, what is torn."""
     begins = stretch.begins
     if begins is None or last is None:
@@ -204,28 +230,65 @@ def _against(stretch: Stretch, last: int | None, known: Truth, operations: Seque
         lacking = [event for event in wanted if event.key not in there]
         if lacking and len(lacking) < len(wanted):
             words = f"of revision {revision} only a part was told: {lacking[0].words()} is missing"
-            torn.append(Anomaly("torn", words, _when(stretch, reach, revision), _shown(stretch, reach, revision, lacking, known, operations)))
+            torn.append(
+                Anomaly(
+                    "torn",
+                    words,
+                    _when(stretch, reach, revision),
+                    _shown(stretch, reach, revision, lacking, known, operations),
+                )
+            )
         elif lacking:
             words = f"{lacking[0].words()} was never told, though later revisions were (up to {last})"
-            missing.append(Anomaly("missing", words, _when(stretch, reach, revision), _shown(stretch, reach, revision, lacking, known, operations)))
+            missing.append(
+                Anomaly(
+                    "missing",
+                    words,
+                    _when(stretch, reach, revision),
+                    _shown(stretch, reach, revision, lacking, known, operations),
+                )
+            )
         for event in wanted:
             told = there.pop(event.key, None)
             if told is not None and (told != event if known.whole else told.value != event.value):
                 words = f"it was told: {told.words()}; it is: {event.words()}"
-                missing.append(Anomaly("content", words, _when(stretch, reach, revision), _shown(stretch, reach, revision, [event], known, operations)))
+                missing.append(
+                    Anomaly(
+                        "content",
+                        words,
+                        _when(stretch, reach, revision),
+                        _shown(stretch, reach, revision, [event], known, operations),
+                    )
+                )
         if there and known.whole:
             extra = next(iter(there.values()))
             words = f"it was told: {extra.words()}, which the history does not hold"
-            missing.append(Anomaly("invented", words, _when(stretch, reach, revision), _shown(stretch, reach, revision, [], known, operations)))
+            missing.append(
+                Anomaly(
+                    "invented",
+                    words,
+                    _when(stretch, reach, revision),
+                    _shown(stretch, reach, revision, [], known, operations),
+                )
+            )
     for revision, events in got.items() if known.whole else ():
         if low <= revision <= high:
             extra = next(iter(events.values()))
             words = f"it was told: {extra.words()}; the history holds nothing at this revision"
-            missing.append(Anomaly("invented", words, _when(stretch, reach, revision), _shown(stretch, reach, revision, [], known, operations)))
+            missing.append(
+                Anomaly(
+                    "invented",
+                    words,
+                    _when(stretch, reach, revision),
+                    _shown(stretch, reach, revision, [], known, operations),
+                )
+            )
     return due, together, missing, torn
 
 
-def _overdue(late: Late, stretches: Sequence[Stretch], told_to: int | None, known: Truth, operations: Sequence[Operation]) -> Iterable[Anomaly]:
+def _overdue(
+    late: Late, stretches: Sequence[Stretch], told_to: int | None, known: Truth, operations: Sequence[Operation]
+) -> Iterable[Anomaly]:
     """Yield the first event that a late watcher still waits for, if there is one."""
     if not stretches:
         return
@@ -257,7 +320,12 @@ def _when(stretch: Stretch, reach: Sequence[int], revision: int) -> float:
 
 
 def _shown(
-    stretch: Stretch, reach: Sequence[int], revision: int, events: Sequence[Event], known: Truth, operations: Sequence[Operation]
+    stretch: Stretch,
+    reach: Sequence[int],
+    revision: int,
+    events: Sequence[Event],
+    known: Truth,
+    operations: Sequence[Operation],
 ) -> tuple[Witness, ...]:
     """Return the request, the response at or past a revision, and who changed or what the history holds there."""
     past = _past(stretch, reach, revision)

@@ -103,7 +103,12 @@ class Traces:
     def _failures(self) -> int:
         """Return how many more connections broke, member by member: one that has started anew counts from 0."""
         before = self._trouble
-        return int(sum(now - before.get(name, 0.0) if now >= before.get(name, 0.0) else now for name, now in self._target.trouble().items()))
+        return int(
+            sum(
+                now - before.get(name, 0.0) if now >= before.get(name, 0.0) else now
+                for name, now in self._target.trouble().items()
+            )
+        )
 
     def _counted(self) -> Counts:
         """Return what is seen now, and where it was more before another fault came: that."""
@@ -111,7 +116,11 @@ class Traces:
         if self._alone:
             about_it = self._leader in self._victims or any(name in self._victims for name in self._leaders)
             terms = max(0, self._target.term - self._term)
-            found |= {"terms": terms * about_it, "new_leaders": len(self._leaders) * about_it, "peer_failures": self._failures()}
+            found |= {
+                "terms": terms * about_it,
+                "new_leaders": len(self._leaders) * about_it,
+                "peer_failures": self._failures(),
+            }
         if self._pairs:
             found["bytes_held"] = self._held()
         return found | {name: value for name, value in self._clean.items() if value > found.get(name, 0)}

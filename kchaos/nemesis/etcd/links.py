@@ -63,7 +63,9 @@ class _SlowClose(_Laid):
         peers = _others(target.cluster.members, member)
         self._pairs = one_way((member,), peers)
         self._held: frozenset[tuple[str, str]] = frozenset()
-        self._traces = Traces(target, victims=target.cluster.members)  # so that other faults know; of this one it proves nothing
+        self._traces = Traces(
+            target, victims=target.cluster.members
+        )  # so that other faults know; of this one it proves nothing
         self._undo = _nothing
         try:
             before = self._open()
@@ -129,15 +131,23 @@ def _pairs_of(members: Members, name: str, _args: Mapping[str, Any]) -> Cuts:
     return isolate(name, members)
 
 
-def _cutting(name: str, summary: str, choose: Choose, target: str, *arguments: Argument, level1: bool = True) -> Kind[Target]:
+def _cutting(
+    name: str, summary: str, choose: Choose, target: str, *arguments: Argument, level1: bool = True
+) -> Kind[Target]:
     def inject(what: Target, args: dict[str, Any]) -> Active:
         victim = what.leader if target == "cluster" else args["target"]
         return _Links(what, choose(what.cluster.members, victim, args), victims=(victim,) if target == "member" else ())
 
     return Kind(
-        name=name, summary=summary, klass="network", target=target, arguments=arguments, level1=level1, inject=inject,
+        name=name,
+        summary=summary,
+        klass="network",
+        target=target,
+        arguments=arguments,
+        level1=level1,
+        inject=inject,
         evidence="applied index that stands still, terms, leaders, failed peer connections, bytes held",
-    )  # fmt: skip
+    )
 
 
 def _poisoned(name: str, summary: str, toxic: str, evidence: str, *arguments: Argument) -> Kind[Target]:
@@ -147,27 +157,71 @@ def _poisoned(name: str, summary: str, toxic: str, evidence: str, *arguments: Ar
         attributes = {one.name.partition("_")[0]: int(args[one.name]) for one in arguments}
         return _Links(what, isolate(args["target"], what.cluster.members), toxic, (args["target"],), **attributes)
 
-    return Kind(name=name, summary=summary, klass="network", target="member", arguments=arguments, inject=inject, evidence=evidence)
+    return Kind(
+        name=name,
+        summary=summary,
+        klass="network",
+        target="member",
+        arguments=arguments,
+        inject=inject,
+        evidence=evidence,
+    )
 
 
 _SIDE = Argument("leader_in", "minority", choices=("minority", "majority"))
 KINDS: tuple[Kind[Target], ...] = (
     _cutting("isolate", "a member is cut off from all others", _pairs_of, "member"),
-    _cutting("partition-halves", "a majority and a minority of the members don't reach each other", _halves, "cluster", _SIDE),
+    _cutting(
+        "partition-halves", "a majority and a minority of the members don't reach each other", _halves, "cluster", _SIDE
+    ),
     _cutting("partition-bridge", "two groups don't reach each other, one member reaches both", _bridge, "cluster"),
-    _cutting("partition-ring", "every member reaches a majority, no two the same one (five members)",
-             lambda members, leader, _: ring(_from(members, leader)), "cluster"),
-    _cutting("one-way-from", "what a member sends to its peers is lost; what they send arrives",
-             lambda members, name, _: one_way((name,), _others(members, name)), "member"),
-    _cutting("one-way-to", "what a member's peers send to it is lost; what it sends arrives",
-             lambda members, name, _: one_way(_others(members, name), (name,)), "member"),
-    _poisoned("latency", "all that passes between a member and its peers is late", "latency", "bytes held, terms, leaders",
-              Argument("latency_ms", 100, 1, 10_000, whole=True, usual=(20, 400)), Argument("jitter_ms", 50, 0, 10_000, whole=True, usual=(0, 200))),
-    _poisoned("bandwidth", "a member's peer connections are narrow", "bandwidth", "bytes held, applied index that stands still",
-              Argument("rate_kb_s", 20, 1, 100_000, whole=True, usual=(2, 20))),
-    _poisoned("reset", "a member's peer connections are reset, again and again", "reset_peer", "failed peer connections",
-              Argument("timeout_ms", 200, 0, 60_000, whole=True, usual=(0, 500))),
-    Kind(name="slow-close", summary="a member's peer connections break, and its peers hear of it late", klass="network", target="member",
-         arguments=(Argument("delay_ms", 1000, 1, 60_000, whole=True, usual=(100, 2000)),), evidence="peers whose connection ended late",
-         inject=lambda target, args: _SlowClose(target, args["target"], args["delay_ms"])),
-)  # fmt: skip
+    _cutting(
+        "partition-ring",
+        "every member reaches a majority, no two the same one (five members)",
+        lambda members, leader, _: ring(_from(members, leader)),
+        "cluster",
+    ),
+    _cutting(
+        "one-way-from",
+        "what a member sends to its peers is lost; what they send arrives",
+        lambda members, name, _: one_way((name,), _others(members, name)),
+        "member",
+    ),
+    _cutting(
+        "one-way-to",
+        "what a member's peers send to it is lost; what it sends arrives",
+        lambda members, name, _: one_way(_others(members, name), (name,)),
+        "member",
+    ),
+    _poisoned(
+        "latency",
+        "all that passes between a member and its peers is late",
+        "latency",
+        "bytes held, terms, leaders",
+        Argument("latency_ms", 100, 1, 10_000, whole=True, usual=(20, 400)),
+        Argument("jitter_ms", 50, 0, 10_000, whole=True, usual=(0, 200)),
+    ),
+    _poisoned(
+        "bandwidth",
+        "a member's peer connections are narrow",
+        "bandwidth",
+        "bytes held, applied index that stands still",
+        Argument("rate_kb_s", 20, 1, 100_000, whole=True, usual=(2, 20)),
+    ),
+    _poisoned(
+        "reset",
+        "a member's peer connections are reset, again and again",
+        "reset_peer",
+        "failed peer connections",
+        Argument("timeout_ms", 200, 0, 60_000, whole=True, usual=(0, 500)),
+    ),
+    Kind(
+        name="slow-close",
+        summary="a member's peer connections break, and its peers hear of it late",
+        klass="network",
+        target="member",
+        arguments=(Argument("delay_ms", 1000, 1, 60_000, whole=True, usual=(100, 2000)),),
+        evidence="peers whose connection ended late",
+        inject=lambda target, args: _SlowClose(target, args["target"], args["delay_ms"]),
+    ),
+)

@@ -66,7 +66,11 @@ class _Killed:
     def evidence(self) -> Evidence:
         """Return how many were killed, and for how long they were away."""
         down_s = self._down_s if self._up else time.monotonic() - self._began
-        return {"kills": len(self._members), "down_s": round(down_s, 2) if self._members else 0.0, **self._traces.so_far()}
+        return {
+            "kills": len(self._members),
+            "down_s": round(down_s, 2) if self._members else 0.0,
+            **self._traces.so_far(),
+        }
 
 
 class _Paused:
@@ -133,15 +137,48 @@ def _again_and_again(target: Target, members: Sequence[str], serving_s: float) -
 
 _EVIDENCE = "kills, seconds away, terms, leaders"
 KINDS: tuple[Kind[Target], ...] = (
-    Kind(name="kill", summary="a member is killed (SIGKILL), and started again with its data", klass="process", target="member",
-         inject=_kill_one, evidence=_EVIDENCE),
-    Kind(name="kill-all", summary="all members are killed at once, as by a loss of power that spares the disks' caches, and started again",
-         klass="process", target="cluster", inject=_kill_all, evidence=_EVIDENCE),
-    Kind(name="rolling-restart", summary="all members are killed and started again, one after the other", klass="process", target="cluster",
-         inject=_rolling, evidence=_EVIDENCE),
-    Kind(name="kill-loop", summary="a member is killed again and again, as soon as it serves", klass="process", target="member",
-         arguments=(Argument("times", 10, 1, 100_000, whole=True, usual=(5, 20)), Argument("serving_ms", 100, 0, 60_000, whole=True, usual=(0, 500))),
-         inject=_loop, evidence=_EVIDENCE),
-    Kind(name="pause", summary="a member is stopped (SIGSTOP), and goes on later where it was (SIGCONT)", klass="process", target="member",
-         inject=lambda target, args: _Paused(target, args["target"]), evidence="seconds of silence, terms, leaders"),
-)  # fmt: skip
+    Kind(
+        name="kill",
+        summary="a member is killed (SIGKILL), and started again with its data",
+        klass="process",
+        target="member",
+        inject=_kill_one,
+        evidence=_EVIDENCE,
+    ),
+    Kind(
+        name="kill-all",
+        summary="all members are killed at once, as by a loss of power that spares the disks' caches, and started again",
+        klass="process",
+        target="cluster",
+        inject=_kill_all,
+        evidence=_EVIDENCE,
+    ),
+    Kind(
+        name="rolling-restart",
+        summary="all members are killed and started again, one after the other",
+        klass="process",
+        target="cluster",
+        inject=_rolling,
+        evidence=_EVIDENCE,
+    ),
+    Kind(
+        name="kill-loop",
+        summary="a member is killed again and again, as soon as it serves",
+        klass="process",
+        target="member",
+        arguments=(
+            Argument("times", 10, 1, 100_000, whole=True, usual=(5, 20)),
+            Argument("serving_ms", 100, 0, 60_000, whole=True, usual=(0, 500)),
+        ),
+        inject=_loop,
+        evidence=_EVIDENCE,
+    ),
+    Kind(
+        name="pause",
+        summary="a member is stopped (SIGSTOP), and goes on later where it was (SIGCONT)",
+        klass="process",
+        target="member",
+        inject=lambda target, args: _Paused(target, args["target"]),
+        evidence="seconds of silence, terms, leaders",
+    ),
+)

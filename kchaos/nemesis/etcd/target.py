@@ -87,7 +87,9 @@ class Target:
         self.statuses[data["member"]] = status
         views = {(one.term, one.leader) for one in self.statuses.values()}
         view = views.pop() if len(views) == 1 and len(self.statuses) == len(self.cluster.members) else None
-        if view is not None and view[1] not in self.cluster.members:  # nobody leads, or somebody whose name is not known yet
+        if (
+            view is not None and view[1] not in self.cluster.members
+        ):  # nobody leads, or somebody whose name is not known yet
             view = None
         if view is None or view != self._view:
             self._since = t
@@ -177,7 +179,11 @@ def resolve(target: Target, kind: Kind[Target], sort: str, text: str, _of: str) 
     call = Call.of(text)
     if call is None:
         known = text in target.cluster.members
-        return Resolved((text,)) if known else Resolved((), f"there is no member {text}: {', '.join(target.cluster.members)}")
+        return (
+            Resolved((text,))
+            if known
+            else Resolved((), f"there is no member {text}: {', '.join(target.cluster.members)}")
+        )
     leader = target.leader
     if not leader:
         return Resolved((), "nobody leads now")

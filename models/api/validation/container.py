@@ -35,9 +35,16 @@ from kchaos.models.api.validation.volumes import check_mounts, field_selector, r
 
 _PROTOCOLS = ("SCTP", "TCP", "UDP")
 _ENV_FIELDS = (
-    "metadata.name", "metadata.namespace", "metadata.uid", "spec.nodeName", "spec.serviceAccountName", "status.hostIP",
-    "status.hostIPs", "status.podIP", "status.podIPs",
-)  # fmt: skip
+    "metadata.name",
+    "metadata.namespace",
+    "metadata.uid",
+    "spec.nodeName",
+    "spec.serviceAccountName",
+    "status.hostIP",
+    "status.hostIPs",
+    "status.podIP",
+    "status.podIPs",
+)
 _PROBE_NUMBERS = ("initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold")
 _HANDLERS = ("exec", "httpGet", "tcpSocket", "grpc", "sleep")
 _STANDARD = ("cpu", "memory", "ephemeral-storage")
@@ -250,14 +257,20 @@ def overcommit(name: str) -> bool:
     return ("/" not in name or "kubernetes.io/" in name) and not name.startswith("hugepages-")
 
 
-def check_resources(errors: Errors, resources: Obj, path: str, claims: dict[str, None], pod_level: bool = False) -> None:
+def check_resources(
+    errors: Errors, resources: Obj, path: str, claims: dict[str, None], pod_level: bool = False
+) -> None:
     """Add what is wrong with requests and limits (validateResourceRequirements)."""
     limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
     for side, amounts in (("limits", limits), ("requests", requests)):
         for name, amount in amounts.items():
             where = f"{path}.{side}[{name}]"
             if pod_level:
-                if resource_name(errors, name, where) and name not in ("cpu", "memory") and not name.startswith("hugepages-"):
+                if (
+                    resource_name(errors, name, where)
+                    and name not in ("cpu", "memory")
+                    and not name.startswith("hugepages-")
+                ):
                     errors.append(unsupported(where, name, ("cpu", "hugepages-", "memory")))
             elif name not in _STANDARD:
                 _container_resource(errors, name, where)
@@ -315,9 +328,20 @@ def ids(errors: Errors, context: Obj, path: str, *names: str) -> None:
             errors.append(invalid(f"{path}.{name}", context[name], range_error(*ID_RANGE)))
 
 
-_BASE = ("Capabilities", "Privileged", "SELinuxOptions", "WindowsOptions", "RunAsUser", "RunAsGroup", "RunAsNonRoot",
-         "ReadOnlyRootFilesystem", "AllowPrivilegeEscalation", "ProcMount", "SeccompProfile",
-         "AppArmorProfile")  # fmt: skip
+_BASE = (
+    "Capabilities",
+    "Privileged",
+    "SELinuxOptions",
+    "WindowsOptions",
+    "RunAsUser",
+    "RunAsGroup",
+    "RunAsNonRoot",
+    "ReadOnlyRootFilesystem",
+    "AllowPrivilegeEscalation",
+    "ProcMount",
+    "SeccompProfile",
+    "AppArmorProfile",
+)
 
 
 def _internal_context(context: Obj) -> Text:
@@ -350,7 +374,9 @@ def _security(errors: Errors, context: Obj, path: str, host_users: bool) -> None
             errors.append(invalid(path, _internal_context(context), text))
 
 
-def check_container(errors: Errors, one: Obj, path: str, volumes: dict[str, Obj], spec: Obj, claims: dict[str, None]) -> None:
+def check_container(
+    errors: Errors, one: Obj, path: str, volumes: dict[str, Obj], spec: Obj, claims: dict[str, None]
+) -> None:
     """Add what is wrong with one container of any sort (validateContainerCommon)."""
     name = one.get("name", "")
     if not name:

@@ -16,15 +16,29 @@ from kchaos.models.api.tree import Obj
 REQUIRED, INVALID, DUPLICATE, FORBIDDEN = "Required value", "Invalid value", "Duplicate value", "Forbidden"
 UNSUPPORTED, NOT_FOUND, TOO_LONG, TOO_MANY = "Unsupported value", "Not found", "Too long", "Too many"
 _REASONS = {
-    REQUIRED: "FieldValueRequired", INVALID: "FieldValueInvalid", DUPLICATE: "FieldValueDuplicate",
-    FORBIDDEN: "FieldValueForbidden", UNSUPPORTED: "FieldValueNotSupported", NOT_FOUND: "FieldValueNotFound",
-    TOO_LONG: "FieldValueTooLong", TOO_MANY: "FieldValueTooMany",
-}  # fmt: skip
+    REQUIRED: "FieldValueRequired",
+    INVALID: "FieldValueInvalid",
+    DUPLICATE: "FieldValueDuplicate",
+    FORBIDDEN: "FieldValueForbidden",
+    UNSUPPORTED: "FieldValueNotSupported",
+    NOT_FOUND: "FieldValueNotFound",
+    TOO_LONG: "FieldValueTooLong",
+    TOO_MANY: "FieldValueTooMany",
+}
 _SILENT = (REQUIRED, FORBIDDEN, TOO_LONG)
 _ORDER = (
-    "matchLabels", "matchExpressions", "apiVersion", "kind", "name", "uid", "controller", "blockOwnerDeletion",
-    "key", "operator", "values",
-)  # fmt: skip
+    "matchLabels",
+    "matchExpressions",
+    "apiVersion",
+    "kind",
+    "name",
+    "uid",
+    "controller",
+    "blockOwnerDeletion",
+    "key",
+    "operator",
+    "values",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +136,12 @@ def status_error(resource: Resource, name: str, errors: Errors) -> Obj:
     details["kind"] = resource.kind
     details["causes"] = [{"reason": _REASONS[e.type], "message": e.body(), "field": e.path} for e in errors]
     return {
-        "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
-        "message": f'{kind} "{name}" is invalid: {joined}', "reason": "Invalid", "details": details, "code": 422,
-    }  # fmt: skip
+        "kind": "Status",
+        "apiVersion": "v1",
+        "metadata": {},
+        "status": "Failure",
+        "message": f'{kind} "{name}" is invalid: {joined}',
+        "reason": "Invalid",
+        "details": details,
+        "code": 422,
+    }

@@ -104,7 +104,9 @@ def _sysctl(errors: Errors, name: str, path: str, spec: Obj) -> None:
         errors.append(invalid(f"{path}.name", name, text))
     if spec.get("hostNetwork") and name.replace("/", ".").startswith("net."):
         errors.append(invalid(f"{path}.name", name, "may not be specified when 'hostNetwork' is true"))
-    if spec.get("hostIPC") and name.replace("/", ".").startswith(("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")):
+    if spec.get("hostIPC") and name.replace("/", ".").startswith(
+        ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
+    ):
         errors.append(invalid(f"{path}.name", name, "may not be specified when 'hostIPC' is true"))
 
 
@@ -159,10 +161,13 @@ def _gates(errors: Errors, gates: list[Obj], path: str) -> None:
 
 
 _NAMES = (
-    ("serviceAccountName", dns_subdomain), ("nodeName", dns_subdomain), ("hostname", dns_label), ("subdomain",
-    dns_label),
-    ("priorityClassName", dns_subdomain), ("runtimeClassName", dns_subdomain),
-)  # fmt: skip
+    ("serviceAccountName", dns_subdomain),
+    ("nodeName", dns_subdomain),
+    ("hostname", dns_label),
+    ("subdomain", dns_label),
+    ("priorityClassName", dns_subdomain),
+    ("runtimeClassName", dns_subdomain),
+)
 
 
 def _scalars(errors: Errors, spec: Obj, path: str) -> None:

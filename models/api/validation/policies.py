@@ -23,9 +23,12 @@ from kchaos.models.api.validation.workloads import int_or_percent, not_over_100
 
 _RBAC = "rbac.authorization.k8s.io"
 _SOURCES = {
-    "Object": "object", "Pods": "pods", "Resource": "resource", "External": "external",
+    "Object": "object",
+    "Pods": "pods",
+    "Resource": "resource",
+    "External": "external",
     "ContainerResource": "containerResource",
-}  # fmt: skip
+}
 
 
 def check_budget(errors: Errors, obj: Obj) -> None:
@@ -122,7 +125,9 @@ def _metric(errors: Errors, metric: Obj, path: str) -> None:
         errors.append(required(f"{path}.type", "must specify a metric source type"))
     if kind not in _SOURCES:
         errors.append(unsupported(f"{path}.type", kind, allowed))
-    present = [one for one in ("object", "external", "pods", "resource", "containerResource") if metric.get(one) is not None]
+    present = [
+        one for one in ("object", "external", "pods", "resource", "containerResource") if metric.get(one) is not None
+    ]
     if present:
         _metric_source(errors, present[0], metric[present[0]], f"{path}.{present[0]}")
     expected = _SOURCES.get(kind)
@@ -172,7 +177,10 @@ def check_autoscaler(errors: Errors, obj: Obj) -> None:
         errors.append(invalid("spec.maxReplicas", high, "must be greater than or equal to `minReplicas`"))
     target = spec.get("scaleTargetRef") or {}
     _target_ref(
-        errors, target, "spec.scaleTargetRef", core=(target.get("apiVersion"), target.get("kind")) == ("v1", "ReplicationController")
+        errors,
+        target,
+        "spec.scaleTargetRef",
+        core=(target.get("apiVersion"), target.get("kind")) == ("v1", "ReplicationController"),
     )
     for index, metric in enumerate(spec.get("metrics") or ()):
         _metric(errors, metric, f"spec.metrics[{index}]")

@@ -8,18 +8,27 @@ from typing import Any
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, not_found, required, unsupported
-from kchaos.models.api.validation.names import dns_label, dns_subdomain, each_message, label_value, no_backsteps, qualified_name
+from kchaos.models.api.validation.names import (
+    dns_label,
+    dns_subdomain,
+    each_message,
+    label_value,
+    no_backsteps,
+    qualified_name,
+)
 from kchaos.models.api.validation.storage import check_claim_spec
 
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _HOST_PATHS = ("", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket")
-_VOLUME_FIELDS = (
-    "metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid",
-)  # fmt: skip
+_VOLUME_FIELDS = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
 CONTAINER_RESOURCES = (
-    "limits.cpu", "limits.ephemeral-storage", "limits.memory", "requests.cpu", "requests.ephemeral-storage",
+    "limits.cpu",
+    "limits.ephemeral-storage",
+    "limits.memory",
+    "requests.cpu",
+    "requests.ephemeral-storage",
     "requests.memory",
-)  # fmt: skip
+)
 _CLOUD = {
     "gcePersistentDisk": ("persistentDisk", ("pdName",)),
     "awsElasticBlockStore": ("awsElasticBlockStore", ("volumeID",)),
@@ -36,9 +45,7 @@ _CLOUD = {
     "gitRepo": ("gitRepo", ("repository",)),
     "persistentVolumeClaim": ("persistentVolumeClaim", ("claimName",)),
     "flexVolume": ("flexVolume", ("driver",)),
-}  # fmt: skip
-
-
+}
 
 
 def descending_path(errors: Errors, path: str, text: str) -> None:
@@ -124,9 +131,21 @@ def field_selector(errors: Errors, ref: Obj, path: str, allowed: tuple[str, ...]
             text = f"error converting fieldPath: field label does not support subscript: {label}"
             errors.append(invalid(f"{path}.fieldPath", label, text))
         return
-    known = (*_VOLUME_FIELDS, "spec.nodeName", "spec.restartPolicy", "spec.serviceAccountName", "spec.schedulerName",
-             "status.phase", "status.hostIP", "status.hostIPs", "status.podIP", "status.podIPs", "spec.host",
-             "spec.hostNetwork", "status.nominatedNodeName")  # fmt: skip
+    known = (
+        *_VOLUME_FIELDS,
+        "spec.nodeName",
+        "spec.restartPolicy",
+        "spec.serviceAccountName",
+        "spec.schedulerName",
+        "status.phase",
+        "status.hostIP",
+        "status.hostIPs",
+        "status.podIP",
+        "status.podIPs",
+        "spec.host",
+        "spec.hostNetwork",
+        "status.nominatedNodeName",
+    )
     if label not in known:
         text = f"error converting fieldPath: field label not supported: {label}"
         errors.append(invalid(f"{path}.fieldPath", label, text))
@@ -196,9 +215,13 @@ def _projection(errors: Errors, source: Obj, path: str) -> int:
         count += 1
         seconds, where = token.get("expirationSeconds", 3600), f"{path}.serviceAccountToken"
         if seconds < 600:
-            errors.append(invalid(f"{where}.expirationSeconds", seconds, "may not specify a duration less than 10 minutes"))
+            errors.append(
+                invalid(f"{where}.expirationSeconds", seconds, "may not specify a duration less than 10 minutes")
+            )
         if seconds > 1 << 32:
-            errors.append(invalid(f"{where}.expirationSeconds", seconds, "may not specify a duration larger than 2^32 seconds"))
+            errors.append(
+                invalid(f"{where}.expirationSeconds", seconds, "may not specify a duration larger than 2^32 seconds")
+            )
         if not token.get("path"):
             errors.append(required(f"{where}.path"))
         else:
@@ -259,12 +282,37 @@ _CHECKS: dict[str, tuple[str, Callable[[Errors, Obj, str], None]]] = {
     **{key: (shown, _members(names)) for key, (shown, names) in _CLOUD.items()},
 }
 SOURCES = (
-    "emptyDir", "hostPath", "gitRepo", "gcePersistentDisk", "awsElasticBlockStore", "secret", "nfs", "iscsi",
-    "glusterfs", "flocker", "persistentVolumeClaim", "rbd", "cinder", "cephfs", "quobyte", "downwardAPI", "fc",
+    "emptyDir",
+    "hostPath",
+    "gitRepo",
+    "gcePersistentDisk",
+    "awsElasticBlockStore",
+    "secret",
+    "nfs",
+    "iscsi",
+    "glusterfs",
+    "flocker",
+    "persistentVolumeClaim",
+    "rbd",
+    "cinder",
+    "cephfs",
+    "quobyte",
+    "downwardAPI",
+    "fc",
     "flexVolume",
-    "configMap", "azureFile", "vsphereVolume", "photonPersistentDisk", "portworxVolume", "azureDisk", "storageos",
-    "projected", "scaleIO", "csi", "ephemeral", "image",
-)  # fmt: skip
+    "configMap",
+    "azureFile",
+    "vsphereVolume",
+    "photonPersistentDisk",
+    "portworxVolume",
+    "azureDisk",
+    "storageos",
+    "projected",
+    "scaleIO",
+    "csi",
+    "ephemeral",
+    "image",
+)
 
 
 def _source(errors: Errors, volume: Obj, path: str) -> None:
@@ -329,7 +377,9 @@ def check_mounts(errors: Errors, container: Obj, volumes: dict[str, Obj], path: 
             if spread not in ("None", "HostToContainer", "Bidirectional"):
                 errors.append(unsupported(where, spread, ("Bidirectional", "HostToContainer", "None")))
             elif spread == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
-                errors.append(forbidden(where, "Bidirectional mount propagation is available only to privileged containers"))
+                errors.append(
+                    forbidden(where, "Bidirectional mount propagation is available only to privileged containers")
+                )
     for index, device in enumerate(devices):
         where, name = f"{path}.volumeDevices[{index}]", device.get("name", "")
         if not name:

@@ -26,10 +26,14 @@ def ports_of(objects: list[Obj], node: str) -> list[tuple[ServicePort, tuple[End
             continue
         meta = service["metadata"]
         own = [
-            one for one in slices
-            if one["metadata"]["namespace"] == meta["namespace"] and (one["metadata"].get("labels") or {}).get(SERVICE) == meta["name"]
-        ]  # fmt: skip
-        out.extend((port, endpoints_of(own, port.port_name, port.protocol, node=node)) for port in service_ports(service))
+            one
+            for one in slices
+            if one["metadata"]["namespace"] == meta["namespace"]
+            and (one["metadata"].get("labels") or {}).get(SERVICE) == meta["name"]
+        ]
+        out.extend(
+            (port, endpoints_of(own, port.port_name, port.protocol, node=node)) for port in service_ports(service)
+        )
     return out
 
 

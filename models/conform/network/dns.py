@@ -21,7 +21,9 @@ from kchaos.models.network.resolver import search_of
 SERVERS: Mapping[str, Server] = {
     "A": Server(),
     "B": Server(ttl=30, pods="verified"),
-    "C": Server(("corp.internal.", "10.in-addr.arpa."), ttl=120, pods="disabled", fallthrough=(), endpoint_pod_names=True),
+    "C": Server(
+        ("corp.internal.", "10.in-addr.arpa."), ttl=120, pods="disabled", fallthrough=(), endpoint_pod_names=True
+    ),
     "D": Server(pods="verified"),
     "E": Server(("cluster.local.",), fallthrough=(".",), namespaces=("prod", "stage"), ignore_empty=True),
 }
@@ -52,7 +54,9 @@ def _client_search(story: Obj, server: Server) -> tuple[str, ...]:
     """Return the search path of the pod that asks; nothing if none has its address."""
     for one in story["objects"]:
         if one["kind"] == "Pod" and (one.get("status") or {}).get("podIP") == LOOPBACK:
-            return tuple(domain + "." for domain in search_of(one["metadata"]["namespace"], server.zones[0].rstrip(".")))
+            return tuple(
+                domain + "." for domain in search_of(one["metadata"]["namespace"], server.zones[0].rstrip("."))
+            )
     return ()
 
 

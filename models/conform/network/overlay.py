@@ -33,7 +33,9 @@ class _Scene(NamedTuple):
 def _scene(story: Obj) -> _Scene:
     leases = [Lease(node, one["subnet"], one["publicIP"], one["vtepMAC"]) for node, one in story["leases"].items()]
     backend = Backend(story["backend"], story["vni"], frozenset((a, b) for a, b in story["directRouting"]))
-    pods = {text.split()[1]: text.split()[3] for text in (one["from"] for one in story["pings"]) if text.startswith("pod ")}
+    pods = {
+        text.split()[1]: text.split()[3] for text in (one["from"] for one in story["pings"]) if text.startswith("pod ")
+    }
     nodes = {one.node: _node(one, leases, backend, pods) for one in leases}
     return _Scene(leases, backend, Fabric(nodes), story["underlayMtu"])
 
@@ -42,11 +44,22 @@ def _node(lease: Lease, leases: list[Lease], backend: Backend, pods: dict[str, s
     subnet, address = net(lease.subnet), number(lease.public_ip)
     peers = peers_of(leases, lease.node, backend)
     routes = [
-        Route(subnet, BRIDGE, 0, subnet.value + 1), Route(net(f"{lease.public_ip}/24"), UNDERLAY, 0, address), *peers.routes.values(),
-    ]  # fmt: skip
+        Route(subnet, BRIDGE, 0, subnet.value + 1),
+        Route(net(f"{lease.public_ip}/24"), UNDERLAY, 0, address),
+        *peers.routes.values(),
+    ]
     ports = {number(ip): Port(f"pod {ip}") for ip, node in pods.items() if node == lease.node}
     return NodeTables(
-        lease.node, address, subnet.value + 1, subnet.value, lease.mac, subnet, ordered(routes), peers.neighbours, peers.fdb, ports
+        lease.node,
+        address,
+        subnet.value + 1,
+        subnet.value,
+        lease.mac,
+        subnet,
+        ordered(routes),
+        peers.neighbours,
+        peers.fdb,
+        ports,
     )
 
 
@@ -54,11 +67,19 @@ def judge_overlay(story: Obj) -> Iterator[Fact]:
     """Judge each node's entries and each ping of a scene."""
     scene = _scene(story)
     for node, state in story["state"].items():
-        recorded = sorted(line for key in ("routes", "neigh", "fdb") for line in state.get(key) or () if " via " in line or key != "routes")
+        recorded = sorted(
+            line
+            for key in ("routes", "neigh", "fdb")
+            for line in state.get(key) or ()
+            if " via " in line or key != "routes"
+        )
         ours = sorted(describe(peers_of(scene.leases, node, scene.backend)))
         lost, more = [one for one in recorded if one not in ours], [one for one in ours if one not in recorded]
         yield Fact(
-            "entries", f"{node} has {len(recorded)} entries for its peers", not lost and not more, f"missed {lost[:2]}, besides {more[:2]}"
+            "entries",
+            f"{node} has {len(recorded)} entries for its peers",
+            not lost and not more,
+            f"missed {lost[:2]}, besides {more[:2]}",
         )
     fabric = scene.fabric
     for ping in story["pings"]:
@@ -103,16 +124,22 @@ def _after(node: NodeTables, words: list[str]) -> NodeTables:
 
 def _ping(scene: _Scene, fabric: Fabric, ping: Obj) -> Fact:
     words = ping["from"].split()
-    client = Client("pod", f"pod {words[1]}", words[3], number(words[1])) if words[0] == "pod" else Client("node", words[1])
+    client = (
+        Client("pod", f"pod {words[1]}", words[3], number(words[1])) if words[0] == "pod" else Client("node", words[1])
+    )
     mtu = scene.backend.mtu(scene.underlay_mtu)
     size = int(ping.get("bytes", 0)) + HEADERS
     if ping.get("dontFragment") and size > mtu:
         got = "fragmentation needed"
     else:
         verdict = probe(fabric, client, PING, f"{ping['to']}:0")[0].verdict
-        got = {"answered": "ok", "timeout": "no answer", "unreachable": "Destination Net Unreachable"}.get(verdict, verdict)
+        got = {"answered": "ok", "timeout": "no answer", "unreachable": "Destination Net Unreachable"}.get(
+            verdict, verdict
+        )
     result = ping["result"]
     want = "ok" if result["ok"] else result["error"]
-    more = "".join(f", {ping[key]}" for key in ("note",) if key in ping) + (f", {ping['bytes']} bytes" if "bytes" in ping else "")
+    more = "".join(f", {ping[key]}" for key in ("note",) if key in ping) + (
+        f", {ping['bytes']} bytes" if "bytes" in ping else ""
+    )
     holds = got == want and result.get("mtu", mtu) == mtu
     return Fact("ping", f"{ping['from']} to {ping['to']}{more}: {want}", holds, f"got {got}")

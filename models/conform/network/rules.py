@@ -108,10 +108,14 @@ def _health(index: int, answer: Obj, services: list[Obj], slices: list[Obj]) -> 
     body = answer["body"]
     want = Health(answer["service"], answer["port"], answer["status"], body["localEndpoints"])
     own = [
-        one for one in slices
-        if f"{one['metadata']['namespace']}/{(one['metadata'].get('labels') or {}).get(SERVICE, '')}" == answer["service"]
-    ]  # fmt: skip
-    service = next(one for one in services if f"{one['metadata']['namespace']}/{one['metadata']['name']}" == answer["service"])
+        one
+        for one in slices
+        if f"{one['metadata']['namespace']}/{(one['metadata'].get('labels') or {}).get(SERVICE, '')}"
+        == answer["service"]
+    ]
+    service = next(
+        one for one in services if f"{one['metadata']['namespace']}/{one['metadata']['name']}" == answer["service"]
+    )
     found = health_checks(service, own, answer["node"])
     text = f"step {index}: {answer['service']} on {answer['node']} answers {want.status} ({want.endpoints} local)"
     return Fact("health", text, want in found, f"got {found}")

@@ -36,7 +36,9 @@ def _route(line: str) -> Route:
     words = line.split()
     after = dict(pairwise(words))
     to = net("0.0.0.0/0" if words[0] == "default" else words[0])
-    return Route(to, after["dev"], number(after["via"]) if "via" in after else 0, number(after["src"]) if "src" in after else 0)
+    return Route(
+        to, after["dev"], number(after["via"]) if "via" in after else 0, number(after["src"]) if "src" in after else 0
+    )
 
 
 def mac_of(name: str) -> str:
@@ -55,14 +57,29 @@ def _peers(name: str, topology: Obj) -> tuple[dict[int, str], dict[str, int]]:
 
 def _node(name: str, topology: Obj) -> NodeTables:
     mine = topology["nodes"][name]
-    address, bridge, vtep = (number(mine.get(key, "0.0.0.0/0").partition("/")[0]) for key in ("eth0", "cni0", "flannel.1"))
+    address, bridge, vtep = (
+        number(mine.get(key, "0.0.0.0/0").partition("/")[0]) for key in ("eth0", "cni0", "flannel.1")
+    )
     neighbours, fdb = _peers(name, topology)
-    ports = {number(one["ip"]): Port(pod, topology["hairpinMode"]) for pod, one in topology["pods"].items() if one["node"] == name}
+    ports = {
+        number(one["ip"]): Port(pod, topology["hairpinMode"])
+        for pod, one in topology["pods"].items()
+        if one["node"] == name
+    }
     return NodeTables(
-        name, address, bridge, vtep, mac_of(name), net(mine["podCIDR"]), ordered([_route(line) for line in topology["routes"][name]]),
-        neighbours, fdb, ports, listens=_listeners(topology["listeners"]["nodes"]),
+        name,
+        address,
+        bridge,
+        vtep,
+        mac_of(name),
+        net(mine["podCIDR"]),
+        ordered([_route(line) for line in topology["routes"][name]]),
+        neighbours,
+        fdb,
+        ports,
+        listens=_listeners(topology["listeners"]["nodes"]),
         bridge_netfilter=bool(topology["bridgeNfCallIptables"]),
-    )  # fmt: skip
+    )
 
 
 def options_of(story: Obj, node: str) -> Options:
@@ -70,9 +87,13 @@ def options_of(story: Obj, node: str) -> Options:
     topology = story["topology"]
     mine = topology["nodes"][node]
     return Options(
-        node, (mine["eth0"].partition("/")[0],), zone_of_node(mine), topology["clusterCIDR"],
-        masquerade_all="--masquerade-all" in story.get("flags", ()), mode=story["mode"],
-    )  # fmt: skip
+        node,
+        (mine["eth0"].partition("/")[0],),
+        zone_of_node(mine),
+        topology["clusterCIDR"],
+        masquerade_all="--masquerade-all" in story.get("flags", ()),
+        mode=story["mode"],
+    )
 
 
 def rules_of(story: Obj, node: str, objects: Iterable[Obj]) -> dict[str, Table]:
@@ -81,7 +102,11 @@ def rules_of(story: Obj, node: str, objects: Iterable[Obj]) -> dict[str, Table]:
     services, slices = ([one for one in known if one["kind"] == kind] for kind in ("Service", "EndpointSlice"))
     made = compile_rules(services, slices, options_of(story, node))
     topology = story["topology"]
-    return with_masquerade(made, topology["clusterCIDR"], topology["nodes"][node]["podCIDR"]) if topology["masqueradeToOutside"] else made
+    return (
+        with_masquerade(made, topology["clusterCIDR"], topology["nodes"][node]["podCIDR"])
+        if topology["masqueradeToOutside"]
+        else made
+    )
 
 
 def scene_of(story: Obj) -> Scene:
@@ -89,7 +114,10 @@ def scene_of(story: Obj) -> Scene:
     topology, objects = story["topology"], story["objects"]
     nodes = {name: _node(name, topology)._replace(rules=rules_of(story, name, objects)) for name in topology["nodes"]}
     heard = topology["listeners"]
-    outside = {name: Outside(name, number(one["ip"]), _listeners(heard["outside"])) for name, one in topology["outside"].items()}
+    outside = {
+        name: Outside(name, number(one["ip"]), _listeners(heard["outside"]))
+        for name, one in topology["outside"].items()
+    }
     return Scene(story, Fabric(nodes, outside, dict.fromkeys(topology["pods"], _listeners(heard["pods"]))), objects)
 
 
@@ -156,9 +184,15 @@ FAULTS: Mapping[str, Callable[..., Scene]] = {
 """What a case may break for its own probes, by what it says."""
 LASTING: Mapping[str, Callable[..., Scene]] = {
     r"kube-proxy stopped on (\S+); .*": _stopped,
-    r"kube-proxy on (\S+) started again": lambda scene, name, objects: _with(scene, name, rules=rules_of(scene.story, name, objects)),
-    r"(\S+) of the (\S+) table flushed on (\S+) .*": lambda scene, chain, table, name, objects: _flushed(scene, chain, table, name),
-    r"all chains of nat, filter and mangle removed on (\S+) .*": lambda scene, name, objects: _with(scene, name, rules={}),
+    r"kube-proxy on (\S+) started again": lambda scene, name, objects: _with(
+        scene, name, rules=rules_of(scene.story, name, objects)
+    ),
+    r"(\S+) of the (\S+) table flushed on (\S+) .*": lambda scene, chain, table, name, objects: _flushed(
+        scene, chain, table, name
+    ),
+    r"all chains of nat, filter and mangle removed on (\S+) .*": lambda scene, name, objects: _with(
+        scene, name, rules={}
+    ),
 }
 """What a case changes for those after it too; given the objects that the API then has."""
 

@@ -28,7 +28,9 @@ _CLAIMS = ("questions", "probes", "pings", "cases", "steps")
 
 def is_network(found: Obj) -> bool:
     """Tell whether a document is a recording of the node network."""
-    return found.get("group") in JUDGES and ("story" in found or "scene" in found) and any(key in found for key in _CLAIMS)
+    return (
+        found.get("group") in JUDGES and ("story" in found or "scene" in found) and any(key in found for key in _CLAIMS)
+    )
 
 
 def name_of(story: Obj) -> str:

@@ -17,7 +17,11 @@ from kchaos.models.network.walk import Client, Verdict, probe
 Result = tuple[str, str, str, str]
 SIGMAS = 5.0
 """A share of answers may be so many standard deviations off before it counts as another distribution."""
-OF_TUNNELS = ("nat KUBE-POSTROUTING: -m mark ! --mark 0x4000/0x4000 -j RETURN", "nat KUBE-SERVICES: ", "-j KUBE-NODEPORTS")
+OF_TUNNELS = (
+    "nat KUBE-POSTROUTING: -m mark ! --mark 0x4000/0x4000 -j RETURN",
+    "nat KUBE-SERVICES: ",
+    "-j KUBE-NODEPORTS",
+)
 """Rules that the overlay's own packets hit as well, once for each outer flow: their counters say nothing of a probe."""
 
 
@@ -52,15 +56,24 @@ def _probe(scene: Scene, one: Obj, prefix: str = "") -> Iterator[Fact]:
     have = {_result(scene, verdict): verdict for verdict in found}
     want = [_wanted(result) for result in one["results"]]
     holds = all(result in have for result in want) and (len(have) == len(want) or one["attempts"] > 1)
-    what = f"{prefix}{one['client']} asks {one.get('service') or ''} {one['to']}/{one.get('protocol', 'TCP')}".replace("  ", " ")
+    what = f"{prefix}{one['client']} asks {one.get('service') or ''} {one['to']}/{one.get('protocol', 'TCP')}".replace(
+        "  ", " "
+    )
     via = f" by way of {one['via']}" if one.get("via") else ""
     reasons = "; ".join(f"{' '.join(result).strip()} ({verdict.reason})" for result, verdict in have.items())
-    yield Fact("verdict", f"{what}{via}: {' or '.join(' '.join(result).strip() for result in want)}", holds, f"got {reasons}")
+    yield Fact(
+        "verdict", f"{what}{via}: {' or '.join(' '.join(result).strip() for result in want)}", holds, f"got {reasons}"
+    )
     if "rulesHit" in one and len(have) == 1:
         recorded = {(node, rule) for node, rules in one["rulesHit"].items() for rule in rules if not _of_tunnels(rule)}
         ours = {(node, rule) for node, rule in hits if not _of_tunnels(rule) and _counted(rule)}
         lost, more = sorted(recorded - ours), sorted(ours - recorded)
-        yield Fact("rules hit", f"{what}{via}: {len(recorded)} rules", not lost and not more, f"missed {lost[:2]}, besides {more[:2]}")
+        yield Fact(
+            "rules hit",
+            f"{what}{via}: {len(recorded)} rules",
+            not lost and not more,
+            f"missed {lost[:2]}, besides {more[:2]}",
+        )
 
 
 def _of_tunnels(rule: str) -> bool:
@@ -91,7 +104,8 @@ def judge_faults(story: Obj) -> Iterator[Fact]:
         found = broken(scene, case)
         if found is None:
             yield from (
-                Fact("verdict", f"{fault}: {one['client']} asks {one['to']}", False, "this fault is not known") for one in case["probes"]
+                Fact("verdict", f"{fault}: {one['client']} asks {one['to']}", False, "this fault is not known")
+                for one in case["probes"]
             )
             continue
         scene = found.lasting
@@ -130,8 +144,9 @@ def _spread(scene: Scene, case: Obj) -> Fact:
     off = [
         f"{pod}: {case['answers'].get(pod, 0)} instead of {shares.get(pod, 0.0) * count:.0f}"
         for pod in sorted({*shares, *case["answers"]})
-        if abs(case["answers"].get(pod, 0) - shares.get(pod, 0.0) * count) > SIGMAS * (count * shares.get(pod, 0.0) * (1 - shares.get(pod, 0.0))) ** 0.5
-    ]  # fmt: skip
+        if abs(case["answers"].get(pod, 0) - shares.get(pod, 0.0) * count)
+        > SIGMAS * (count * shares.get(pod, 0.0) * (1 - shares.get(pod, 0.0))) ** 0.5
+    ]
     return Fact("distribution", f"{case['client']} asks {case['service']}: {case['answers']}", not off, "; ".join(off))
 
 
@@ -139,7 +154,9 @@ def _stays(scene: Scene, case: Obj) -> Iterator[Fact]:
     """Follow one client's connections: within the timeout the same endpoint, after it any."""
     now_s, fabric, last = 0.0, scene.fabric, ""
     client = client_of(scene.story, case["client"])
-    told = [(0.01, pod) for pod in case["back-to-back"]] + [(float(wait[1]), pod) for wait, pod in case.get("spaced") or ()]
+    told = [(0.01, pod) for pod in case["back-to-back"]] + [
+        (float(wait[1]), pod) for wait, pod in case.get("spaced") or ()
+    ]
     wrong: list[str] = []
     for wait_s, pod in told:
         now_s += wait_s

@@ -16,13 +16,25 @@ def role(*shapes: object) -> list[str]:
 @pytest.mark.parametrize(
     ("wanted", "got", "says"),
     [
-        (role({"replicas": 3, "status": {"ready": 3}}), role({"replicas": 3, "status": {"ready": 2}}), "status.ready 2 instead of 3"),
+        (
+            role({"replicas": 3, "status": {"ready": 3}}),
+            role({"replicas": 3, "status": {"ready": 2}}),
+            "status.ready 2 instead of 3",
+        ),
         (role({"phase": "Running"}), role(), "0 instead of 1"),
         (role({"ready": True}), role({"ready": True}, {"ready": True}), "2 instead of 1"),
-        (role({"ready": True}, {"ready": True}), role({"ready": True}, {"ready": False}), "ready false instead of true"),
+        (
+            role({"ready": True}, {"ready": True}),
+            role({"ready": True}, {"ready": False}),
+            "ready false instead of true",
+        ),
         (role("Bound"), role("Lost"), "Lost instead of Bound"),
         (role({"taints": None}), role({"taints": [{"key": "a"}]}), "taints[0].key a instead of none"),
-        (role({"a": 1, "b": 1, "c": 1, "d": 1}), role({}), "a none instead of 1, b none instead of 1, c none instead of 1 and 1 more"),
+        (
+            role({"a": 1, "b": 1, "c": 1, "d": 1}),
+            role({}),
+            "a none instead of 1, b none instead of 1, c none instead of 1 and 1 more",
+        ),
     ],
 )
 def test_in_what_they_differ(wanted: list[str], got: list[str], says: str) -> None:

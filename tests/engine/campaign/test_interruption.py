@@ -41,7 +41,9 @@ def test_what_is_known_is_kept_and_said_to_be_cut_short(after: int, says: str, e
     """After level 1 too: a pass of less than was planned is no plain pass."""
     file = SITUATIONS / "one-replica.healthy.yaml"
     question = Question(
-        texts=[Text(file.name, file.read_bytes())], machines=lambda objects: of_numbers(None, None, objects), budget=BudgetOption(30)
+        texts=[Text(file.name, file.read_bytes())],
+        machines=lambda objects: of_numbers(None, None, objects),
+        budget=BudgetOption(30),
     )
     answer = execute(question, Impatient(after, error))
     assert answer.result.examples.interrupted and answer.result.examples.run == after
@@ -145,7 +147,9 @@ with listening():
 @pytest.mark.skipif(sys.platform == "win32", reason="signals are POSIX")
 @pytest.mark.parametrize("where", ["destructor", "weak reference"])
 @pytest.mark.parametrize(("number", "name"), [(signal.SIGINT, "KeyboardInterrupt"), (signal.SIGTERM, "Terminated")])
-def test_a_signal_that_comes_while_an_object_is_destroyed_is_heard_all_the_same(number: signal.Signals, name: str, where: str) -> None:
+def test_a_signal_that_comes_while_an_object_is_destroyed_is_heard_all_the_same(
+    number: signal.Signals, name: str, where: str
+) -> None:
     """Python drops what a destructor raises; connections are often closed in one."""
     command = [sys.executable, "-c", LOST, str(int(number)), where]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, encoding="utf-8", timeout=30, check=False)
@@ -172,12 +176,23 @@ def undisturbed() -> Answer:
 
 def asked(**more: object) -> Question:
     texts = [Text(PAIR.name, PAIR.read_bytes())]
-    return Question(texts, lambda objects: of_numbers(None, None, objects), faults="drain", fail_on=Severity.WARNING, budget=BudgetOption(6), **more)  # type: ignore[arg-type]
+    return Question(
+        texts,
+        lambda objects: of_numbers(None, None, objects),
+        faults="drain",
+        fail_on=Severity.WARNING,
+        budget=BudgetOption(6),
+        **more,
+    )  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), Terminated()], ids=["ctrl-c", "sigterm"])
-@pytest.mark.parametrize("where", ["findings.replays.sentences", "findings.replays.shrink_scenario", "pipeline.timelines", "pipeline.flips"])
-def test_what_was_found_stays_when_the_telling_is_stopped(where: str, error: KeyboardInterrupt, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "where", ["findings.replays.sentences", "findings.replays.shrink_scenario", "pipeline.timelines", "pipeline.flips"]
+)
+def test_what_was_found_stays_when_the_telling_is_stopped(
+    where: str, error: KeyboardInterrupt, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """While stories are told, scenarios shrunk, pictures made: each finding keeps a scenario, and what is to be kept is kept."""
     whole = undisturbed()
 
@@ -189,7 +204,9 @@ def test_what_was_found_stays_when_the_telling_is_stopped(where: str, error: Key
     assert [one.fingerprint for one in answer.result.findings] == [one.fingerprint for one in whole.result.findings]
     assert answer.result.verdict == whole.result.verdict == "fail"
     assert answer.result.examples.interrupted and answer.terminated == isinstance(error, Terminated)
-    replays = {f"{one.name}.scenario.json" for one in answer.replays.values()} | {f"{name}.scenario.json" for name in answer.scenarios}
+    replays = {f"{one.name}.scenario.json" for one in answer.replays.values()} | {
+        f"{name}.scenario.json" for name in answer.scenarios
+    }
     assert {one.replay for one in answer.result.findings} == replays != set()
     assert answer.corpus.keys() == whole.corpus.keys() != set()
 
@@ -234,5 +251,13 @@ except BaseException as error:
 @pytest.mark.skipif(sys.platform == "win32", reason="signals are POSIX")
 def test_signals_right_after_the_first_are_the_same_wish() -> None:
     """Pressed twice, or sent by a CI system one after the other: what is known can still be written."""
-    done = subprocess.run([sys.executable, "-c", TWICE], cwd=ROOT, capture_output=True, text=True, encoding="utf-8", timeout=30, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", TWICE],
+        cwd=ROOT,
+        capture_output=True,
+        text=True,
+        encoding="utf-8",
+        timeout=30,
+        check=False,
+    )
     assert (done.stdout.split("\n"), done.stderr) == (["kept", "written Terminated", ""], "")

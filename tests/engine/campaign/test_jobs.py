@@ -34,7 +34,12 @@ QUOTA = "---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: none}\nspec:
 
 
 @pytest.mark.parametrize(
-    "text", [JOB, JOB.replace("backoffLimit: 1", "ttlSecondsAfterFinished: 0"), JOB.replace("name: migrate", "generateName: m-")]
+    "text",
+    [
+        JOB,
+        JOB.replace("backoffLimit: 1", "ttlSecondsAfterFinished: 0"),
+        JOB.replace("name: migrate", "generateName: m-"),
+    ],
 )
 def test_a_job_that_completes(text: str) -> None:
     """A pass, and what was done is said; one with a name is made anew, and faults meet its pods."""
@@ -55,12 +60,22 @@ def test_jobs_beside_what_keeps_running() -> None:
 @pytest.mark.parametrize(
     ("text", "settings", "ident", "says"),
     [
-        (JOB.replace("busybox", "busybox, resources: {limits: {memory: 1Mi}}"), Settings(defaults={"memory": "1Gi", "run_s": 30}), "KC321", "OOMKilled"),
-        (JOB.replace("busybox", 'busybox, resources: {requests: {cpu: "900"}}'), Settings(), "KC201", "Insufficient cpu"),
+        (
+            JOB.replace("busybox", "busybox, resources: {limits: {memory: 1Mi}}"),
+            Settings(defaults={"memory": "1Gi", "run_s": 30}),
+            "KC321",
+            "OOMKilled",
+        ),
+        (
+            JOB.replace("busybox", 'busybox, resources: {requests: {cpu: "900"}}'),
+            Settings(),
+            "KC201",
+            "Insufficient cpu",
+        ),
         (JOB.replace("backoffLimit: 1", "activeDeadlineSeconds: 2"), Settings(), "KC321", "DeadlineExceeded"),
         (JOB + QUOTA, Settings(), "KC321", "no pod of it is left"),
     ],
-)  # fmt: skip
+)
 def test_a_job_that_does_not_complete(text: str, settings: Settings, ident: str, says: str) -> None:
     """An error with its cause, at the Job."""
     result = result_of(text, settings=settings)
@@ -104,7 +119,11 @@ def test_a_run_of_a_cronjob() -> None:
     """Named after it, owned by it, not counted as one of its schedule."""
     system = system_of(CRON)
     outcome = one(system, step("run-job", "CronJob/default/nightly"))
-    made = [entry.obj for entry in outcome.run.entries if isinstance(entry, Write) and entry.resource == "jobs" and entry.type == "ADDED"]
+    made = [
+        entry.obj
+        for entry in outcome.run.entries
+        if isinstance(entry, Write) and entry.resource == "jobs" and entry.type == "ADDED"
+    ]
     assert [job["metadata"]["name"] for job in made] == ["nightly-run"]
     assert made[0]["metadata"]["annotations"]["cronjob.kubernetes.io/instantiate"] == "manual"
     assert [ref["kind"] for ref in made[0]["metadata"]["ownerReferences"]] == ["CronJob"]
@@ -113,7 +132,9 @@ def test_a_run_of_a_cronjob() -> None:
 def test_a_job_that_one_fault_fails_for_good() -> None:
     """A warning with what to change, at its line; with one more try it completes."""
     result = result_of(JOB.replace("backoffLimit: 1", "backoffLimit: 0"), "pod-kill,drain")
-    assert [(f.id, f.severity.value, f.line, f.object) for f in result.findings] == [("KC209", "warning", 1, "Job/default/migrate")]
+    assert [(f.id, f.severity.value, f.line, f.object) for f in result.findings] == [
+        ("KC209", "warning", 1, "Job/default/migrate")
+    ]
     assert "backoffLimit is 0" in result.findings[0].summary and "podFailurePolicy" in result.findings[0].advice
     assert result_of(JOB, "pod-kill,drain").findings == ()
 
@@ -126,9 +147,16 @@ def test_a_cronjob_is_named_not_its_job() -> None:
 
 def test_a_job_may_take_as_long_as_it_needs() -> None:
     """Two hours are not waited for: it starts again after a lost node and a drain, and that is all there is to say."""
-    result = result_of(JOB.replace("backoffLimit: 1", ""), "node-power-loss,drain", "12", settings=Settings(workloads={"default/migrate": {"run_s": 7200}}))
+    result = result_of(
+        JOB.replace("backoffLimit: 1", ""),
+        "node-power-loss,drain",
+        "12",
+        settings=Settings(workloads={"default/migrate": {"run_s": 7200}}),
+    )
     assert (result.verdict, [f.id for f in result.findings if f.severity != "info"]) == ("pass", [])
-    assert [n.message for n in result.notes] == ["Job migrate runs for 7200 s: faults meet it at work, and its end is not waited for"]
+    assert [n.message for n in result.notes] == [
+        "Job migrate runs for 7200 s: faults meet it at work, and its end is not waited for"
+    ]
 
 
 @pytest.mark.parametrize(

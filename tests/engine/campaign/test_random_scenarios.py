@@ -37,7 +37,11 @@ def prepared() -> tuple[System, Boot, Space]:
 def test_a_seed_draws_the_same_everywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Under CI too, where Hypothesis has a profile of its own; and nothing is written to the folder."""
     monkeypatch.chdir(tmp_path)
-    strategy = st.lists(st.tuples(st.integers(0, 99), st.sampled_from("abc"), st.booleans(), st.floats(0, 1), st.text("xy"), st.binary()))
+    strategy = st.lists(
+        st.tuples(
+            st.integers(0, 99), st.sampled_from("abc"), st.booleans(), st.floats(0, 1), st.text("xy"), st.binary()
+        )
+    )
     once = draw(strategy, 50, "a")
     monkeypatch.setenv("CI", "1")
     assert list(draw(strategy, 50, "a")) == list(once)
@@ -74,7 +78,9 @@ def test_what_never_bit_is_drawn_more_often() -> None:
     few = few._replace(targets={name: few.targets[name] for name in [*list(few.targets)[:11], "clock-drift"]})
 
     def drawn(bit: dict[str, int]) -> int:
-        return sum(step.do == "clock-drift" for one in draw_scenarios(few, 100, "led", bit=bit) for step in one.scenario.steps)
+        return sum(
+            step.do == "clock-drift" for one in draw_scenarios(few, 100, "led", bit=bit) for step in one.scenario.steps
+        )
 
     often = dict.fromkeys(few.targets, 10)
     assert drawn({**often, "clock-drift": 0}) >= 2 * max(drawn(often), drawn({}))
@@ -108,9 +114,17 @@ def test_coverage_counts_what_bit() -> None:
 def test_transitions_tell_decisions_apart() -> None:
     """A rolling restart: the Deployment controller makes a ReplicaSet and scales two; the ReplicaSet controller makes and deletes pods."""
     system, booted, _ = prepared()
-    found = transitions(run(system, booted, Scenario(steps=(Step(do="rollout", args={"target": "Deployment/default/api"}),))).run)
+    found = transitions(
+        run(system, booted, Scenario(steps=(Step(do="rollout", args={"target": "Deployment/default/api"}),))).run
+    )
     told = " ".join(found)
-    for decision in ("create replicasets", "update replicasets", "create pods", "delete pods", "update deployments/status"):
+    for decision in (
+        "create replicasets",
+        "update replicasets",
+        "create pods",
+        "delete pods",
+        "update deployments/status",
+    ):
         assert f"> {decision}" in told
     assert list(found) == sorted(set(found))
 

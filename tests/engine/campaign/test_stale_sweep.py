@@ -57,7 +57,9 @@ def test_deletes_by_name_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr(StatefulSetController, "_delete", by_name)
     system = with_three(STATEFUL)
-    found = list(sweep_writes(system, boot(system), Step(do="rollout", args={"target": "StatefulSet/default/store"}), stale))
+    found = list(
+        sweep_writes(system, boot(system), Step(do="rollout", args={"target": "StatefulSet/default/store"}), stale)
+    )
     taken = [one for one in found if one.destroyed]
     assert taken
     assert all(role.startswith("pods default/store-") for one in taken for role in one.destroyed)

@@ -12,7 +12,9 @@ from tests.random_scenarios import TEXT
 from tests.support import one, step, system_of
 
 
-@pytest.mark.parametrize(("do", "target"), [("rollout", "Deployment/default/api"), ("scale-down", "StatefulSet/default/store")])
+@pytest.mark.parametrize(
+    ("do", "target"), [("rollout", "Deployment/default/api"), ("scale-down", "StatefulSet/default/store")]
+)
 def test_every_triggered_fault_fires(do: str, target: str) -> None:
     """Each word's last event comes about when the same operation is disturbed at it: nothing is disarmed at healing."""
     system = system_of(TEXT)

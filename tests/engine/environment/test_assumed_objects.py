@@ -60,18 +60,33 @@ def booted(text: str, context: Sequence[dict[str, Any]] = ()) -> tuple[dict[str,
     found = boot(build(machines, inputs_of(objects, list(context), Settings(), "1.34")))
     pods = found.image.store.tables.get("pods", {}).values()
     placed = sum(1 for pod in pods if get(pod, "spec", "nodeName"))
-    return {"placed": placed, "of": len(pods), "refused": len(found.refused)}, [(one.level, one.message) for one in classes(loaded.manifests, found)]
+    return {"placed": placed, "of": len(pods), "refused": len(found.refused)}, [
+        (one.level, one.message) for one in classes(loaded.manifests, found)
+    ]
 
 
 @pytest.mark.parametrize(
     ("name", "sort"),
     [
-        ("managed-csi", Sort.ZONAL), ("gp3", Sort.ZONAL), ("standard-rwo", Sort.ZONAL), ("premium-rwo", Sort.ZONAL), ("ebs-sc", Sort.ZONAL),
-        ("local-path", Sort.NODE), ("hostpath", Sort.NODE), ("csi-hostpath-sc", Sort.NODE), ("openebs-hostpath", Sort.NODE), ("do-block-storage", Sort.NETWORK),
-        ("longhorn", Sort.NETWORK), ("rook-ceph-block", Sort.NETWORK), ("azurefile-csi", Sort.SHARED), ("standard-rwx", Sort.SHARED), ("efs-sc", Sort.SHARED),
-        ("nfs-client", Sort.SHARED), ("rook-cephfs", Sort.SHARED),
+        ("managed-csi", Sort.ZONAL),
+        ("gp3", Sort.ZONAL),
+        ("standard-rwo", Sort.ZONAL),
+        ("premium-rwo", Sort.ZONAL),
+        ("ebs-sc", Sort.ZONAL),
+        ("local-path", Sort.NODE),
+        ("hostpath", Sort.NODE),
+        ("csi-hostpath-sc", Sort.NODE),
+        ("openebs-hostpath", Sort.NODE),
+        ("do-block-storage", Sort.NETWORK),
+        ("longhorn", Sort.NETWORK),
+        ("rook-ceph-block", Sort.NETWORK),
+        ("azurefile-csi", Sort.SHARED),
+        ("standard-rwx", Sort.SHARED),
+        ("efs-sc", Sort.SHARED),
+        ("nfs-client", Sort.SHARED),
+        ("rook-cephfs", Sort.SHARED),
     ],
-)  # fmt: skip
+)
 def test_what_a_name_says(name: str, sort: Sort) -> None:
     """A disk of one zone, unless the name says otherwise."""
     found = {one["metadata"]["name"]: one for one in assumed(objects_of(STATEFUL.format(name=name)), [])}
@@ -89,9 +104,11 @@ def test_faults_meet_a_pod_that_runs(name: str) -> None:
 def test_what_the_topology_shows_to_be_missing() -> None:
     """Then the cluster has no such class, and the pod waits."""
     shown = {
-        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "ebs.csi.aws.com",
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "provisioner": "ebs.csi.aws.com",
         "metadata": {"name": "gp3", "annotations": {SHOWN: "true"}},
-    }  # fmt: skip
+    }
     pods, said = booted(STATEFUL.format(name="gp2"), [shown])
     assert pods["placed"] == 0 and [level for level, _ in said] == ["error"]
     assert booted(STATEFUL.format(name="gp3"), [shown]) == ({"placed": 1, "of": 1, "refused": 0}, [])
@@ -102,13 +119,17 @@ def test_priority_classes() -> None:
     job = JOB.format(more="priorityClassName: batch")
     pods, said = booted(job)
     assert pods["placed"] == 1 and "PriorityClass batch (no higher than other pods)" in said[0][1]
-    shown = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "value": 5, "metadata": {"name": "other", "annotations": {SHOWN: "true"}}}
+    shown = {
+        "apiVersion": "scheduling.k8s.io/v1",
+        "kind": "PriorityClass",
+        "value": 5,
+        "metadata": {"name": "other", "annotations": {SHOWN: "true"}},
+    }
     assert booted(job, [shown])[0]["of"] == 0
 
 
 @pytest.mark.parametrize(
-    ("claim", "is_there"),
-    [("data-postgres-0", True), ("data-db-0", False), ("shared-cahe", False)],
+    ("claim", "is_there"), [("data-postgres-0", True), ("data-db-0", False), ("shared-cahe", False)]
 )
 def test_claims_of_others(claim: str, is_there: bool) -> None:
     """The claim of a StatefulSet that a HelmRelease makes exists; one that is made here comes by itself, and a mistyped one is a mistake."""
@@ -123,10 +144,15 @@ def test_a_job_that_mounts_it_runs() -> None:
     assert booted(JOB.format(more=MOUNT.format(name="data-postgres-0")))[0] == {"placed": 1, "of": 1, "refused": 0}
 
 
-RELEASE = "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: postgres}\nspec: {interval: 5m}\n"
+RELEASE = (
+    "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: postgres}\nspec: {interval: 5m}\n"
+)
 
 
-@pytest.mark.parametrize(("more", "level", "says"), [(RELEASE, "info", "HelmRelease postgres may make it"), ("", "warning", "assumed to exist")])
+@pytest.mark.parametrize(
+    ("more", "level", "says"),
+    [(RELEASE, "info", "HelmRelease postgres may make it"), ("", "warning", "assumed to exist")],
+)
 def test_whose_claim_it_is(more: str, level: str, says: str) -> None:
     """What a release of the files may make is no more than a remark."""
     loaded = load([Text("app.yaml", (JOB.format(more=MOUNT.format(name="data-postgres-0")) + more).encode())])
@@ -138,4 +164,6 @@ def test_a_secret_may_be_encrypted() -> None:
     """Nobody can tell without the key: a remark."""
     loaded = load([Text("app.yaml", JOB.format(more="volumes: [{name: v, secret: {secretName: token}}]").encode())])
     found = list(references(loaded._replace(encrypted=("secrets.enc.yaml",)), [], []))
-    assert [(one.rule, one.level) for one in found] == [("KC319", "info")] and "secrets.enc.yaml, which is encrypted" in found[0].message
+    assert [(one.rule, one.level) for one in found] == [
+        ("KC319", "info")
+    ] and "secrets.enc.yaml, which is encrypted" in found[0].message

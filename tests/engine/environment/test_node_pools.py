@@ -14,7 +14,14 @@ def machines(*selections: dict[str, Any]) -> Machines:
     objects = []
     for index, spec in enumerate(selections):
         template = {"spec": {"containers": [{"name": "c", "image": "i"}], **spec}}
-        objects.append({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": f"w{index}"}, "spec": {"template": template}})
+        objects.append(
+            {
+                "apiVersion": "apps/v1",
+                "kind": "Deployment",
+                "metadata": {"name": f"w{index}"},
+                "spec": {"template": template},
+            }
+        )
     return of_numbers(None, None, objects)
 
 
@@ -38,18 +45,24 @@ IN_DB = [{"key": "pool", "operator": "In", "values": ["db", "db2"]}]
         ({}, []),
         ({"nodeSelector": {"kubernetes.io/os": "linux"}}, []),
         ({"nodeSelector": {"kubernetes.io/os": "linus"}}, []),  # a mistake: a kubelet says what it is
-        ({"nodeSelector": {"pool": "db"}}, [(f"node-{7 + i}", f"zone-{zone}", {"pool": "db"}) for i, zone in enumerate("abc")]),
+        (
+            {"nodeSelector": {"pool": "db"}},
+            [(f"node-{7 + i}", f"zone-{zone}", {"pool": "db"}) for i, zone in enumerate("abc")],
+        ),
         (affinity(IN_DB), [(f"node-{7 + i}", f"zone-{zone}", {"pool": "db"}) for i, zone in enumerate("abc")]),
         (affinity(IN_DB, [{"key": "kubernetes.io/os", "operator": "Exists"}]), []),  # the second term has nodes
         (affinity([{"key": "spot", "operator": "DoesNotExist"}]), []),
         ({"nodeSelector": {"kubernetes.io/hostname": "pi4"}}, [("pi4", "zone-a", {})]),
         ({"nodeSelector": {"topology.kubernetes.io/zone": "eu-1b"}}, [(f"node-{n}", "eu-1b", {}) for n in (7, 8, 9)]),
-        (affinity([{"key": "a", "operator": "Exists"}, {"key": "a", "operator": "DoesNotExist"}]), []),  # nothing can be both
+        (
+            affinity([{"key": "a", "operator": "Exists"}, {"key": "a", "operator": "DoesNotExist"}]),
+            [],
+        ),  # nothing can be both
         (affinity([{"key": "a", "values": ["b"]}]), []),  # the API server refuses it
         (affinity([{"key": "a", "operator": "in", "values": ["b"]}]), []),
         ({"nodeSelector": {"kubernetes.io/hostname": "Worker_1"}}, []),  # no node can have this name
     ],
-)  # fmt: skip
+)
 def test_what_is_selected_is_there(selection: dict[str, Any], expected: list[Any]) -> None:
     assert more(machines(selection)) == expected
 
@@ -64,29 +77,47 @@ def test_a_pool_of_one_zone_is_more_than_one_node() -> None:
 def test_one_pool_for_all_who_select_it() -> None:
     found = machines({"nodeSelector": {"pool": "db"}}, affinity(IN_DB), {"nodeSelector": {"pool": "web"}})
     assert [labels["pool"] for _, _, labels in more(found)] == ["db"] * 3 + ["web"] * 3
-    assert "nodes taken to exist: 3 with pool=db (for Deployment w0); 3 with pool=web (for Deployment w2)" in found.words
+    assert (
+        "nodes taken to exist: 3 with pool=db (for Deployment w0); 3 with pool=web (for Deployment w2)" in found.words
+    )
 
 
 def test_a_node_that_several_select_by_name_has_the_labels_of_all() -> None:
     name = "kubernetes.io/hostname"
-    found = machines({"nodeSelector": {name: "pi4"}}, {"nodeSelector": {name: "pi4", "disk": "ssd"}}, {"nodeSelector": {name: "node-1", "gpu": "a"}})
+    found = machines(
+        {"nodeSelector": {name: "pi4"}},
+        {"nodeSelector": {name: "pi4", "disk": "ssd"}},
+        {"nodeSelector": {name: "node-1", "gpu": "a"}},
+    )
     assert more(found) == [("pi4", "zone-a", {"disk": "ssd"})] and found.topology.nodes[0].labels == {"gpu": "a"}
 
 
 def test_a_node_that_all_select_by_name_has_room_for_all() -> None:
     """Whoever has one large machine ties everything to it."""
-    spec = {"nodeSelector": {"kubernetes.io/hostname": "big"}, "containers": [{"name": "c", "resources": {"requests": {"cpu": "1"}}}]}
+    spec = {
+        "nodeSelector": {"kubernetes.io/hostname": "big"},
+        "containers": [{"name": "c", "resources": {"requests": {"cpu": "1"}}}],
+    }
     found = machines(*[spec] * 20, {"nodeSelector": {"kubernetes.io/hostname": "big", "disk": "ssd"}}).topology.nodes
-    assert [(node.name, int(node.cpu) >= 20, node.labels) for node in found if node.labels] == [("big", True, {"disk": "ssd"})]
+    assert [(node.name, int(node.cpu) >= 20, node.labels) for node in found if node.labels] == [
+        ("big", True, {"disk": "ssd"})
+    ]
 
 
 def test_a_pool_holds_what_autoscalers_make() -> None:
     pod = {"nodeSelector": {"pool": "db"}, "containers": [{"name": "c", "resources": {"requests": {"cpu": "3"}}}]}
-    web = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": {"template": {"spec": pod}}}
+    web = {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "web"},
+        "spec": {"template": {"spec": pod}},
+    }
     scaler = {
-        "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": {"name": "web"},
+        "apiVersion": "autoscaling/v2",
+        "kind": "HorizontalPodAutoscaler",
+        "metadata": {"name": "web"},
         "spec": {"scaleTargetRef": {"kind": "Deployment", "name": "web"}, "minReplicas": 12, "maxReplicas": 20},
-    }  # fmt: skip
+    }
     found = of_numbers(None, None, [web, scaler]).topology.nodes
     assert sum(node.labels == {"pool": "db"} for node in found) == 9  # half full
 
@@ -95,9 +126,17 @@ def keeps_apart(name: str, replicas: int, *others: str) -> dict[str, Any]:
     """Return a StatefulSet whose pods share no node with each other, nor with those of ``others``."""
     selector = {"matchExpressions": [{"key": "app", "operator": "In", "values": [name, *others]}]}
     term = {"labelSelector": selector, "topologyKey": "kubernetes.io/hostname"}
-    spec = {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}, "containers": []}
+    spec = {
+        "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}},
+        "containers": [],
+    }
     template = {"metadata": {"labels": {"app": name}}, "spec": spec}
-    return {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}, "spec": {"replicas": replicas, "template": template}}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "StatefulSet",
+        "metadata": {"name": name},
+        "spec": {"replicas": replicas, "template": template},
+    }
 
 
 @pytest.mark.parametrize(
@@ -116,5 +155,8 @@ def test_pods_that_keep_apart_have_nodes_enough(objects: list[dict[str, Any]], n
 def test_ports_of_the_host_keep_pods_apart() -> None:
     """With hostNetwork each port is one of the node's."""
     found = keeps_apart("a", 6)
-    found["spec"]["template"]["spec"] = {"containers": [{"name": "c", "ports": [{"containerPort": 80}]}], "hostNetwork": True}
+    found["spec"]["template"]["spec"] = {
+        "containers": [{"name": "c", "ports": [{"containerPort": 80}]}],
+        "hostNetwork": True,
+    }
     assert len(of_numbers(None, None, [found]).topology.nodes) == 9

@@ -58,7 +58,12 @@ def workload(replicas: int = 1, cpu: str = "", memory: str = "", **spec: Any) ->
     """Return a Deployment that requests that much a pod."""
     requests = {key: value for key, value in (("cpu", cpu), ("memory", memory)) if value}
     template = {"spec": {"containers": [{"name": "c", "image": "i", "resources": {"requests": requests}}], **spec}}
-    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "w"}, "spec": {"replicas": replicas, "template": template}}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": "w"},
+        "spec": {"replicas": replicas, "template": template},
+    }
 
 
 def shape(found: Machines) -> tuple[int, int, str, str]:
@@ -85,12 +90,21 @@ def test_sized_by_the_requests(objects: list[dict[str, Any]], expected: tuple[in
     """Three zones, two or more nodes each, room for all requests at half load; the words say that it was chosen."""
     found = of_numbers(None, None, objects)
     assert shape(found) == expected
-    assert f"{expected[0]} nodes of {expected[2]} CPU" in found.words and "sized by what the pods request" in found.words
+    assert (
+        f"{expected[0]} nodes of {expected[2]} CPU" in found.words and "sized by what the pods request" in found.words
+    )
 
 
 @pytest.mark.parametrize(
     ("nodes", "zones", "expected"),
-    [(1, None, (1, 1)), (2, None, (2, 2)), (5, None, (5, 3)), (None, 1, (2, 1)), (None, 5, (10, 5)), (90, 30, (90, 30))],
+    [
+        (1, None, (1, 1)),
+        (2, None, (2, 2)),
+        (5, None, (5, 3)),
+        (None, 1, (2, 1)),
+        (None, 5, (10, 5)),
+        (90, 30, (90, 30)),
+    ],
 )
 def test_two_numbers(nodes: int | None, zones: int | None, expected: tuple[int, int]) -> None:
     """--nodes and --zones; every zone has a valid name."""
@@ -139,11 +153,25 @@ def test_what_kubectl_prints(form: str, file: Path) -> None:
     found = of_file(file)
     assert found.words == f"2 nodes in 2 zones, from {file}"
     node = found.topology.nodes[0]
-    assert (node.name, node.zone, node.region, node.cpu, node.memory, node.pods) == ("a", "z1", "r1", "3920m", "8155344Ki", 58)
-    assert (node.labels, node.extended, node.ephemeral_storage) == ({"disk": "ssd"}, {"nvidia.com/gpu": "1"}, "95551679124")
+    assert (node.name, node.zone, node.region, node.cpu, node.memory, node.pods) == (
+        "a",
+        "z1",
+        "r1",
+        "3920m",
+        "8155344Ki",
+        58,
+    )
+    assert (node.labels, node.extended, node.ephemeral_storage) == (
+        {"disk": "ssd"},
+        {"nvidia.com/gpu": "1"},
+        "95551679124",
+    )
     assert node.taints == ({"key": "gpu", "value": "a", "effect": "NoSchedule"},)
     assert [one["kind"] for one in found.objects] == ["StorageClass", "PriorityClass", "ResourceQuota"]
-    assert found.objects[0]["metadata"] == {"name": "fast", "annotations": {"kchaos.io/shown": "true"}} and "status" not in found.objects[2]
+    assert (
+        found.objects[0]["metadata"] == {"name": "fast", "annotations": {"kchaos.io/shown": "true"}}
+        and "status" not in found.objects[2]
+    )
 
 
 def test_nodes_without_zones_stay_without(file: Path) -> None:

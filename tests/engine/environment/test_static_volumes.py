@@ -68,15 +68,22 @@ def all_placed(found: Boot) -> bool:
 @pytest.mark.parametrize(
     ("claim", "says"),
     [
-        (CLAIM % ("ReadWriteMany", 'storageClassName: ""'), "a PersistentVolume for claim media (files that all nodes share)"),
-        (CLAIM % ("ReadWriteOnce", "volumeName: disk-7"), "PersistentVolume disk-7 (a disk of one zone)"),
-        (CLAIM % ("ReadWriteOnce", "volumeName: pvc-1, storageClassName: longhorn"), "PersistentVolume pvc-1 (a disk that any node can attach)"),
         (
-            CLAIM.replace("media}", "media, annotations: {pv.kubernetes.io/bind-completed: 'yes'}}") % ("ReadWriteOnce", "volumeName: pvc-2, storageClassName: gp3"),
+            CLAIM % ("ReadWriteMany", 'storageClassName: ""'),
+            "a PersistentVolume for claim media (files that all nodes share)",
+        ),
+        (CLAIM % ("ReadWriteOnce", "volumeName: disk-7"), "PersistentVolume disk-7 (a disk of one zone)"),
+        (
+            CLAIM % ("ReadWriteOnce", "volumeName: pvc-1, storageClassName: longhorn"),
+            "PersistentVolume pvc-1 (a disk that any node can attach)",
+        ),
+        (
+            CLAIM.replace("media}", "media, annotations: {pv.kubernetes.io/bind-completed: 'yes'}}")
+            % ("ReadWriteOnce", "volumeName: pvc-2, storageClassName: gp3"),
             "PersistentVolume pvc-2 (a disk of one zone)",
         ),
     ],
-)  # fmt: skip
+)
 def test_it_belongs_to_the_cluster(claim: str, says: str) -> None:
     """The pod runs, and one remark says what was assumed."""
     found, said = booted(claim + WEB)
@@ -88,21 +95,46 @@ def test_local_disks() -> None:
     """Each pod has a disk of its own node; a class without provisioner gets none by itself."""
     found, said = booted(LOCAL)
     assert all_placed(found) and "claim data of StatefulSet db (a disk of one node)" in said[0][1]
-    volumes = [one for one in found.image.store.tables["persistentvolumes"].values() if one["status"]["phase"] == "Bound"]
-    homes = sorted(get(one, "spec", "nodeAffinity", "required", "nodeSelectorTerms")[0]["matchExpressions"][0]["values"][0] for one in volumes)
+    volumes = [
+        one for one in found.image.store.tables["persistentvolumes"].values() if one["status"]["phase"] == "Bound"
+    ]
+    homes = sorted(
+        get(one, "spec", "nodeAffinity", "required", "nodeSelectorTerms")[0]["matchExpressions"][0]["values"][0]
+        for one in volumes
+    )
     assert homes == sorted(pod["spec"]["nodeName"] for pod in found.image.store.tables["pods"].values())
 
 
 @pytest.mark.parametrize(
     ("asks", "volume", "why"),
     [
-        ('storageClassName: ""', ("nfs", "1Gi", "ReadWriteMany", ""), "PersistentVolume nfs does not fit: it has 1Gi, the claim asks for 5Gi"),
-        ('storageClassName: ""', ("nfs", "9Gi", "ReadWriteOnce", ""), "its accessModes are ReadWriteOnce, the claim asks for ReadWriteMany"),
-        ('storageClassName: ""', ("nfs", "9Gi", "ReadWriteMany", "storageClassName: manual,"), 'its storageClassName is manual, that of the claim ""'),
-        ("storageClassName: manual", ("nfs", "1Gi", "ReadWriteMany", "storageClassName: manual,"), "it has 1Gi, the claim asks for 5Gi"),
-        ("volumeName: media-disk", ("media-disc", "9Gi", "ReadWriteMany", ""), "PersistentVolume media-disk, which it names, is not in the files"),
+        (
+            'storageClassName: ""',
+            ("nfs", "1Gi", "ReadWriteMany", ""),
+            "PersistentVolume nfs does not fit: it has 1Gi, the claim asks for 5Gi",
+        ),
+        (
+            'storageClassName: ""',
+            ("nfs", "9Gi", "ReadWriteOnce", ""),
+            "its accessModes are ReadWriteOnce, the claim asks for ReadWriteMany",
+        ),
+        (
+            'storageClassName: ""',
+            ("nfs", "9Gi", "ReadWriteMany", "storageClassName: manual,"),
+            'its storageClassName is manual, that of the claim ""',
+        ),
+        (
+            "storageClassName: manual",
+            ("nfs", "1Gi", "ReadWriteMany", "storageClassName: manual,"),
+            "it has 1Gi, the claim asks for 5Gi",
+        ),
+        (
+            "volumeName: media-disk",
+            ("media-disc", "9Gi", "ReadWriteMany", ""),
+            "PersistentVolume media-disk, which it names, is not in the files",
+        ),
     ],
-)  # fmt: skip
+)
 def test_one_that_was_meant_does_not_fit(asks: str, volume: tuple[str, ...], why: str) -> None:
     """Then nothing is assumed: the claim waits in a cluster, too."""
     found, said = booted(CLAIM % ("ReadWriteMany", asks) + WEB + VOLUME % volume)
@@ -128,16 +160,26 @@ def test_one_volume_for_two_pods() -> None:
 def test_volumes_of_others_say_nothing() -> None:
     """A volume that another claim names was not meant for this one."""
     other = CLAIM.replace("media", "logs") % ("ReadWriteOnce", 'volumeName: logs, storageClassName: ""')
-    found, said = booted(CLAIM % ("ReadWriteMany", 'storageClassName: ""') + WEB + "---\n" + other + VOLUME % ("logs", "5Gi", "ReadWriteOnce", ""))
+    found, said = booted(
+        CLAIM % ("ReadWriteMany", 'storageClassName: ""')
+        + WEB
+        + "---\n"
+        + other
+        + VOLUME % ("logs", "5Gi", "ReadWriteOnce", "")
+    )
     assert all_placed(found) and [level for level, _ in said] == ["info"]
 
 
 @pytest.mark.parametrize("notes", ["", ", annotations: {pv.kubernetes.io/bind-completed: 'yes'}"])
 @pytest.mark.parametrize(("named", "placed"), [("data-1", True), ("data-2", False)])
-def test_volumes_of_the_topology(tmp_path_factory: pytest.TempPathFactory, named: str, placed: bool, notes: str) -> None:
+def test_volumes_of_the_topology(
+    tmp_path_factory: pytest.TempPathFactory, named: str, placed: bool, notes: str
+) -> None:
     """They are all there are; one that is bound to the claim in the cluster is its volume here, too."""
     node = "apiVersion: v1\nkind: Node\nmetadata: {name: n1}\n"
-    bound = VOLUME.replace("spec: {", "spec: {claimRef: {kind: PersistentVolumeClaim, namespace: default, name: media, uid: 1-2}, ")
+    bound = VOLUME.replace(
+        "spec: {", "spec: {claimRef: {kind: PersistentVolumeClaim, namespace: default, name: media, uid: 1-2}, "
+    )
     file = tmp_path_factory.mktemp("topology") / "mine.yaml"
     file.write_text(node + bound % ("data-1", "5Gi", "ReadWriteOnce", 'storageClassName: "",'))
     claim = CLAIM.replace("media}", f"media{notes}}}") % ("ReadWriteOnce", f'volumeName: {named}, storageClassName: ""')

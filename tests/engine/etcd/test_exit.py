@@ -39,20 +39,48 @@ def _failed() -> None:
     raise driving.Failed(run_of(1)) from HarnessError("m2 is gone")
 
 
-@pytest.mark.parametrize(("end", "code", "said", "kept"), [
-    (lambda: run_of(1), 0, "", False),
-    (lambda: run_of(1, lost=True), 1, "", True),
-    (_interrupted, 130, "interrupted: what was recorded so far is in", False),
-    (_failed, 4, "error: m2 is gone", True),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("end", "code", "said", "kept"),
+    [
+        (lambda: run_of(1), 0, "", False),
+        (lambda: run_of(1, lost=True), 1, "", True),
+        (_interrupted, 130, "interrupted: what was recorded so far is in", False),
+        (_failed, 4, "error: m2 is gone", True),
+    ],
+)
 @pytest.mark.parametrize("keep", [False, True])
 def test_a_cluster_that_cannot_be_removed_is_a_warning(
-    end: Any, code: int, said: str, kept: bool, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+    end: Any,
+    code: int,
+    said: str,
+    kept: bool,
+    keep: bool,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.setattr("kchaos.real.backends.cluster_of", lambda *_args, **_options: _Stubborn())
     monkeypatch.setattr(driving, "drive", lambda *_args, **_options: end())
-    assert run_cli(["etcd", "--faults", "none", "--budget", "1s", "--out", str(tmp_path / "out"), "-q", *(["--keep"] if keep else [])]) == code
+    assert (
+        run_cli(
+            [
+                "etcd",
+                "--faults",
+                "none",
+                "--budget",
+                "1s",
+                "--out",
+                str(tmp_path / "out"),
+                "-q",
+                *(["--keep"] if keep else []),
+            ]
+        )
+        == code
+    )
     errors = capfd.readouterr().err
-    assert "warning: not all of the cluster could be removed: the Docker daemon no longer answers; the next run tries again" in errors
+    assert (
+        "warning: not all of the cluster could be removed: the Docker daemon no longer answers; the next run tries again"
+        in errors
+    )
     assert said in errors and "Traceback" not in errors
     assert (tmp_path / "out" / "logs" / "m1.log").is_file() == (keep or kept)

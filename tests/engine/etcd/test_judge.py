@@ -24,7 +24,21 @@ def fault(step: int, name: str, status: str, why: str = "") -> list[tuple[float,
     action = "unresolved" if why else "injected"
     began = (1.0 + step / 10, "fault", {"step": step, "name": name, "action": action, "args": {"target": "m1"}})
     evidence = {"kills": 1} if status == "bit" else {}
-    return [began, (2.4, "evidence", {"step": step, "name": name, "args": {}, "status": status, "evidence": evidence, **({"why": why} if why else {})})]
+    return [
+        began,
+        (
+            2.4,
+            "evidence",
+            {
+                "step": step,
+                "name": name,
+                "args": {},
+                "status": status,
+                "evidence": evidence,
+                **({"why": why} if why else {}),
+            },
+        ),
+    ]
 
 
 def judged(kinds: tuple[str, ...], named: bool, *faults: list[tuple[float, str, dict[str, Any]]]) -> EtcdResult:
@@ -36,23 +50,31 @@ def judged(kinds: tuple[str, ...], named: bool, *faults: list[tuple[float, str, 
     return result_of(Run(header, run.entries, ""), command="", saved="", kinds=kinds)
 
 
-@pytest.mark.parametrize(("faults", "says"), [
-    ([], "pause (never came)"),
-    ([fault(0, "pause", "inert")], "pause (once without effect)"),
-    ([fault(0, "pause", "inert"), fault(1, "pause", "inert")], "pause (2 times without effect)"),
-    ([fault(0, "pause", "inert", "nobody leads")], "pause (nobody leads)"),
-    ([fault(0, "pause", "inert", "nobody leads"), fault(1, "pause", "inert")], "pause (once without effect)"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("faults", "says"),
+    [
+        ([], "pause (never came)"),
+        ([fault(0, "pause", "inert")], "pause (once without effect)"),
+        ([fault(0, "pause", "inert"), fault(1, "pause", "inert")], "pause (2 times without effect)"),
+        ([fault(0, "pause", "inert", "nobody leads")], "pause (nobody leads)"),
+        ([fault(0, "pause", "inert", "nobody leads"), fault(1, "pause", "inert")], "pause (once without effect)"),
+    ],
+)
 def test_a_named_fault_that_never_bit_leaves_the_verdict_open(faults: list[Any], says: str) -> None:
     """Whoever asks what becomes of a pause has no answer: one sentence names it, and says what to do; another that bit does not help."""
     result = judged(("kill", "pause"), True, fault(9, "kill", "bit"), *faults)
     assert (result.verdict, result.exit_code) == (Verdict.UNKNOWN, 3)
     (reason,) = result.reasons
-    assert reason.startswith(f"{says} never bit, though --faults asks for it") and "; a longer --budget or another --seed" in reason
+    assert (
+        reason.startswith(f"{says} never bit, though --faults asks for it")
+        and "; a longer --budget or another --seed" in reason
+    )
 
 
 def test_one_bite_is_enough() -> None:
-    result = judged(("kill", "pause"), True, fault(0, "pause", "inert"), fault(1, "kill", "bit"), fault(2, "pause", "bit"))
+    result = judged(
+        ("kill", "pause"), True, fault(0, "pause", "inert"), fault(1, "kill", "bit"), fault(2, "pause", "bit")
+    )
     assert (result.verdict, result.reasons) == (Verdict.PASS, ())
 
 
@@ -77,27 +99,38 @@ def test_what_is_broken_stays_broken() -> None:
     assert result_of(Run(header, run.entries, ""), command="", saved="", kinds=("pause",)).verdict == Verdict.FAIL
 
 
-@pytest.mark.parametrize(("kills", "says"), [
-    ((), "m1 was never killed"),
-    ((0.5,), "m1 was killed 1 time, last at 0.500 s"),
-    ((1.124,), "m1 was killed 0.020 s later"),
-    ((0.5, 1.124, 1.5), "m1 was killed 0.020 s later (3 times in all)"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("kills", "says"),
+    [
+        ((), "m1 was never killed"),
+        ((0.5,), "m1 was killed 1 time, last at 0.500 s"),
+        ((1.124,), "m1 was killed 0.020 s later"),
+        ((0.5, 1.124, 1.5), "m1 was killed 0.020 s later (3 times in all)"),
+    ],
+)
 def test_a_lost_write_names_the_kill_after_it(kills: tuple[float, ...], says: str) -> None:
     """What was acknowledged just before a kill is what it can lose: the last of a hundred says nothing."""
     story = Story()
     story.logs["m1"] = (EVENTS[0], *EVENTS[2:])
     story.more += [(t, "member", {"member": "m1", "event": "killed"}) for t in kills]
     durable = next(one for one in result_of(story.run(), command="", saved="").findings if one.id == "KC402")
-    assert durable.summary == f"revision 3, acknowledged at 1.104 s, is not in the history of m1 as it was acknowledged; {says}"
+    assert (
+        durable.summary
+        == f"revision 3, acknowledged at 1.104 s, is not in the history of m1 as it was acknowledged; {says}"
+    )
 
 
-@pytest.mark.parametrize(("found", "verdict", "said"), [
-    ([], Verdict.UNKNOWN, "unknown"),
-    ([(1.5, "panic", {"member": "m2", "line": "panic: tocommit is out of range"})], Verdict.FAIL, "violated"),
-    ([(1.5, "member", {"member": "m2", "event": "exited"})], Verdict.FAIL, "violated"),
-])  # fmt: skip
-def test_a_run_that_was_broken_off_keeps_what_a_member_did_by_itself(found: list[Any], verdict: Verdict, said: str) -> None:
+@pytest.mark.parametrize(
+    ("found", "verdict", "said"),
+    [
+        ([], Verdict.UNKNOWN, "unknown"),
+        ([(1.5, "panic", {"member": "m2", "line": "panic: tocommit is out of range"})], Verdict.FAIL, "violated"),
+        ([(1.5, "member", {"member": "m2", "event": "exited"})], Verdict.FAIL, "violated"),
+    ],
+)
+def test_a_run_that_was_broken_off_keeps_what_a_member_did_by_itself(
+    found: list[Any], verdict: Verdict, said: str
+) -> None:
     """Who crashed before crashed; that nobody did is not known to the end, nor whether the cluster would have recovered."""
     story = Story()
     story.finals["m3"] = {"reachable": False, "leader": "", "raft_term": 0, "revision": 0}
@@ -129,8 +162,14 @@ class _Told:
     async def status(self, timeout_s: float) -> Any:
         term = next(self._terms)
         return SimpleNamespace(
-            member_id=self._id, revision=1, raft_term=term, raft_index=1, raft_applied_index=1, leader=self._id if term % 2 else 0, db_size=1,
-        )  # fmt: skip
+            member_id=self._id,
+            revision=1,
+            raft_term=term,
+            raft_index=1,
+            raft_applied_index=1,
+            leader=self._id if term % 2 else 0,
+            db_size=1,
+        )
 
 
 def test_display_result_and_report_count_the_same_elections() -> None:

@@ -60,7 +60,9 @@ def test_all_kinds_come_as_often_as_the_mix_says_and_transactions_do_all_that_th
         assert kinds[name] == pytest.approx(10_000 * weight / sum(weights), rel=0.25)
     several = [asked for asked in drawn if asked.kind == "txn"]
     assert {len({*asked.reads, *asked.puts, *asked.deletes}) for asked in several} == {2, 3}
-    assert any(not asked.puts and not asked.deletes for asked in several) and any(asked.puts and not asked.reads for asked in several)
+    assert any(not asked.puts and not asked.deletes for asked in several) and any(
+        asked.puts and not asked.reads for asked in several
+    )
     assert any(asked.deletes and asked.puts for asked in several) and any(asked.compares for asked in several)
     assert 0.4 < sum(asked.next("r/03").kind == "cas" for asked in [drawer(n) for n in range(200)]) / 200 < 0.8
 
@@ -72,7 +74,11 @@ def test_a_weight_of_zero_is_never_drawn(kind: str) -> None:
 
 
 def test_values_are_the_process_and_a_number_and_unknown_keys_are_compared_as_absent() -> None:
-    asked = drawer().next("")._replace(kind="txn", puts=("r/01", "r/02"), deletes=("r/03",), compares=("r/01", "r/04"), reads=())
+    asked = (
+        drawer()
+        .next("")
+        ._replace(kind="txn", puts=("r/01", "r/02"), deletes=("r/03",), compares=("r/01", "r/04"), reads=())
+    )
     call = filled(asked, {"r/01": 12}, process=7, count=40)
     assert call.writes == (("r/01", "7-40"), ("r/02", "7-41"), ("r/03", None))
     assert call.compares == (("r/01", 12), ("r/04", 0))
@@ -118,7 +124,9 @@ def test_the_counters_tell_what_has_ended_and_how_fast_it_is_now() -> None:
     assert counters.rate(0.0) == counters.operations == 0
     for number in range(300):
         outcome = Outcome.UNKNOWN if number % 100 == 0 else Outcome.OK
-        counters.add(Operation(0, "m1", "put", 0.0, number / 100, outcome, error="" if outcome is Outcome.OK else "late"))
+        counters.add(
+            Operation(0, "m1", "put", 0.0, number / 100, outcome, error="" if outcome is Outcome.OK else "late")
+        )
     assert (counters.operations, counters.unknown) == (300, 3)
     assert [counters.rate(now) for now in (3.0, 3.5, 9.0)] == [100, 50, 0]
     assert counters.errors == {"late": 3} and counters.kinds == {"put": 300}
@@ -126,7 +134,9 @@ def test_the_counters_tell_what_has_ended_and_how_fast_it_is_now() -> None:
 
 @given(st.lists(st.integers(1, 3), max_size=900))
 def test_a_history_is_told_in_parts_without_a_hole_that_divide_no_revision(sizes: list[int]) -> None:
-    log: list[Change] = [("k", "v", revision, 2, 1) for revision, size in enumerate(sizes, start=2) for _ in range(size)]
+    log: list[Change] = [
+        ("k", "v", revision, 2, 1) for revision, size in enumerate(sizes, start=2) for _ in range(size)
+    ]
     newest = len(sizes) + 1
     told_parts = list(parts(log, newest))
     assert [change for _, _, changes in told_parts for change in changes] == log

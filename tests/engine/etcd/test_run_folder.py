@@ -50,7 +50,12 @@ def seed_in(file: Path) -> int:
 
 def test_a_run_in_which_nothing_is_broken_makes_room_and_nothing_else_goes(tmp_path: Path) -> None:
     assert lay(tmp_path, run_of(1)) == Verdict.PASS
-    others = {"logs/app.log": b"mine", "logs/m1.log.gz": b"mine", "notes.html": b"mine", "earlier-1/report.html": b"mine"}
+    others = {
+        "logs/app.log": b"mine",
+        "logs/m1.log.gz": b"mine",
+        "notes.html": b"mine",
+        "earlier-1/report.html": b"mine",
+    }
     for name, content in others.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_bytes(content)
@@ -65,7 +70,10 @@ def test_a_run_that_found_a_violation_is_moved_whole_and_each_into_a_folder_of_i
     assert lay(tmp_path, run_of(1, lost=True)) == Verdict.FAIL
     first = seen(tmp_path)
     assert save(run_of(2), tmp_path)[1] == tmp_path / "earlier-1"
-    assert seen(tmp_path / "earlier-1") == first and sorted(one.name for one in tmp_path.iterdir()) == ["earlier-1", "etcd.run.jsonl"]
+    assert seen(tmp_path / "earlier-1") == first and sorted(one.name for one in tmp_path.iterdir()) == [
+        "earlier-1",
+        "etcd.run.jsonl",
+    ]
     assert lay(tmp_path, run_of(3, lost=True)) == Verdict.FAIL  # the second was not judged: it is moved, too
     assert save(run_of(4), tmp_path)[1] == tmp_path / "earlier-3"
     assert [seed_in(tmp_path / f"earlier-{n}" / "etcd.run.jsonl") for n in (1, 2, 3)] == [1, 2, 3]
@@ -73,11 +81,14 @@ def test_a_run_that_found_a_violation_is_moved_whole_and_each_into_a_folder_of_i
     assert run_cli(["etcd", "check", str(tmp_path / "earlier-1" / "etcd.run.jsonl"), "-q"]) == 1
 
 
-@pytest.mark.parametrize("spoil", [
-    lambda folder: (folder / "result.json").unlink(),
-    lambda folder: run_of(7).save(folder / "etcd.run.jsonl"),
-    lambda folder: (folder / "etcd.run.jsonl").write_bytes((folder / "etcd.run.jsonl").read_bytes()[:-20]),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        lambda folder: (folder / "result.json").unlink(),
+        lambda folder: run_of(7).save(folder / "etcd.run.jsonl"),
+        lambda folder: (folder / "etcd.run.jsonl").write_bytes((folder / "etcd.run.jsonl").read_bytes()[:-20]),
+    ],
+)
 def test_what_no_result_speaks_of_may_hold_a_violation(spoil: Callable[[Path], object], tmp_path: Path) -> None:
     """Not judged, judged before another took its place, or cut."""
     lay(tmp_path, run_of(1))
@@ -101,7 +112,9 @@ def test_an_earlier_run_outlives_one_that_cannot_be_saved(tmp_path: Path, monkey
     monkeypatch.setattr(Run, "save", full)
     where, moved, problems = save(new, tmp_path / "out")
     assert where.is_relative_to(tmp_path / "tmp") and seed_in(where) == 2 and moved is None
-    assert problems == [f"can't write to {tmp_path / 'out'}: No space left on device"] and seen(tmp_path / "out") == before
+    assert (
+        problems == [f"can't write to {tmp_path / 'out'}: No space left on device"] and seen(tmp_path / "out") == before
+    )
 
 
 @pytest.mark.parametrize("name", ["etcd.run.jsonl", "report.html", "result.json", "logs/m1.log"])
@@ -111,9 +124,14 @@ def test_a_file_of_someone_else_is_refused_before_anything_starts(
 ) -> None:
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text(content, encoding="utf-8")
-    monkeypatch.setattr("kchaos.real.backends.cluster_of", lambda *_args, **_options: None)  # nothing that could be started
+    monkeypatch.setattr(
+        "kchaos.real.backends.cluster_of", lambda *_args, **_options: None
+    )  # nothing that could be started
     assert run_cli(["etcd", "--faults", "none", "--budget", "1s", "--out", str(tmp_path)]) == 2
-    assert f"{tmp_path / name} was not written by `kchaos etcd`, and would be overwritten (name another folder by --out" in capfd.readouterr().err
+    assert (
+        f"{tmp_path / name} was not written by `kchaos etcd`, and would be overwritten (name another folder by --out"
+        in capfd.readouterr().err
+    )
     assert seen(tmp_path) == {name: content.encode()}
 
 
@@ -126,7 +144,9 @@ def test_logs_of_others_are_refused_only_where_a_run_would_write(tmp_path: Path)
         refuse_foreign(tmp_path)
 
 
-def test_a_run_that_is_judged_again_writes_both_report_and_result(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_run_that_is_judged_again_writes_both_report_and_result(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     """Beside it, in place of what an earlier kchaos made of it, or where it is told to; of others' files it overwrites none."""
     run_of(1, lost=True).save(tmp_path / "rare.jsonl")
     assert run_cli(["etcd", "check", str(tmp_path / "rare.jsonl"), "--json"]) == 1
@@ -147,5 +167,7 @@ def test_a_run_that_is_judged_again_writes_both_report_and_result(tmp_path: Path
 def test_who_closes_standard_output_gets_the_exit_code_and_the_files(option: str, tmp_path: Path) -> None:
     run_of(1, lost=True).save(tmp_path / "rare.jsonl")
     command = shlex.join([sys.executable, "-m", "kchaos.cli", "etcd", "check", str(tmp_path / "rare.jsonl"), option])
-    done = subprocess.run(["/bin/sh", "-c", f"{command} >&-"], capture_output=True, text=True, encoding="utf-8", timeout=60, check=False)
+    done = subprocess.run(
+        ["/bin/sh", "-c", f"{command} >&-"], capture_output=True, text=True, encoding="utf-8", timeout=60, check=False
+    )
     assert (done.returncode, done.stderr) == (1, "") and (tmp_path / "result.json").is_file()

@@ -13,7 +13,9 @@ MEMBERS = {n: tuple(f"m{i}" for i in range(1, n + 1)) for n in (1, 3, 5)}
 
 
 @given(st.integers(0, 10_000), st.sampled_from([1, 3, 5]), st.floats(5, 300))
-def test_a_seed_gives_one_schedule_that_ends_in_time_and_that_the_faults_take(seed: int, count: int, chaos_s: float) -> None:
+def test_a_seed_gives_one_schedule_that_ends_in_time_and_that_the_faults_take(
+    seed: int, count: int, chaos_s: float
+) -> None:
     kinds = fitting(tuple(catalog()), count)
     steps = draw(seed, kinds, MEMBERS[count], chaos_s)
     assert steps == draw(seed, kinds, MEMBERS[count], chaos_s)

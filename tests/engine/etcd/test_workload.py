@@ -26,7 +26,9 @@ from kchaos.real.messages import Put
 from kchaos.real.processes import ProcessCluster
 from tests.conftest import tool
 
-SERVERS = [pytest.param(name, marks=pytest.mark.needs(name, "toxiproxy")) for name in ("etcd", "etcd-3.5.1", "etcd-3.4")]
+SERVERS = [
+    pytest.param(name, marks=pytest.mark.needs(name, "toxiproxy")) for name in ("etcd", "etcd-3.5.1", "etcd-3.4")
+]
 MEMBERS = ("m1", "m2", "m3")
 
 
@@ -52,7 +54,9 @@ async def _run(cluster: ProcessCluster, meanwhile: Callable[[Workload], Coroutin
     asked, polled = asyncio.Event(), asyncio.Event()
     keys = Mix().names()
     async with AsyncExitStack() as stack:
-        clients = {member: await stack.enter_async_context(Client(cluster.endpoint(member))) for member in cluster.members}
+        clients = {
+            member: await stack.enter_async_context(Client(cluster.endpoint(member))) for member in cluster.members
+        }
         workload = Workload(clients, recorder, now, seed=5, **load)
         poller, watchers = Poller(clients, recorder), Watchers(clients, recorder, seed=5, keys=keys)
         async with watchers, asyncio.TaskGroup() as group:
@@ -146,7 +150,12 @@ def complete(run: Run) -> None:
         began[mark.data["watcher"]] = prefix, first or mark.data["revision"] + 1
     for name, events in watched(run).items():
         prefix, first = began[name]
-        wanted = [event for revision in range(max(2, first), events[-1][2] + 1) for event in log[revision] if event[0].startswith(prefix)]
+        wanted = [
+            event
+            for revision in range(max(2, first), events[-1][2] + 1)
+            for event in log[revision]
+            if event[0].startswith(prefix)
+        ]
         assert events == wanted, name
 
 
@@ -167,14 +176,22 @@ def test_all_that_is_recorded_of_a_healthy_cluster_is_what_its_history_says(serv
     assert watched(back).keys() >= {"all-from-now", "all-from-1", "key-m1", "key-m2", "key-m3"}
     assert history(back, "m2") == history(back, "m3") == history(back, "m1")
     hashes = [mark.data for mark in back.marks("hash")]
-    assert sorted(one["member"] for one in hashes) == list(MEMBERS) and len({(one["revision"], one["hash"]) for one in hashes}) == 1
+    assert (
+        sorted(one["member"] for one in hashes) == list(MEMBERS)
+        and len({(one["revision"], one["hash"]) for one in hashes}) == 1
+    )
     ends = [mark.data for mark in back.marks("final")]
-    assert all(one["reachable"] and one["leader"] in MEMBERS for one in ends) and len({(one["leader"], one["raft_term"]) for one in ends}) == 1
+    assert (
+        all(one["reachable"] and one["leader"] in MEMBERS for one in ends)
+        and len({(one["leader"], one["raft_term"]) for one in ends}) == 1
+    )
     assert {mark.data["member"] for mark in back.marks("status")} == set(MEMBERS)
 
 
 @pytest.mark.needs("etcd", "toxiproxy")
-def test_a_member_that_was_killed_leaves_failed_and_unknown_calls_new_processes_and_watches_without_a_hole(three: ProcessCluster) -> None:
+def test_a_member_that_was_killed_leaves_failed_and_unknown_calls_new_processes_and_watches_without_a_hole(
+    three: ProcessCluster,
+) -> None:
     async def kills(workload: Workload) -> None:
         for member in ("m1", "m2", "m1", "m2", "m1", "m2"):
             await until(workload, workload.counters.operations + 500)
@@ -198,7 +215,9 @@ def test_a_member_that_was_killed_leaves_failed_and_unknown_calls_new_processes_
     for one in operations:
         by_process[one.process].append(one)
     for calls in by_process.values():
-        assert all(one.outcome is not Outcome.UNKNOWN for one in calls[:-1]), "a process goes on after an unknown outcome"
+        assert all(one.outcome is not Outcome.UNKNOWN for one in calls[:-1]), (
+            "a process goes on after an unknown outcome"
+        )
         assert all(a.return_s <= b.call_s for a, b in pairwise(calls)), "a process does two things at a time"
         assert len({one.member for one in calls}) == 1
     values = [value for one in operations for _, value in one.writes if value is not None]
@@ -216,8 +235,16 @@ def test_a_member_that_is_down_at_the_end_is_not_reachable_and_the_others_are_re
         await asyncio.to_thread(three.kill, "m3")
 
     run = asyncio.run(_run(three, end))
-    assert {mark.data["member"]: mark.data["reachable"] for mark in run.marks("final")} == {"m1": True, "m2": True, "m3": False}
-    assert {mark.data["member"] for mark in run.marks("hash")} == {mark.data["member"] for mark in run.marks("log")} == {"m1", "m2"}
+    assert {mark.data["member"]: mark.data["reachable"] for mark in run.marks("final")} == {
+        "m1": True,
+        "m2": True,
+        "m3": False,
+    }
+    assert (
+        {mark.data["member"] for mark in run.marks("hash")}
+        == {mark.data["member"] for mark in run.marks("log")}
+        == {"m1", "m2"}
+    )
     assert [mark.data for mark in run.marks("unread")] == []
     assert any("error" in mark.data for mark in run.marks("status") if mark.data["member"] == "m3")
     replay(run)
@@ -265,8 +292,14 @@ def test_a_member_that_has_lost_its_last_writes_is_read_as_far_as_it_goes_and_no
     assert held == {"m1": 21, "m2": 16}
     assert late == []
     reads = [operation_of(mark) for mark in run.marks("op")]
-    assert Counter((one.member, one.revision) for one in reads) == {("m1", 21): 1, ("m2", 16): 2}, "who is behind is asked again"
-    assert {(mark.data["member"], mark.data["revision"]) for mark in run.marks("hash")} == {("m1", 21), ("m1", 16), ("m2", 16)}
+    assert Counter((one.member, one.revision) for one in reads) == {("m1", 21): 1, ("m2", 16): 2}, (
+        "who is behind is asked again"
+    )
+    assert {(mark.data["member"], mark.data["revision"]) for mark in run.marks("hash")} == {
+        ("m1", 21),
+        ("m1", 16),
+        ("m2", 16),
+    }
     assert len({mark.data["hash"] for mark in run.marks("hash") if mark.data["revision"] == 16}) == 1
     assert max(history(run, "m1")) == 21 and max(history(run, "m2")) == 16
     assert not list(run.marks("unread"))
@@ -282,10 +315,13 @@ class _Failing:
         raise self._error
 
 
-@pytest.mark.parametrize(("error", "told"), [
-    (RuntimeError("the channel is closed"), "RuntimeError: the channel is closed"),
-    (asyncio.CancelledError(), "CANCELLED: by kchaos"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("error", "told"),
+    [
+        (RuntimeError("the channel is closed"), "RuntimeError: the channel is closed"),
+        (asyncio.CancelledError(), "CANCELLED: by kchaos"),
+    ],
+)
 def test_a_write_is_on_record_however_its_call_ends(error: BaseException, told: str) -> None:
     """It may have been sent: without it, what it wrote would be told of as if nobody had written it."""
     recorder = Recorder(Header(), lambda: 1.0)

@@ -34,9 +34,12 @@ UNPLANNED, PLANNED = (fingerprint("KC202", f"single replica {manner}") for manne
 @pytest.fixture(scope="module")
 def found() -> Result:
     question = Question(
-        texts=[Text("app.yaml", APP.encode())], machines=lambda objects: of_numbers(3, 3, objects), faults="node-pause,drain,pod-kill",
-        budget=BudgetOption.of("10"), jobs=1,
-    )  # fmt: skip
+        texts=[Text("app.yaml", APP.encode())],
+        machines=lambda objects: of_numbers(3, 3, objects),
+        faults="node-pause,drain,pod-kill",
+        budget=BudgetOption.of("10"),
+        jobs=1,
+    )
     return execute(question).result
 
 
@@ -49,7 +52,9 @@ def test_the_longest_outage_stands_for_all(found: Result) -> None:
 
 def stored(now: Result, *prints: str) -> Result:
     """Return a result of an earlier version: the same as several findings."""
-    return msgspec.structs.replace(now, findings=tuple(msgspec.structs.replace(now.findings[0], fingerprint=one, earlier=()) for one in prints))
+    return msgspec.structs.replace(
+        now, findings=tuple(msgspec.structs.replace(now.findings[0], fingerprint=one, earlier=()) for one in prints)
+    )
 
 
 @pytest.mark.parametrize(("prints", "known"), [((UNPLANNED, PLANNED), True), ((PLANNED,), False)])
@@ -60,7 +65,11 @@ def test_an_older_baseline(found: Result, prints: tuple[str, ...], known: bool) 
     assert [one.known for one in now.findings] == [known]
     assert now.baseline is not None and not now.baseline.mended and not now.baseline.untried
     beside = compared(found, before, "before.json").comparison
-    assert beside is not None and (len(beside.still), len(beside.new), beside.mended) == (int(known), int(not known), ())
+    assert beside is not None and (len(beside.still), len(beside.new), beside.mended) == (
+        int(known),
+        int(not known),
+        (),
+    )
 
 
 @pytest.mark.parametrize(("prints", "reason"), [((UNPLANNED, PLANNED), "known (2026-11-01)"), ((PLANNED,), "")])
@@ -80,11 +89,19 @@ def test_shards_tell_the_same(found: Result) -> None:
     """One has seen the longest outage, the other the rest."""
     (one,) = found.findings
     rest = one.figures["others"]
-    first = msgspec.structs.replace(one, figures={**one.figures, "others": {}}, summary=one.summary.partition("; also")[0], earlier=(UNPLANNED,))
-    second = msgspec.structs.replace(
-        first, fault="drain of node-1", figures={"outage_s": rest["drain"], "others": {"pod-kill": rest["pod-kill"]}}, earlier=(PLANNED,)
+    first = msgspec.structs.replace(
+        one, figures={**one.figures, "others": {}}, summary=one.summary.partition("; also")[0], earlier=(UNPLANNED,)
     )
-    parts = [msgspec.structs.replace(found, shard=f"{n}/2", findings=(part,)) for n, part in enumerate((first, second), start=1)]
+    second = msgspec.structs.replace(
+        first,
+        fault="drain of node-1",
+        figures={"outage_s": rest["drain"], "others": {"pod-kill": rest["pod-kill"]}},
+        earlier=(PLANNED,),
+    )
+    parts = [
+        msgspec.structs.replace(found, shard=f"{n}/2", findings=(part,))
+        for n, part in enumerate((first, second), start=1)
+    ]
     (merged,) = merge(parts).findings
     assert merged.summary == one.summary and set(merged.earlier) == set(one.earlier)
 

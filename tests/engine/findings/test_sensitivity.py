@@ -41,9 +41,16 @@ def test_a_warning_that_hangs_on_an_expectation() -> None:
     found = answer.result.flips
     assert found.scenarios and found.scenarios[0].startswith("KC202 Deployment/")
     (minute,) = of(answer, "outage_s").values()
-    assert minute.was == "0" and minute.value == "60" and minute.flips and minute.mended[0].startswith("KC202 Deployment/")
+    assert (
+        minute.was == "0" and minute.value == "60" and minute.flips and minute.mended[0].startswith("KC202 Deployment/")
+    )
     slower, faster = of(answer, "start_s")["20"], of(answer, "start_s")["5"]
-    assert not slower.flips and not faster.flips and slower.figures[0].endswith("s of outage") and slower.figures != faster.figures
+    assert (
+        not slower.flips
+        and not faster.flips
+        and slower.figures[0].endswith("s of outage")
+        and slower.figures != faster.figures
+    )
     assert msgspec.json.decode(answer.result.to_json(), type=type(answer.result)).flips == found
 
 
@@ -51,7 +58,12 @@ def test_a_verdict_that_flips() -> None:
     """With warnings that fail, one that appears makes the verdict fail; where it fails already that is no news."""
     passes = asked(settings=Settings(defaults={"start_s": 10, "outage_s": 8}), fail_on=Severity.WARNING)
     longer = of(passes, "start_s")["20"]
-    assert passes.result.verdict == "pass" and longer.new and longer.new[0].startswith("warning KC202") and longer.verdict == "fail"
+    assert (
+        passes.result.verdict == "pass"
+        and longer.new
+        and longer.new[0].startswith("warning KC202")
+        and longer.verdict == "fail"
+    )
     fails = asked(fail_on=Severity.WARNING)
     assert fails.result.verdict == "fail" and not any(one.verdict for one in fails.result.flips.tried)
 
@@ -71,7 +83,8 @@ def test_only_what_can_matter() -> None:
 
 
 @pytest.mark.parametrize(
-    ("examples", "budget", "tries"), [(115, None, 11), (30, None, 6), (9000, None, TRIES), (20, 20, 2), (4, 4, 0), (240, 240, 24)]
+    ("examples", "budget", "tries"),
+    [(115, None, 11), (30, None, 6), (9000, None, TRIES), (20, 20, 2), (4, 4, 0), (240, 240, 24)],
 )
 def test_it_is_bounded(examples: int, budget: int | None, tries: int) -> None:
     """A tenth of the examples; without a budget at least a few."""

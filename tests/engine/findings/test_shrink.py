@@ -67,7 +67,9 @@ def test_schedule_noise_becomes_the_few_deviations_that_matter() -> None:
         return Answer({5, 23} <= set(nths))
 
     found = shrink(Scenario(noise={"type": "seeded", "seed": 1, "p": 0.1}), attempt)
-    assert msgspec.convert(found.scenario.noise, Deviations) == Deviations((Deviation("node-1", 5, 2), Deviation("node-1", 23, 2)))
+    assert msgspec.convert(found.scenario.noise, Deviations) == Deviations(
+        (Deviation("node-1", 5, 2), Deviation("node-1", 23, 2))
+    )
 
 
 def test_a_spent_budget_returns_what_fails() -> None:
@@ -93,13 +95,18 @@ def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
     booted = boot(system, seed)
     workloads = list(booted.workloads)
     drains = [Step(do="drain", args={"target": node}) for node in booted.placed]
-    noisy = [Step(do="pod-kill", args={"target": workload}, when=At(20.0 * (i + 1))) for i, workload in enumerate(workloads)]
+    noisy = [
+        Step(do="pod-kill", args={"target": workload}, when=At(20.0 * (i + 1))) for i, workload in enumerate(workloads)
+    ]
     around = [Step(do="rollout", args={"target": workload}, when=At(5.0)) for workload in workloads]
     objects = [one.obj for one in loaded(text + "---\n" + other).manifests]
     scenario = Scenario(
-        seed=seed, steps=(*around, *drains, *noisy), topology=msgspec.to_builtins(system.topology),
-        inputs=inputs_of(objects, [], Settings(), "1.34"), noise={"type": "seeded", "seed": seed, "p": 0.02},
-    )  # fmt: skip
+        seed=seed,
+        steps=(*around, *drains, *noisy),
+        topology=msgspec.to_builtins(system.topology),
+        inputs=inputs_of(objects, [], Settings(), "1.34"),
+        noise={"type": "seeded", "seed": seed, "p": 0.02},
+    )
     outcome = run(system, booted, scenario)
     prop, violation = next((p, v) for p, v in outcome.violations if p.id == "KC203")
     wanted = Wanted.of(prop, violation)

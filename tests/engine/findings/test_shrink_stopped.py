@@ -17,7 +17,11 @@ SCENARIO = ROOT / "tests" / "stored" / "KC203-ba5d2fd7.scenario.json"
 
 @pytest.mark.parametrize(("error", "code"), [(KeyboardInterrupt(), 130), (Terminated(), 143)])
 def test_the_smallest_so_far_is_kept(
-    error: KeyboardInterrupt, code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+    error: KeyboardInterrupt,
+    code: int,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
 ) -> None:
     def stop(*_: object, **__: object) -> None:
         raise error

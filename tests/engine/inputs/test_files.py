@@ -20,7 +20,9 @@ POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name
 CHART = {
     "Chart.yaml": "apiVersion: v2\nname: shop\nversion: 0.1.0\n",
     "values.yaml": "name: standard\n",
-    "templates/pod.yaml": POD.replace("{name: a}", "\n  name: {{ .Values.name }}\n  namespace: {{ .Release.Namespace }}"),
+    "templates/pod.yaml": POD.replace(
+        "{name: a}", "\n  name: {{ .Values.name }}\n  namespace: {{ .Release.Namespace }}"
+    ),
     "templates/map.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: {{ .Release.Name | quote }}}\n",
 }
 
@@ -36,7 +38,16 @@ def tree(folder: Path, files: dict[str, str]) -> Path:
 @pytest.fixture
 def app(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A folder with manifests, and things beside them; it is the current folder."""
-    names = ("b.yaml", "a.yml", "sub/c.json", "sub/deep/D.YAML", "kchaos.yaml", ".hidden.yaml", ".git/x.yaml", "readme.txt")
+    names = (
+        "b.yaml",
+        "a.yml",
+        "sub/c.json",
+        "sub/deep/D.YAML",
+        "kchaos.yaml",
+        ".hidden.yaml",
+        ".git/x.yaml",
+        "readme.txt",
+    )
     monkeypatch.chdir(tmp_path)
     return tree(tmp_path, {name: f"# {name}\n" for name in names})
 
@@ -47,7 +58,10 @@ def app(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         (["."], ["a.yml", "b.yaml", "sub/c.json", "sub/deep/D.YAML"]),
         (["sub"], ["sub/c.json", "sub/deep/D.YAML"]),
         (["b.yaml", "sub"], ["b.yaml", "sub/c.json", "sub/deep/D.YAML"]),
-        (["b.yaml", ".", "./b.yaml"], ["b.yaml", "a.yml", "sub/c.json", "sub/deep/D.YAML"]),  # each once, in the order given
+        (
+            ["b.yaml", ".", "./b.yaml"],
+            ["b.yaml", "a.yml", "sub/c.json", "sub/deep/D.YAML"],
+        ),  # each once, in the order given
         (["*.y*ml"], ["a.yml", "b.yaml", "kchaos.yaml"]),
         (["**/*.json"], ["sub/c.json"]),
         (["readme.txt"], ["readme.txt"]),
@@ -91,7 +105,10 @@ def test_paths_that_lead_nowhere(app: Path, path: str, says: str, hint: str) -> 
 
 @pytest.mark.parametrize(
     ("files", "says"),
-    [(CHART, "helm is not installed"), ({"kustomization.yaml": "resources: []\n"}, "neither kubectl nor kustomize is installed")],
+    [
+        (CHART, "helm is not installed"),
+        ({"kustomization.yaml": "resources: []\n"}, "neither kubectl nor kustomize is installed"),
+    ],
 )
 def test_a_missing_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], says: str) -> None:
     """It is named, with another way to the same end."""
@@ -105,7 +122,13 @@ def test_a_missing_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: 
 def test_what_helm_is_asked_and_what_it_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """All options reach it; its error is the message."""
     script = tmp_path / "bin" / "helm"
-    tree(tmp_path, {"bin/helm": f'#!{shutil.which("sh")}\necho "Error: $*" >&2\nexit 1\n', "chart/Chart.yaml": CHART["Chart.yaml"]})
+    tree(
+        tmp_path,
+        {
+            "bin/helm": f'#!{shutil.which("sh")}\necho "Error: $*" >&2\nexit 1\n',
+            "chart/Chart.yaml": CHART["Chart.yaml"],
+        },
+    )
     script.chmod(script.stat().st_mode | stat.S_IXUSR)
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}{os.pathsep}{os.environ['PATH']}")
     options = HelmOptions(("v.yaml",), ("a=b",), "shop", "mine", "1.33")
@@ -121,7 +144,10 @@ def test_sources_are_locations() -> None:
     rendered = f"---\n# Source: shop/templates/a.yaml\n{POD}---\n# Source: shop/charts/db/templates/b.yaml\n{POD}---\n# Source: shop/templates/a.yaml\n"
     rendered += POD.replace("{name: a}", "{name: b}")
     texts = list(split_sources(rendered.encode("utf-8"), Path("charts/shop")))
-    assert [text.name for text in texts] == ["charts/shop/templates/a.yaml (rendered)", "charts/shop/charts/db/templates/b.yaml (rendered)"]
+    assert [text.name for text in texts] == [
+        "charts/shop/templates/a.yaml (rendered)",
+        "charts/shop/charts/db/templates/b.yaml (rendered)",
+    ]
     found = load(texts[:1])
     assert [(one.id, one.file, one.line) for one in found.manifests] == [
         ("Pod/default/a", "charts/shop/templates/a.yaml (rendered)", 2),
@@ -137,7 +163,9 @@ def test_a_chart(tmp_path: Path) -> None:
     tree(tmp_path, {"v.yaml": "name: of-file\n"})
     found = load(read_paths([str(chart)], HelmOptions((str(tmp_path / "v.yaml"),), (), "prod", "mine")))
     assert sorted(one.id for one in found.manifests) == ["ConfigMap/default/mine", "Pod/prod/of-file"]
-    assert {one.file for one in found.manifests} == {f"{chart.as_posix()}/templates/{name}.yaml (rendered)" for name in ("pod", "map")}
+    assert {one.file for one in found.manifests} == {
+        f"{chart.as_posix()}/templates/{name}.yaml (rendered)" for name in ("pod", "map")
+    }
     found = load(read_paths([str(chart)], HelmOptions((), ("name=of-set",))))
     assert "Pod/default/of-set" in [one.id for one in found.manifests]
     tree(chart, {"templates/bad.yaml": "{{ .Values.no.such }}\n"})
@@ -170,7 +198,9 @@ BROKEN = {
 
 
 @pytest.mark.parametrize("name", BROKEN)
-def test_bad_input_alone_exits_2(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+def test_bad_input_alone_exits_2(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """Nothing can be run: file (and line), what is wrong; no traceback."""
     monkeypatch.chdir(tree(tmp_path, {"app.yaml": BROKEN[name]}))
     assert run_cli(["run", "app.yaml"]) == 2

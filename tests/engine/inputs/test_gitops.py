@@ -35,19 +35,23 @@ DEPLOYS = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmeta
 PATCH = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, namespace: shop}\nspec: {replicas: %d}\n"
 FLEET = {
     "apps/base/kustomization.yaml": KUSTOMIZATION + "namespace: shop\nresources: [space.yaml, web.yaml, db.sops.yaml]\n"
-                                    "configMapGenerator: [{name: web, literals: [A=b]}]\n",
+    "configMapGenerator: [{name: web, literals: [A=b]}]\n",
     "apps/base/space.yaml": "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n",
     "apps/base/web.yaml": WEB,
     "apps/base/db.sops.yaml": f"apiVersion: v1\nkind: Secret\nmetadata: {{name: db}}\nstringData: {{PASSWORD: '{ENC % 'str'}'}}\n{SOPS}",
     "apps/base/draft.yaml": WEB.replace("name: web}", "name: draft}"),
-    **{f"apps/{name}/kustomization.yaml": KUSTOMIZATION + "resources: [../base, cache.yaml]\npatches: [{path: web.yaml}]\n" for name in ("production", "staging")},
+    **{
+        f"apps/{name}/kustomization.yaml": KUSTOMIZATION
+        + "resources: [../base, cache.yaml]\npatches: [{path: web.yaml}]\n"
+        for name in ("production", "staging")
+    },
     **{f"apps/{name}/cache.yaml": RELEASE for name in ("production", "staging")},
     "apps/production/web.yaml": PATCH % 3,
     "apps/staging/web.yaml": PATCH % 2,
     "clusters/production/apps.yaml": DEPLOYS % "production",
     "clusters/staging/apps.yaml": DEPLOYS % "staging",
     "infrastructure/account.yaml": "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: ci}\n",
-}  # fmt: skip
+}
 
 
 def read(folder: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str]) -> Loaded:
@@ -78,8 +82,12 @@ def test_without_a_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None
     """Files are read with their own lines, in the namespace that the kustomization gives them; that patches are missing is told."""
     found = read(tmp_path, monkeypatch, FLEET)
     assert sorted(one.id for one in found.manifests) == [
-        "ConfigMap/shop/web", "Deployment/shop/web", "Namespace//shop", "Secret/shop/db", "ServiceAccount/default/ci",
-    ]  # fmt: skip
+        "ConfigMap/shop/web",
+        "Deployment/shop/web",
+        "Namespace//shop",
+        "Secret/shop/db",
+        "ServiceAccount/default/ci",
+    ]
     assert "Deployment/shop/web apps/base/web.yaml" in [f"{one.id} {one.file}" for one in found.manifests]
     assert any("without its patches" in note.message for note in found.notes)
 
@@ -87,7 +95,11 @@ def test_without_a_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None
 @pytest.mark.usefixtures("_no_tools")
 def test_a_list_of_files_needs_no_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """What it does not list is not deployed."""
-    files = {"app/kustomization.yaml": KUSTOMIZATION + "resources: [web.yaml]\n", "app/web.yaml": WEB, "app/other.yaml": PATCH % 1}
+    files = {
+        "app/kustomization.yaml": KUSTOMIZATION + "resources: [web.yaml]\n",
+        "app/web.yaml": WEB,
+        "app/other.yaml": PATCH % 1,
+    }
     found = read(tmp_path, monkeypatch, files)
     assert [(one.id, one.file) for one in found.manifests] == [("Deployment/default/web", "app/web.yaml")]
     assert [(note.level, note.file) for note in found.notes] == [("info", "app/other.yaml")]
@@ -97,11 +109,19 @@ def test_a_list_of_files_needs_no_tool(tmp_path: Path, monkeypatch: pytest.Monke
 @pytest.mark.parametrize(
     ("files", "says"),
     [
-        ({"charts/a/Chart.yaml": "name: a\nversion: 1.0.0\n", "charts/a/templates/a.yaml": "a: {{ .Values.a }}\n"}, "the chart charts/a was not rendered"),
-        ({"a/kustomization.yaml": KUSTOMIZATION + "resources: ['https://example.com/x.yaml']\n"}, "https://example.com/x.yaml, which lies elsewhere"),
+        (
+            {"charts/a/Chart.yaml": "name: a\nversion: 1.0.0\n", "charts/a/templates/a.yaml": "a: {{ .Values.a }}\n"},
+            "the chart charts/a was not rendered",
+        ),
+        (
+            {"a/kustomization.yaml": KUSTOMIZATION + "resources: ['https://example.com/x.yaml']\n"},
+            "https://example.com/x.yaml, which lies elsewhere",
+        ),
     ],
-)  # fmt: skip
-def test_what_nobody_can_know(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], says: str) -> None:
+)
+def test_what_nobody_can_know(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], says: str
+) -> None:
     """Only that is unknown."""
     found = read(tmp_path, monkeypatch, {**files, "web.yaml": WEB})
     assert [one.id for one in found.manifests] == ["Deployment/default/web"]
@@ -109,9 +129,14 @@ def test_what_nobody_can_know(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, f
 
 
 @pytest.mark.usefixtures("_no_tools")
-def test_a_verdict_on_a_repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_verdict_on_a_repository(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
     """What can be judged is judged; the only doubt is what a chart from elsewhere deploys."""
     monkeypatch.chdir(tree(tmp_path, FLEET))
     assert run_cli(["run", ".", "--faults", "none", "--out", str(tmp_path / "out")]) == 3
     printed = capfd.readouterr().out
-    assert printed.startswith("UNKNOWN: HelmRelease cache: what it deploys is not in these files") and "more reason" not in printed
+    assert (
+        printed.startswith("UNKNOWN: HelmRelease cache: what it deploys is not in these files")
+        and "more reason" not in printed
+    )

@@ -49,7 +49,12 @@ spec:
       valuesObject: {port: 90}
       parameters: [{name: image.tag, value: "1.10", forceString: true}, {name: host, value: "a,b"}]
 """
-REMOTE = FLUX.partition("---")[0].replace("./charts/web", "redis").replace("GitRepository", "HelmRepository").replace("name: web", "name: cache")
+REMOTE = (
+    FLUX.partition("---")[0]
+    .replace("./charts/web", "redis")
+    .replace("GitRepository", "HelmRepository")
+    .replace("name: web", "name: cache")
+)
 TEMPLATE = """\
 apiVersion: v1
 kind: Pod
@@ -59,9 +64,12 @@ metadata:
 spec: {containers: [{name: c, image: "example.com/web:1"}]}
 """
 FILES = {
-    "charts/web/Chart.yaml": "apiVersion: v2\nname: web\nversion: 1.0.0\n", "charts/web/values.yaml": "size: small\nreplicas: 1\nimage: {tag: old}\n",
-    "charts/web/big.yaml": "size: big\nreplicas: 9\n", "charts/web/templates/pod.yaml": TEMPLATE, ".git/HEAD": "",
-}  # fmt: skip
+    "charts/web/Chart.yaml": "apiVersion: v2\nname: web\nversion: 1.0.0\n",
+    "charts/web/values.yaml": "size: small\nreplicas: 1\nimage: {tag: old}\n",
+    "charts/web/big.yaml": "size: big\nreplicas: 9\n",
+    "charts/web/templates/pod.yaml": TEMPLATE,
+    ".git/HEAD": "",
+}
 
 
 def test_what_flux_says(tmp_path: Path) -> None:
@@ -75,7 +83,11 @@ def test_what_flux_says(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("secret", "port"),
-    [("stringData: {values.yaml: 'port: 80'}", 80), ("data: {values.yaml: cG9ydDogODA=}", 80), ("data: {values.yaml: 'ENC[AES256_GCM,data:a=]'}\nsops: {}", None)],
+    [
+        ("stringData: {values.yaml: 'port: 80'}", 80),
+        ("data: {values.yaml: cG9ydDogODA=}", 80),
+        ("data: {values.yaml: 'ENC[AES256_GCM,data:a=]'}\nsops: {}", None),
+    ],
     ids=["plain", "base64", "encrypted"],
 )
 def test_values_in_a_secret(tmp_path: Path, secret: str, port: int | None) -> None:
@@ -102,7 +114,16 @@ def test_values_are_those_of_its_namespace(tmp_path: Path) -> None:
 def test_helm_takes_what_is_said(tmp_path: Path) -> None:
     """Flux cuts long names; a parameter that is no text is written as in YAML."""
     folder = tree(tmp_path, FILES).as_posix()
-    (flux,) = releases([Text(f"{folder}/a.yaml", FLUX.replace("{name: web, namespace: shop}\nspec:\n  chart", f"{{name: {'web' * 20}}}\nspec:\n  chart").encode())])
+    (flux,) = releases(
+        [
+            Text(
+                f"{folder}/a.yaml",
+                FLUX.replace(
+                    "{name: web, namespace: shop}\nspec:\n  chart", f"{{name: {'web' * 20}}}\nspec:\n  chart"
+                ).encode(),
+            )
+        ]
+    )
     assert len(flux.name) == 53 and flux.name.startswith("webwebweb")
     (argo,) = releases([Text(f"{folder}/a.yaml", ARGO.replace('value: "a,b"', "value: false").encode())])
     assert argo.sets == ("host=false",)
@@ -110,7 +131,9 @@ def test_helm_takes_what_is_said(tmp_path: Path) -> None:
 
 def test_a_chart_from_elsewhere(tmp_path: Path) -> None:
     """A chart of a registry is none of the repository's, even if a folder has its name."""
-    text = Text(f"{tree(tmp_path, {**FILES, 'redis/Chart.yaml': 'name: redis'}).as_posix()}/apps/cache.yaml", REMOTE.encode())
+    text = Text(
+        f"{tree(tmp_path, {**FILES, 'redis/Chart.yaml': 'name: redis'}).as_posix()}/apps/cache.yaml", REMOTE.encode()
+    )
     assert releases([text]) == []
 
 
@@ -142,16 +165,23 @@ def test_maps_are_merged() -> None:
 @pytest.mark.parametrize("start", [".", "apps", "apps/*.yaml"])
 def test_a_repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, start: str) -> None:
     """One chart, deployed twice; it may lie beside the folder that is given. Only the chart from elsewhere is unknown."""
-    monkeypatch.chdir(tree(tmp_path, {**FILES, "apps/web.yaml": FLUX, "apps/api.yaml": ARGO, "apps/cache.yaml": REMOTE}))
+    monkeypatch.chdir(
+        tree(tmp_path, {**FILES, "apps/web.yaml": FLUX, "apps/api.yaml": ARGO, "apps/cache.yaml": REMOTE})
+    )
     texts = read_paths([start])
     commands = [one for text in texts for one in text.commands]
-    assert "helm template web charts/web --namespace shop --values charts/web/big.yaml --values web-values.yaml" in commands
+    assert (
+        "helm template web charts/web --namespace shop --values charts/web/big.yaml --values web-values.yaml"
+        in commands
+    )
     assert "shop.example" not in "".join(commands)
     found = load(texts)
-    assert {one.id: one.obj["metadata"]["annotations"]["is"] for one in found.manifests if one.obj["kind"] == "Pod"} == {
-        "Pod/shop/web": "3 big 80 shop.example 7", "Pod/backend/api-prod": "5 big 90 a,b 1.10",
-    }  # fmt: skip
-    assert {one.file for one in found.manifests if one.obj["kind"] == "Pod"} == {"charts/web/templates/pod.yaml (rendered)"}
+    assert {
+        one.id: one.obj["metadata"]["annotations"]["is"] for one in found.manifests if one.obj["kind"] == "Pod"
+    } == {"Pod/shop/web": "3 big 80 shop.example 7", "Pod/backend/api-prod": "5 big 90 a,b 1.10"}
+    assert {one.file for one in found.manifests if one.obj["kind"] == "Pod"} == {
+        "charts/web/templates/pod.yaml (rendered)"
+    }
     assert [one.id for one in found.custom if one.pods] == ["HelmRelease/shop/cache"]
 
 
@@ -162,9 +192,11 @@ def test_values_of_a_variant(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     base = FLUX.partition("---")[0].replace("  valuesFrom:", "  interval: 1m #").replace("${DOMAIN}", "a")
     patch = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\nspec: {values: {port: 8, image: {tag: new}}}\n"
     files = {
-        "apps/base/kustomization.yaml": "resources: [web.yaml]\n", "apps/base/web.yaml": base,
-        "apps/production/kustomization.yaml": "resources: [../base]\npatches: [{path: web.yaml}]\n", "apps/production/web.yaml": patch,
-    }  # fmt: skip
+        "apps/base/kustomization.yaml": "resources: [web.yaml]\n",
+        "apps/base/web.yaml": base,
+        "apps/production/kustomization.yaml": "resources: [../base]\npatches: [{path: web.yaml}]\n",
+        "apps/production/web.yaml": patch,
+    }
     monkeypatch.chdir(tree(tmp_path, {**FILES, **files}))
     found = load(read_paths(["."]))
     assert [one.obj["metadata"]["annotations"]["is"] for one in found.manifests] == ["3 big 8 a new"]

@@ -31,21 +31,29 @@ def _app(name: str, replicas: int = 1, kind: str = "Deployment") -> str:
 
 def test_another_pod_leads_when_the_leader_is_lost() -> None:
     """One pod has the leader's labels; some time after it has ceased to serve another one takes them."""
-    own: dict[str, Any] = {"leader_labels": {"role": "master"}, "follower_labels": {"role": "replica"}, "takeover_s": 30}
+    own: dict[str, Any] = {
+        "leader_labels": {"role": "master"},
+        "follower_labels": {"role": "replica"},
+        "takeover_s": 30,
+    }
     system = system_of(_app("db", 3, "StatefulSet"), settings=Settings(workloads={"default/db": own}))
     booted = boot(system, 0)
     pods = booted.image.store.tables["pods"]
     assert sorted((key, labels(pod)["role"]) for key, pod in pods.items()) == [
-        ("default/db-0", "master"), ("default/db-1", "replica"), ("default/db-2", "replica")
-    ]  # fmt: skip
+        ("default/db-0", "master"),
+        ("default/db-1", "replica"),
+        ("default/db-2", "replica"),
+    ]
     outcome = one(system, step("node-power-loss", pods["default/db-0"]["spec"]["nodeName"]), booted=booted)
     begun = next(entry.t for entry in outcome.run.entries if getattr(entry, "what", "") == "fault")
     taken = [
         (entry.key, round(entry.t - begun))
         for entry in outcome.run.entries
-        if isinstance(entry, Write) and entry.resource == "pods" and entry.prev is not None
+        if isinstance(entry, Write)
+        and entry.resource == "pods"
+        and entry.prev is not None
         and labels(entry.obj).get("role") == "master" != labels(entry.prev).get("role")
-    ]  # fmt: skip
+    ]
     assert taken == [("default/db-1", 30)]
 
 
@@ -56,7 +64,11 @@ def test_what_is_started_by_hand_waits_until_somebody_comes() -> None:
         booted = boot(system, 0)
         node = next(iter(booted.image.store.tables["pods"].values()))["spec"]["nodeName"]
         outcome = run(system, booted, Scenario(steps=(step("drain", node),)))
-        assert [v.summary.partition("was away ")[2].startswith(words) for prop, v in outcome.violations if prop.id == "KC202"] == [True]
+        assert [
+            v.summary.partition("was away ")[2].startswith(words)
+            for prop, v in outcome.violations
+            if prop.id == "KC202"
+        ] == [True]
 
 
 def test_a_quorum_of_several_workloads() -> None:

@@ -78,8 +78,18 @@ BAD: list[tuple[str, int, str, str]] = [
     ("defaults:\n  calls: {verb: list}\n", 2, "defaults.calls: must be a list, not a mapping", ""),
     ("defaults:\n  calls:\n  - list pods\n", 3, "defaults.calls[0]: must be a mapping, not text", ""),
     ("defaults:\n  calls:\n  - verb: list\n", 3, "missing required field resource", "write resource:"),
-    ("defaults:\n  calls:\n  - resource: pods\n    verb: lst\n", 4, "defaults.calls[0].verb: lst is none of them", "did you mean list?"),
-    ("defaults:\n  calls:\n  - verb: list\n    resource: pods\n    evry_s: 3\n", 5, "unknown setting evry_s", "every_s"),
+    (
+        "defaults:\n  calls:\n  - resource: pods\n    verb: lst\n",
+        4,
+        "defaults.calls[0].verb: lst is none of them",
+        "did you mean list?",
+    ),
+    (
+        "defaults:\n  calls:\n  - verb: list\n    resource: pods\n    evry_s: 3\n",
+        5,
+        "unknown setting evry_s",
+        "every_s",
+    ),
     ("defaults:\n  calls:\n  - verb: list\n    resource: pods\n    every_s: 0\n", 5, "every_s: must be 1 or more", ""),
     ("defaults:\n  calls:\n  - verb: list\n    resource: Pod\n", 4, "Pod is a kind, not a resource", "write pods"),
     ("defaults:\n  calls:\n  - verb: list\n    resource: podz\n", 4, "no resource 'podz'", "did you mean pods?"),
@@ -102,30 +112,80 @@ BAD: list[tuple[str, int, str, str]] = [
         "secrets have no subresource",
         "leave it out",
     ),
-    ("defaults:\n  calls:\n  - verb: list\n    resource: pods\n    namespace: Shop\n", 5, "'Shop' can't name a namespace", "small letters"),
-    ("defaults:\n  calls:\n  - {verb: get, name: a, resource: pods/log}\n", 3, "names a subresource", "subresource: log"),
-    ("defaults:\n  calls:\n  - verb: list\n    resource: deployments\n    apiGroup: extensions\n", 5, "of group extensions", "apps"),
+    (
+        "defaults:\n  calls:\n  - verb: list\n    resource: pods\n    namespace: Shop\n",
+        5,
+        "'Shop' can't name a namespace",
+        "small letters",
+    ),
+    (
+        "defaults:\n  calls:\n  - {verb: get, name: a, resource: pods/log}\n",
+        3,
+        "names a subresource",
+        "subresource: log",
+    ),
+    (
+        "defaults:\n  calls:\n  - verb: list\n    resource: deployments\n    apiGroup: extensions\n",
+        5,
+        "of group extensions",
+        "apps",
+    ),
     ("defaults:\n  calls:\n  - verb: get\n    resource: pods\n", 3, "get asks for one object", "name"),
-    ("defaults:\n  calls:\n  - verb: list\n    resource: nodes\n    namespace: a\n", 5, "nodes are in no namespace", "leave it out"),
-    ("defaults:\n  calls:\n  - {verb: create, resource: pods, namespace: '*'}\n", 3, "create asks in one namespace", "pod's own"),
-    ("workloads:\n  a/b:\n    calls:\n    - {verb: watch, resource: pods, every_s: 5}\n", 4, "a watch stays open", "leave it out"),
+    (
+        "defaults:\n  calls:\n  - verb: list\n    resource: nodes\n    namespace: a\n",
+        5,
+        "nodes are in no namespace",
+        "leave it out",
+    ),
+    (
+        "defaults:\n  calls:\n  - {verb: create, resource: pods, namespace: '*'}\n",
+        3,
+        "create asks in one namespace",
+        "pod's own",
+    ),
+    (
+        "workloads:\n  a/b:\n    calls:\n    - {verb: watch, resource: pods, every_s: 5}\n",
+        4,
+        "a watch stays open",
+        "leave it out",
+    ),
     ("defaults:\n  manual_start: 5\n", 2, "defaults.manual_start: must be true or false", ""),
     ("defaults:\n  leader_labels: {a: b, role: 5}\n", 2, "defaults.leader_labels.role: must be text", "quotes"),
     ("workloads:\n  a/b:\n    quorum_with: [c]\n", 3, "not a workload: c", "default/etcd-1"),
     ("custom_resources: [Shop]\n", 1, "custom_resources: must be a mapping, not a list", ""),
-    ("custom_resources:\n  example.com/A: true\n  example.com/Shop: 1\n", 3, "custom_resources.example.com/Shop: must be true or false", ""),
+    (
+        "custom_resources:\n  example.com/A: true\n  example.com/Shop: 1\n",
+        3,
+        "custom_resources.example.com/Shop: must be true or false",
+        "",
+    ),
     ("custom_resources:\n  Shop: true\n", 2, "not a kind of custom resources: Shop", "example.com/Shop"),
     ("custom_resources:\n  example.com/v1/Shop: true\n", 2, "not a kind of custom resources", "example.com/Shop"),
     ("webhooks: []\n", 1, "webhooks: must be a mapping, not a list", ""),
     ("webhooks:\n  a.b.c:\n", 2, "webhooks.a.b.c: must be a mapping, not null", ""),
     ("webhooks:\n  a.b.c:\n    answer: deny\n", 3, "unknown setting answer", "did you mean answers?"),
-    ("webhooks:\n  a.b.c:\n    answers: refuse\n", 3, "answers: refuse is none of them", "write one of allow, deny, timeout"),
+    (
+        "webhooks:\n  a.b.c:\n    answers: refuse\n",
+        3,
+        "answers: refuse is none of them",
+        "write one of allow, deny, timeout",
+    ),
     ("webhooks:\n  a.b.c:\n    latency_s: -1\n", 3, "latency_s: must be 0 or more", ""),
     ("webhooks:\n  a.b.c:\n    down_with: shop/web\n", 3, "not a workload: shop/web", "Deployment/default/web"),
     ("webhooks:\n  a.b.c:\n    patch: [{op: put, path: /a}]\n", 3, "op must be one of add", "op: add"),
     ("webhooks:\n  a.b.c:\n    patch:\n    - {op: add, path: /a}\n", 4, "add needs value", "op: add"),
-    ("webhooks:\n  a.b.c:\n    patch:\n    - {op: remove, path: a}\n", 4, "path must be text that begins with /", "op: add"),
-    ("webhooks:\n  a.b.c:\n    patch:\n    - {op: remove, path: /a, value: 1}\n", 4, "remove does not take value", "op: add"),
+    (
+        "webhooks:\n  a.b.c:\n    patch:\n    - {op: remove, path: a}\n",
+        4,
+        "path must be text that begins with /",
+        "op: add",
+    ),
+    (
+        "webhooks:\n  a.b.c:\n    patch:\n    - {op: remove, path: /a, value: 1}\n",
+        4,
+        "remove does not take value",
+        "op: add",
+    ),
     ("accept:\n  id: KC202\n", 1, "accept: must be a list, not a mapping", ""),
     ("accept:\n- 5\n", 2, "accept[0]: must be a mapping", ""),
     ("accept:\n- id: KC202\n  reason: x\n", 2, "missing required field date", "write date:"),
@@ -140,13 +200,33 @@ BAD: list[tuple[str, int, str, str]] = [
     ("properties:\n- title: t\n  id: a b\n  always: 'true'\n", 3, "'a b' can't be an id", "SHOP-1"),
     ("properties:\n- id: A\n  always: 'true'\n", 2, "A has no title", "in words"),
     ("properties:\n- id: A\n  title: t\n", 2, "A has none of always, never and eventually", "one of them"),
-    ("properties:\n- id: A\n  title: t\n  always: 'true'\n  never: 'true'\n", 5, "A has always and never at once", "one of them"),
+    (
+        "properties:\n- id: A\n  title: t\n  always: 'true'\n  never: 'true'\n",
+        5,
+        "A has always and never at once",
+        "one of them",
+    ),
     ("properties:\n- id: A\n  title: t\n  allways: 'true'\n", 4, "unknown setting allways", "did you mean always?"),
-    ("properties:\n- id: A\n  title: t\n  always: true\n", 4, "properties[0].always: must be text, not true or false", "quotes"),
+    (
+        "properties:\n- id: A\n  title: t\n  always: true\n",
+        4,
+        "properties[0].always: must be text, not true or false",
+        "quotes",
+    ),
     ("properties:\n- id: A\n  title: t\n  always: ''\n", 4, "always: the expression is empty", "quotes"),
     ("properties:\n- id: A\n  title: t\n  never: 'true'\n  within_s: 5\n", 5, "within_s is for eventually", "for_s"),
-    ("properties:\n- id: A\n  title: t\n  eventually: 'true'\n  for_s: 5\n", 5, "for_s is for always and never", "within_s"),
-    ("properties:\n- id: A\n  title: t\n  eventually: 'true'\n  when: 'true'\n", 5, "eventually with when needs within_s", "within_s: 120"),
+    (
+        "properties:\n- id: A\n  title: t\n  eventually: 'true'\n  for_s: 5\n",
+        5,
+        "for_s is for always and never",
+        "within_s",
+    ),
+    (
+        "properties:\n- id: A\n  title: t\n  eventually: 'true'\n  when: 'true'\n",
+        5,
+        "eventually with when needs within_s",
+        "within_s: 120",
+    ),
     (
         "properties:\n- id: A\n  title: t\n  eventually: 'true'\n  within_s: 5000\n",
         5,
@@ -154,7 +234,12 @@ BAD: list[tuple[str, int, str, str]] = [
         "1200 or less",
     ),
     ("properties:\n- id: A\n  title: t\n  always: 'true'\n  for_s: -1\n", 5, "must be 0 or more", ""),
-    ("properties:\n- id: A\n  title: t\n  always: 'true'\n  severity: eror\n", 5, "eror is none of them", "did you mean error?"),
+    (
+        "properties:\n- id: A\n  title: t\n  always: 'true'\n  severity: eror\n",
+        5,
+        "eror is none of them",
+        "did you mean error?",
+    ),
     (
         "properties:\n- id: A\n  title: t\n  always: 'true'\n  except_during: [drian]\n",
         5,
@@ -178,13 +263,28 @@ ONLY_TEXT: list[tuple[str, int, str, str]] = [
         "always: at line 2, character 2: not a CEL expression",
         "cel.dev",
     ),
-    ("properties:\n- id: A\n  title: t\n  always: workload('a/b').ready > 1\n", 4, "is called workload", "did you mean workloads"),
-    ("properties:\n- id: A\n  title: t\n  always: pods.all(p, p.redy)\n", 4, "pod has no field redy", "did you mean ready?"),
+    (
+        "properties:\n- id: A\n  title: t\n  always: workload('a/b').ready > 1\n",
+        4,
+        "is called workload",
+        "did you mean workloads",
+    ),
+    (
+        "properties:\n- id: A\n  title: t\n  always: pods.all(p, p.redy)\n",
+        4,
+        "pod has no field redy",
+        "did you mean ready?",
+    ),
     ("properties:\n- id: A\n  title: t\n  always: pods.size()\n", 4, "gives a number, not true or false", ">= 2"),
     ("properties:\n- id: A\n  title: t\n  always: !pods.exists(p, p.ready)\n", 4, "`!` begins a tag", "in quotes"),
     ("properties:\n- id: A\n  title: t\n  always: !empty\n", 4, "the expression is empty", "begins with !"),
     ("properties:\n- id: A\n  title: t\n  always: 'true'\n  when: a.b\n", 5, "no variable", "known: pods"),
-    ("properties:\n- {id: A, title: t, always: 'true'}\n- {id: A, title: u, never: 'true'}\n", 3, "the id A stands twice", "of its own"),
+    (
+        "properties:\n- {id: A, title: t, always: 'true'}\n- {id: A, title: u, never: 'true'}\n",
+        3,
+        "the id A stands twice",
+        "of its own",
+    ),
     ("properties:\n- python: none.py\n", 2, "no such file: none.py", "folder"),
 ]
 """What a schema can't know."""
@@ -232,13 +332,17 @@ def test_the_schema_is_one() -> None:
     page = (ROOT / "docs" / "kchaos-yaml.md").read_text(encoding="utf-8")
     listed = [name for row in page.splitlines() if row.startswith("| `") for name in row.split("|")[1].split("`")[1::2]]
     assert sorted(listed) == sorted(
-        name for one in ("Assumptions", "ApiCall", "WebhookTable", "Written") for name in found["$defs"][one]["properties"]
+        name
+        for one in ("Assumptions", "ApiCall", "WebhookTable", "Written")
+        for name in found["$defs"][one]["properties"]
     )
 
 
 def test_what_it_means(file: Path) -> None:
     """Workloads begin from the defaults; expectations are what properties look at."""
-    file.write_text("defaults: {start_s: 9, outage_s: 2}\nworkloads: {a/b: {quorum: 2, exit_after_s: 3}}\n", encoding="utf-8")
+    file.write_text(
+        "defaults: {start_s: 9, outage_s: 2}\nworkloads: {a/b: {quorum: 2, exit_after_s: 3}}\n", encoding="utf-8"
+    )
     found = load_settings(file)
     named, other = found.table().named("a", "b"), found.table().named("a", "c")
     assert [(one.start_s, one.exit_after_s, one.quorum) for one in (named, other)] == [(9, 3, 2), (9, 1, None)]

@@ -32,14 +32,19 @@ def refused(text: str, folder: Path, **options: int) -> str:
 
 
 @pytest.mark.parametrize(
-    ("value", "bound"), [("99999999999999999999", "2147483647"), ("2147483648", "2147483647"), ("-2147483649", "-2147483648")]
+    ("value", "bound"),
+    [("99999999999999999999", "2147483647"), ("2147483648", "2147483647"), ("-2147483649", "-2147483648")],
 )
 def test_a_number_that_no_int32_holds(value: str, bound: str) -> None:
     """The API server's decoder refuses it."""
     result = loaded(workload("Deployment", f"  replicas: {value}\n"))
     assert not result.manifests
     (note,) = result.notes
-    assert (note.rule, note.level, note.line) == ("KC305", "error", 6) and bound in note.message and "spec.replicas" in note.message
+    assert (
+        (note.rule, note.level, note.line) == ("KC305", "error", 6)
+        and bound in note.message
+        and "spec.replicas" in note.message
+    )
 
 
 @pytest.mark.parametrize("replicas", [20_001, 100_000, 2147483647])
@@ -69,12 +74,17 @@ def test_daemon_sets_count_on_each_node(tmp_path: Path) -> None:
     says = refused(text, tmp_path, nodes=5000)
     assert "25,000 pods" in says and "use fewer nodes" in says
     selects = "---\n".join(
-        workload("DaemonSet", name=f"d{index}", more='nodeSelector: {"kubernetes.io/os": windows}, ') for index in range(5)
+        workload("DaemonSet", name=f"d{index}", more='nodeSelector: {"kubernetes.io/os": windows}, ')
+        for index in range(5)
     )
-    assert "21,000 pods" in refused(selects + "---\n" + workload("Deployment", "  replicas: 21000\n"), tmp_path, nodes=5000)
+    assert "21,000 pods" in refused(
+        selects + "---\n" + workload("Deployment", "  replicas: 21000\n"), tmp_path, nodes=5000
+    )
 
 
 def test_more_nodes_than_can_be_simulated(tmp_path: Path) -> None:
     """The default topology is sized by requests: what they add up to is said."""
-    says = refused(workload("Deployment", "  replicas: 15000\n", requests=', resources: {requests: {cpu: "60"}}'), tmp_path)
+    says = refused(
+        workload("Deployment", "  replicas: 15000\n", requests=', resources: {requests: {cpu: "60"}}'), tmp_path
+    )
     assert "more than kchaos simulates (limit 5,000)" in says and "--nodes" in says

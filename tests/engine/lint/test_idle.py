@@ -9,7 +9,9 @@ from tests.engine.lint.test_manifests import APP, result_of
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: x}\nspec: {nodeName: gone, containers: [{name: c, image: a}]}\n"
 QUOTA = "---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: q}\nspec: {hard: {pods: %d}}\n"
 STRICT = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: %s, labels: {pod-security.kubernetes.io/enforce: restricted}}\n"
-OWNED = APP.replace("{name: web}", "{name: web, ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: shop, uid: a-b}]}")
+OWNED = APP.replace(
+    "{name: web}", "{name: web, ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: shop, uid: a-b}]}"
+)
 
 
 @pytest.mark.parametrize(
@@ -54,7 +56,9 @@ def test_an_export_of_another_cluster() -> None:
 def test_pods_that_are_refused(text: str, space: str, says: str) -> None:
     """A workload without its pods is an error, also where the retries never end."""
     result = result_of(text)
-    assert [(f.id, f.severity.value, f.object) for f in result.findings] == [("KC206", "error", f"Deployment/{space}/web")]
+    assert [(f.id, f.severity.value, f.object) for f in result.findings] == [
+        ("KC206", "error", f"Deployment/{space}/web")
+    ]
     assert says in result.findings[0].summary and result.findings[0].advice
     assert (result.verdict, result.reasons) == ("fail", ()) or "no pod comes" in result.reasons[0]
 

@@ -33,9 +33,12 @@ def result_of(
 ) -> Result:
     """Ask about one file."""
     question = Question(
-        texts=[Text(name, text.encode("utf-8"))], machines=lambda objects: of_numbers(6, 3, objects), faults=faults,
-        budget=BudgetOption.of(budget), settings=settings or Settings(),
-    )  # fmt: skip
+        texts=[Text(name, text.encode("utf-8"))],
+        machines=lambda objects: of_numbers(6, 3, objects),
+        faults=faults,
+        budget=BudgetOption.of(budget),
+        settings=settings or Settings(),
+    )
     return execute(question).result
 
 
@@ -58,7 +61,14 @@ def result_of(
             "unless they come from elsewhere",
             "check the labels",
         ),
-        (SERVICE.replace("{name: web}", "{name: web, namespace: shop}") % "web", "KC310", "error", 15, "selects no pod", "one namespace"),
+        (
+            SERVICE.replace("{name: web}", "{name: web, namespace: shop}") % "web",
+            "KC310",
+            "error",
+            15,
+            "selects no pod",
+            "one namespace",
+        ),
         (
             SERVICE.replace("app: %s, tier: front", "app: wbe"),
             "KC310",
@@ -67,7 +77,14 @@ def result_of(
             "it never has an endpoint",
             "has app: web, the selector asks for app: wbe",
         ),
-        (BUDGET % "wbe", "KC310", "warning", 15, "PodDisruptionBudget b selects no pod of these files: it protects nothing", "Deployment web has app: web"),
+        (
+            BUDGET % "wbe",
+            "KC310",
+            "warning",
+            15,
+            "PodDisruptionBudget b selects no pod of these files: it protects nothing",
+            "Deployment web has app: web",
+        ),
     ],
 )
 def test_what_can_never_work(text: str, ident: str, severity: str, line: int, says: str, advice: str) -> None:
@@ -86,7 +103,8 @@ def test_a_budget_of_pods_that_an_operator_makes() -> None:
 
 
 @pytest.mark.parametrize(
-    ("custom", "rule"), [("example.org/v1\nkind: Broker", "KC311"), ("monitoring.coreos.com/v1\nkind: ServiceMonitor", "KC310")]
+    ("custom", "rule"),
+    [("example.org/v1\nkind: Broker", "KC311"), ("monitoring.coreos.com/v1\nkind: ServiceMonitor", "KC310")],
 )
 def test_a_budget_with_the_name_of_a_custom_resource(custom: str, rule: str) -> None:
     """Operators put that name on the pods that they make; a monitor has none."""
@@ -139,7 +157,11 @@ def test_pods_and_labels_that_a_program_makes(more: str, says: str) -> None:
     leader = SERVICE.replace("app: %s", "app: web, role: leader")
     found = [note for note in result_of(app + leader + more).notes if "selects no pod" in note.message]
     assert [note.level for note in found] == (["info"] if says else ["error"]) and says in found[0].message
-    slip = [note for note in result_of(app + SERVICE % "wbe" + BUDGET % "wbe" + more).notes if "selects no pod" in note.message]
+    slip = [
+        note
+        for note in result_of(app + SERVICE % "wbe" + BUDGET % "wbe" + more).notes
+        if "selects no pod" in note.message
+    ]
     assert [note.level for note in slip] == ["error", "warning"]
 
 
@@ -153,7 +175,10 @@ def test_what_could_not_be_read_may_have_the_labels() -> None:
 @pytest.mark.parametrize(
     ("spec", "says"),
     [
-        ("nodeSelector: {node-role.kubernetes.io/master: ''}, containers: [{name: c, image: a}]", "since Kubernetes 1.24"),
+        (
+            "nodeSelector: {node-role.kubernetes.io/master: ''}, containers: [{name: c, image: a}]",
+            "since Kubernetes 1.24",
+        ),
         ("nodeSelector: {kubernetes.io/os: windows}, containers: [{name: c, image: a}]", "--topology"),
         ("containers: [{name: c, image: a}]", ""),
     ],
@@ -167,7 +192,9 @@ def test_a_daemon_set_that_fits_no_node(spec: str, says: str) -> None:
     assert all(says in f.advice for f in found)
 
 
-@pytest.mark.parametrize("text", [SERVICE % "web", BUDGET % "web", SERVICE.replace("  selector: {app: %s, tier: front}\n", "")])
+@pytest.mark.parametrize(
+    "text", [SERVICE % "web", BUDGET % "web", SERVICE.replace("  selector: {app: %s, tier: front}\n", "")]
+)
 def test_what_works(text: str) -> None:
     """No remark."""
     result = result_of(APP + text)
@@ -249,7 +276,9 @@ def test_settings_that_fit_nothing() -> None:
     found = [(f.id, f.severity.value, f.file, f.summary, f.advice) for f in result_of(APP, settings=settings).findings]
     assert [one[:3] for one in found] == [("KC315", "warning", "kchaos.yaml")] * 2
     assert "a quorum of 99 of default/web, which has 1 replica" in str(found)
-    assert "accepts findings of Deployment/default/wbe" in str(found) and "did you mean Deployment/default/web?" in str(found)
+    assert "accepts findings of Deployment/default/wbe" in str(found) and "did you mean Deployment/default/web?" in str(
+        found
+    )
 
 
 def test_the_same_file_under_its_folder(tmp_path: Path) -> None:

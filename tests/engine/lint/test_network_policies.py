@@ -56,18 +56,39 @@ def notes(*policies: str, app: str = APP) -> list[Note]:
 @pytest.mark.parametrize(
     ("policies", "says"),
     [
-        ([_policy(DB, "policyTypes: [Ingress]")], "Service db admits no client: NetworkPolicy p lets nobody in to port 5433"),
+        (
+            [_policy(DB, "policyTypes: [Ingress]")],
+            "Service db admits no client: NetworkPolicy p lets nobody in to port 5433",
+        ),
         ([_policy(DB, FROM_WEB.replace("PORT", "5432"))], "lets nobody in to port 5433"),
-        ([_policy(DB, FROM_WEB.replace("PORT", "5433").replace("app: web", "app: webb"))], "admits only pods labelled app=webb"),
+        (
+            [_policy(DB, FROM_WEB.replace("PORT", "5433").replace("app: web", "app: webb"))],
+            "admits only pods labelled app=webb",
+        ),
         ([_policy("{matchLabels: {app: webs}}", "ingress: [{}]")], "NetworkPolicy p selects no pod"),
-        ([_policy(ALL, "policyTypes: [Ingress]", "all"), _policy(DB, "ingress: [{from: [{podSelector: {matchLabels: {app: db}}}]}]")],
-         "Deployment web asks Service db:5432 (app.yaml:22), and NetworkPolicies all, p keep it out"),
-        ([_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {matchLabels: {app: cache}}}]}, " + DNS + "]")],
-         "asks Service db:5432 (app.yaml:22), and NetworkPolicy p keeps it out"),
+        (
+            [
+                _policy(ALL, "policyTypes: [Ingress]", "all"),
+                _policy(DB, "ingress: [{from: [{podSelector: {matchLabels: {app: db}}}]}]"),
+            ],
+            "Deployment web asks Service db:5432 (app.yaml:22), and NetworkPolicies all, p keep it out",
+        ),
+        (
+            [
+                _policy(
+                    WEB,
+                    "policyTypes: [Egress], egress: [{to: [{podSelector: {matchLabels: {app: cache}}}]}, " + DNS + "]",
+                )
+            ],
+            "asks Service db:5432 (app.yaml:22), and NetworkPolicy p keeps it out",
+        ),
         ([_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}]")], "no DNS question out (UDP 53)"),
-        ([_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {ports: [{port: 53}]}]")], "no DNS question out"),
+        (
+            [_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {ports: [{port: 53}]}]")],
+            "no DNS question out",
+        ),
     ],
-)  # fmt: skip
+)
 def test_what_is_kept_out_is_told(policies: list[str], says: str) -> None:
     found = [one for one in notes(*policies) if says in one.message]
     assert [(one.rule, one.level) for one in found] == [("KC330", "warning")]
@@ -83,14 +104,24 @@ def test_what_is_kept_out_is_told(policies: list[str], says: str) -> None:
         [_policy(DB, FROM_WEB.replace("PORT", "5000, endPort: 6000"))],
         [_policy(ALL, "policyTypes: [Ingress]", "all"), _policy(DB, FROM_WEB.replace("PORT", "sql"))],
         [_policy(DB, "ingress: [{from: [{ipBlock: {cidr: 10.0.0.0/8}}]}]")],
-        [_policy(DB, "ingress: [{from: [{namespaceSelector: {matchLabels: {team: x}}}, {podSelector: {matchLabels: {app: web}}}]}]")],
+        [
+            _policy(
+                DB,
+                "ingress: [{from: [{namespaceSelector: {matchLabels: {team: x}}}, {podSelector: {matchLabels: {app: web}}}]}]",
+            )
+        ],
         [_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, " + DNS + "]")],
-        [_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {to: [{namespaceSelector: {}}], "
-                      "ports: [{port: 53, protocol: UDP}]}]")],
+        [
+            _policy(
+                WEB,
+                "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {to: [{namespaceSelector: {}}], "
+                "ports: [{port: 53, protocol: UDP}]}]",
+            )
+        ],
         [_policy(WEB, "policyTypes: [Egress], egress: [{}]")],
         [_policy(DB, "policyTypes: [Egress]")],
     ],
-)  # fmt: skip
+)
 def test_what_gets_through_is_no_alarm(policies: list[str]) -> None:
     """A database that may ask nobody names nobody; a namespace's labels may be any."""
     assert notes(*policies) == []
@@ -102,11 +133,19 @@ LABEL = "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {to: [{names
 @pytest.mark.parametrize(
     ("selector", "says", "hint"),
     [
-        ("matchLabels: {name: kube-system}", "no namespace has the label name: kube-system by itself", "kubernetes.io/metadata.name: kube-system"),
-        ("matchExpressions: [{key: ns, operator: In, values: [kube-system]}]", "the label ns: kube-system", "metadata.name: kube-system"),
+        (
+            "matchLabels: {name: kube-system}",
+            "no namespace has the label name: kube-system by itself",
+            "kubernetes.io/metadata.name: kube-system",
+        ),
+        (
+            "matchExpressions: [{key: ns, operator: In, values: [kube-system]}]",
+            "the label ns: kube-system",
+            "metadata.name: kube-system",
+        ),
         ("matchLabels: {k8s-app: kube-dns}", "the label k8s-app: kube-dns", "podSelector with k8s-app: kube-dns"),
     ],
-)  # fmt: skip
+)
 def test_labels_that_no_namespace_has(selector: str, says: str, hint: str) -> None:
     """A rule for DNS that leads nowhere, once, whatever the pods ask."""
     for app in (APP, APP.replace("postgres://db:5432", "nothing")):
@@ -115,7 +154,9 @@ def test_labels_that_no_namespace_has(selector: str, says: str, hint: str) -> No
         assert says in found.message and "no DNS question gets out" in found.message and hint in found.hint
 
 
-@pytest.mark.parametrize("selector", ["matchLabels: {kubernetes.io/metadata.name: kube-system}", "matchLabels: {team: platform}", ""])
+@pytest.mark.parametrize(
+    "selector", ["matchLabels: {kubernetes.io/metadata.name: kube-system}", "matchLabels: {team: platform}", ""]
+)
 def test_labels_that_a_namespace_may_have(selector: str) -> None:
     """Kubernetes or the cluster's owner may have set them."""
     assert notes(_policy(ALL, LABEL % selector)) == []
@@ -130,17 +171,24 @@ def test_labels_that_the_files_give_a_namespace() -> None:
 @pytest.mark.parametrize(
     ("container", "mute"),
     [
-        ("env: [{name: DB_URL, value: 'postgres://u:secret@db.example.com/x'}]", "DB_URL"), ("env: [{name: DB_HOST, value: db.example.com}]", "DB_HOST"),
-        ("env: [{name: X, value: 'cache-0.cache:6379,cache-1.cache:6379'}]", "X"), ("args: ['--join=$(POD).cache:7000']", "--join"),
-        ("env: [{name: PUBLIC_URL, value: 'https://shop.example.com'}]", ""), ("env: [{name: X, value: '10.0.0.1:53'}]", ""),
-        ("env: [{name: X, value: 'http://localhost:80/a'}]", ""), ("args: ['--listen=0.0.0.0:8080', config.yaml]", ""), ("args: [a]", ""),
+        ("env: [{name: DB_URL, value: 'postgres://u:secret@db.example.com/x'}]", "DB_URL"),
+        ("env: [{name: DB_HOST, value: db.example.com}]", "DB_HOST"),
+        ("env: [{name: X, value: 'cache-0.cache:6379,cache-1.cache:6379'}]", "X"),
+        ("args: ['--join=$(POD).cache:7000']", "--join"),
+        ("env: [{name: PUBLIC_URL, value: 'https://shop.example.com'}]", ""),
+        ("env: [{name: X, value: '10.0.0.1:53'}]", ""),
+        ("env: [{name: X, value: 'http://localhost:80/a'}]", ""),
+        ("args: ['--listen=0.0.0.0:8080', config.yaml]", ""),
+        ("args: [a]", ""),
     ],
-)  # fmt: skip
+)
 def test_names_that_are_not_in_the_files(container: str, mute: str) -> None:
     """Whoever looks one up needs DNS, too; its value is not shown."""
     app = APP.replace('env: [{name: DB_URL, value: "postgres://db:5432"}]', container)
     found = notes(_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}]"), app=app)
-    assert [f"Deployment web looks up names ({mute})" in one.message and "example" not in one.message for one in found] == [True] * bool(mute)
+    assert [
+        f"Deployment web looks up names ({mute})" in one.message and "example" not in one.message for one in found
+    ] == [True] * bool(mute)
 
 
 def test_clients_from_elsewhere_are_only_mentioned() -> None:
@@ -154,12 +202,20 @@ def test_clients_from_elsewhere_are_only_mentioned() -> None:
 @pytest.mark.parametrize(
     ("where", "named"),
     [
-        ("env: [{name: X, value: db:5432}]", 5432), ("env: [{name: X, value: db.default.svc:5432}]", 5432),
-        ("env: [{name: X, value: 'http://db'}]", None), ("env: [{name: DB_HOST, value: db}]", None), ("args: [--to=db:5432]", 5432),
-        ("command: [sh, -c, 'psql postgres://u@db/x']", None), ("args: [db-0.db.default.svc.cluster.local]", None),
-        ("env: [{name: X, value: db}]", 0), ("args: [db]", 0), ("args: ['db:1']", 0), ("args: ['my-db:5432']", 0), ("args: [db-2.internal:5432]", 0),
+        ("env: [{name: X, value: db:5432}]", 5432),
+        ("env: [{name: X, value: db.default.svc:5432}]", 5432),
+        ("env: [{name: X, value: 'http://db'}]", None),
+        ("env: [{name: DB_HOST, value: db}]", None),
+        ("args: [--to=db:5432]", 5432),
+        ("command: [sh, -c, 'psql postgres://u@db/x']", None),
+        ("args: [db-0.db.default.svc.cluster.local]", None),
+        ("env: [{name: X, value: db}]", 0),
+        ("args: [db]", 0),
+        ("args: ['db:1']", 0),
+        ("args: ['my-db:5432']", 0),
+        ("args: [db-2.internal:5432]", 0),
     ],
-)  # fmt: skip
+)
 def test_whom_a_workload_names(where: str, named: int | None) -> None:
     """0: nobody."""
     text = APP.replace('env: [{name: DB_URL, value: "postgres://db:5432"}]', where)

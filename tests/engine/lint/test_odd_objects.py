@@ -34,13 +34,16 @@ spec: {volumeName: disk, accessModes: [ReadWriteOnce], resources: {requests: {st
     ("text", "refused"),
     [
         ("apiVersion: v1\nkind: Pod\nmetadata: {name: x}\n", "spec.containers: Required value"),
-        ('apiVersion: v1\nkind: Pod\nmetadata: {name: x, annotations: {kubernetes.io/config.source: file}}\n', "spec.containers: Required value"),
+        (
+            "apiVersion: v1\nkind: Pod\nmetadata: {name: x, annotations: {kubernetes.io/config.source: file}}\n",
+            "spec.containers: Required value",
+        ),
         (AWAY % "{matchExpressions: [{key: app, operator: in, values: [web]}]}", "not a valid selector operator"),
         (AWAY % "null", ""),
         (VOLUME, ""),
         (CLAIM, ""),
     ],
-)  # fmt: skip
+)
 def test_a_run_begins_all_the_same(text: str, refused: str) -> None:
     said = [one.message for one in boot(system_of(text), 0).refused]
     assert len(said) == bool(refused) and all(refused in one for one in said)
@@ -49,7 +52,9 @@ def test_a_run_begins_all_the_same(text: str, refused: str) -> None:
 def test_a_node_may_be_named_as_a_host_of_the_control_plane() -> None:
     """OpenShift does so: the kubelet and the API server share the machine."""
     system = system_of(AWAY % "null")
-    nodes = tuple(type(node)(name=f"master-{index}", zone=node.zone) for index, node in enumerate(system.topology.nodes[:3]))
+    nodes = tuple(
+        type(node)(name=f"master-{index}", zone=node.zone) for index, node in enumerate(system.topology.nodes[:3])
+    )
     booted = boot(system._replace(topology=type(system.topology)(nodes=nodes, masters=3)), 0)
     assert booted.image.store.tables["nodes"].keys() == {"master-0", "master-1", "master-2"}
     assert not booted.refused and booted.workloads

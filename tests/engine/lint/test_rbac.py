@@ -9,7 +9,8 @@ from tests.support import loaded
 
 RBAC = "apiVersion: rbac.authorization.k8s.io/v1\n"
 ROLE = (
-    RBAC + 'kind: Role\nmetadata: {name: reader, namespace: shop}\nrules:\n- apiGroups: [""]\n  resources: [pods]\n  verbs: [list]\n---\n'
+    RBAC
+    + 'kind: Role\nmetadata: {name: reader, namespace: shop}\nrules:\n- apiGroups: [""]\n  resources: [pods]\n  verbs: [list]\n---\n'
 )
 ACCOUNT = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: robot, namespace: shop}\n---\n"
 BINDING = (
@@ -34,16 +35,46 @@ def notes(text: str) -> list[tuple[str, int, str, str]]:
 @pytest.mark.parametrize(
     ("old", "new", "line", "says", "hint"),
     [
-        ("name: reader\nsubj", "name: raeder\nsubj", 19, "names the Role raeder, which is not in these files", "did you mean reader?"),
-        ("kind: Role\n  name: reader", "kind: ClusterRole\n  name: reader", 19, "names the ClusterRole reader", "is a Role: write roleRef.kind: Role"),
+        (
+            "name: reader\nsubj",
+            "name: raeder\nsubj",
+            19,
+            "names the Role raeder, which is not in these files",
+            "did you mean reader?",
+        ),
+        (
+            "kind: Role\n  name: reader",
+            "kind: ClusterRole\n  name: reader",
+            19,
+            "names the ClusterRole reader",
+            "is a Role: write roleRef.kind: Role",
+        ),
         ("kind: Role\n  name: reader", "kind: Role\n  name: view", 19, "names the Role view", "is a ClusterRole"),
-        ("name: reader, namespace: shop", "name: reader, namespace: other", 19, "names the Role reader", "one in namespace other"),
-        ("name: robot\n", "name: robto\n", 22, "binds the ServiceAccount robto of namespace shop", "did you mean robot?"),
+        (
+            "name: reader, namespace: shop",
+            "name: reader, namespace: other",
+            19,
+            "names the Role reader",
+            "one in namespace other",
+        ),
+        (
+            "name: robot\n",
+            "name: robto\n",
+            22,
+            "binds the ServiceAccount robto of namespace shop",
+            "did you mean robot?",
+        ),
         ("name: robot\n", "name: robot\n  namespace: prod\n", 23, "of namespace prod", "-n prod"),
-        ("resources: [pods]", "resources: [deployments]", 6, 'names deployments in the API group "", which has none', "apiGroups: [apps]"),
+        (
+            "resources: [pods]",
+            "resources: [deployments]",
+            6,
+            'names deployments in the API group "", which has none',
+            "apiGroups: [apps]",
+        ),
         ("resources: [pods]", "resources: [pod]", 6, "names pod, which is a kind", "write pods"),
     ],
-)  # fmt: skip
+)
 def test_a_mistake_and_its_right_twin(old: str, new: str, line: int, says: str, hint: str) -> None:
     """One warning, at the line; nothing without the mistake."""
     assert notes(GOOD) == []
@@ -57,11 +88,14 @@ def test_a_mistake_and_its_right_twin(old: str, new: str, line: int, says: str, 
 @pytest.mark.parametrize(
     "new",
     [
-        'apiGroups: ["", apps]\n  resources: [pods, deployments]', "apiGroups: [metrics.k8s.io]\n  resources: [pods]",
-        "apiGroups: [example.com]\n  resources: [deployments]", 'apiGroups: ["*"]\n  resources: ["*"]', 'apiGroups: [""]\n  resources: [pods/log]',
+        'apiGroups: ["", apps]\n  resources: [pods, deployments]',
+        "apiGroups: [metrics.k8s.io]\n  resources: [pods]",
+        "apiGroups: [example.com]\n  resources: [deployments]",
+        'apiGroups: ["*"]\n  resources: ["*"]',
+        'apiGroups: [""]\n  resources: [pods/log]',
         "apiGroups: [extensions, apps]\n  resources: [deployments, ingresses]",
     ],
-)  # fmt: skip
+)
 def test_what_is_right(new: str) -> None:
     """Several groups, custom groups, old groups beside new ones, subresources."""
     assert notes(GOOD.replace('apiGroups: [""]\n  resources: [pods]', new)) == []

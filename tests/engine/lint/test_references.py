@@ -54,38 +54,146 @@ def notes(text: str, context: str = "") -> list[Note]:
 
 ENV = "env: [{name: A, valueFrom: {configMapKeyRef: {name: %s, key: %s}}}]"
 FOUND: dict[str, tuple[str, str, str, int, str, str]] = {
-    "a named targetPort": (app(service="targetPort: htpp"), "KC317", "error", 24, "nobody ever answers there", "did you mean http?"),
-    "a targetPort of the other protocol": (app(service="targetPort: http\n      protocol: UDP"), "KC317", "error", 24, "named http", "write the same"),
+    "a named targetPort": (
+        app(service="targetPort: htpp"),
+        "KC317",
+        "error",
+        24,
+        "nobody ever answers there",
+        "did you mean http?",
+    ),
+    "a targetPort of the other protocol": (
+        app(service="targetPort: http\n      protocol: UDP"),
+        "KC317",
+        "error",
+        24,
+        "named http",
+        "write the same",
+    ),
     "a number that nobody declares": (app(service="targetPort: 8080"), "KC317", "info", 24, "declares (80)", ""),
-    "a readiness probe": (app(container="readinessProbe: {httpGet: {port: htpp}}"), "KC318", "error", 15, "never become ready", "did you mean http?"),
-    "a startup probe": (app(container="startupProbe: {tcpSocket: {port: other}}"), "KC318", "error", 15, "never counts as started", "named http"),
-    "a liveness probe": (app(container="livenessProbe: {httpGet: {port: htpp}}"), "KC318", "warning", 15, "never restarts anything", "http?"),
-    "a volume of a ConfigMap": (app(pod="volumes: [{name: v, configMap: {name: web-conf}}]"), "KC319", "warning", 10, "stay in ContainerCreating", "--context"),
-    "a volume of a Secret": (app(pod="volumes: [{name: v, secret: {secretName: keys}}]"), "KC319", "warning", 10, "mounts Secret keys", "--context"),
+    "a readiness probe": (
+        app(container="readinessProbe: {httpGet: {port: htpp}}"),
+        "KC318",
+        "error",
+        15,
+        "never become ready",
+        "did you mean http?",
+    ),
+    "a startup probe": (
+        app(container="startupProbe: {tcpSocket: {port: other}}"),
+        "KC318",
+        "error",
+        15,
+        "never counts as started",
+        "named http",
+    ),
+    "a liveness probe": (
+        app(container="livenessProbe: {httpGet: {port: htpp}}"),
+        "KC318",
+        "warning",
+        15,
+        "never restarts anything",
+        "http?",
+    ),
+    "a volume of a ConfigMap": (
+        app(pod="volumes: [{name: v, configMap: {name: web-conf}}]"),
+        "KC319",
+        "warning",
+        10,
+        "stay in ContainerCreating",
+        "--context",
+    ),
+    "a volume of a Secret": (
+        app(pod="volumes: [{name: v, secret: {secretName: keys}}]"),
+        "KC319",
+        "warning",
+        10,
+        "mounts Secret keys",
+        "--context",
+    ),
     "a projected volume": (
-        app(pod="volumes: [{name: v, projected: {sources: [{secret: {name: keys}}]}}]"), "KC319", "warning", 10, "mounts Secret keys", "--context",
+        app(pod="volumes: [{name: v, projected: {sources: [{secret: {name: keys}}]}}]"),
+        "KC319",
+        "warning",
+        10,
+        "mounts Secret keys",
+        "--context",
     ),
-    "envFrom": (app(container="envFrom: [{secretRef: {name: keys}}]"), "KC319", "warning", 15, "CreateContainerConfigError", "--context"),
-    "env": (app(container=ENV % ("web-confg", "mode"), more=CONFIG), "KC319", "warning", 15, "ConfigMap web-confg", "did you mean web-config?"),
-    "a key that comes near": (app(container=ENV % ("web-config", "mod"), more=CONFIG), "KC319", "error", 15, "no such key", "did you mean mode?"),
-    "a key": (app(container=ENV % ("web-config", "colour"), more=CONFIG), "KC319", "warning", 15, "no such key", "its keys are mode"),
+    "envFrom": (
+        app(container="envFrom: [{secretRef: {name: keys}}]"),
+        "KC319",
+        "warning",
+        15,
+        "CreateContainerConfigError",
+        "--context",
+    ),
+    "env": (
+        app(container=ENV % ("web-confg", "mode"), more=CONFIG),
+        "KC319",
+        "warning",
+        15,
+        "ConfigMap web-confg",
+        "did you mean web-config?",
+    ),
+    "a key that comes near": (
+        app(container=ENV % ("web-config", "mod"), more=CONFIG),
+        "KC319",
+        "error",
+        15,
+        "no such key",
+        "did you mean mode?",
+    ),
+    "a key": (
+        app(container=ENV % ("web-config", "colour"), more=CONFIG),
+        "KC319",
+        "warning",
+        15,
+        "no such key",
+        "its keys are mode",
+    ),
     "another namespace": (
-        app(container=ENV % ("web-config", "mode"), more=CONFIG.replace("{name: web-config}", "{name: web-config, namespace: other}")),
-        "KC319", "warning", 15, "not in these files", "there is one in namespace other",
+        app(
+            container=ENV % ("web-config", "mode"),
+            more=CONFIG.replace("{name: web-config}", "{name: web-config, namespace: other}"),
+        ),
+        "KC319",
+        "warning",
+        15,
+        "not in these files",
+        "there is one in namespace other",
     ),
-    "a service account": (app(pod="serviceAccountName: robot"), "KC319", "warning", 10, "the API server refuses the pods", "--context"),
+    "a service account": (
+        app(pod="serviceAccountName: robot"),
+        "KC319",
+        "warning",
+        10,
+        "the API server refuses the pods",
+        "--context",
+    ),
     "a governing Service": (
-        app(service="targetPort: http", more="---\n" + app().replace("Deployment", "StatefulSet").replace("replicas: 2", "serviceName: wbe")),
-        "KC320", "info", 30, "no DNS names", "add a headless Service wbe",
+        app(
+            service="targetPort: http",
+            more="---\n" + app().replace("Deployment", "StatefulSet").replace("replicas: 2", "serviceName: wbe"),
+        ),
+        "KC320",
+        "info",
+        30,
+        "no DNS names",
+        "add a headless Service wbe",
     ),
     "a governing Service that somebody asks for": (
         app(
-            service="targetPort: http", container="args: [--join=web-0.wbe]",
+            service="targetPort: http",
+            container="args: [--join=web-0.wbe]",
             more="---\n" + app().replace("Deployment", "StatefulSet").replace("replicas: 2", "serviceName: wbe"),
         ),
-        "KC320", "warning", 30, "no DNS names", "add a headless Service wbe",
+        "KC320",
+        "warning",
+        30,
+        "no DNS names",
+        "add a headless Service wbe",
     ),
-}  # fmt: skip
+}
 
 
 def test_a_governing_service_of_another_application() -> None:
@@ -105,7 +213,9 @@ def test_what_leads_nowhere(name: str) -> None:
     assert says in found[0].message and hint in found[0].hint
 
 
-CERTIFICATE = "---\napiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: c}\nspec: {secretName: keys-tls}\n"
+CERTIFICATE = (
+    "---\napiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: c}\nspec: {secretName: keys-tls}\n"
+)
 SEALED = "---\napiVersion: bitnami.com/v1alpha1\nkind: SealedSecret\nmetadata: {name: keys-tls}\nspec: {}\n"
 JOB = """\
 ---
@@ -117,28 +227,47 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: x, 
 TLS = "volumes: [{name: v, secret: {secretName: keys-tls}}]"
 
 
-@pytest.mark.parametrize("text", [
-    app(), app(service="targetPort: http"), app(service="targetPort: 80"), app(service="name: web"),
-    app(container="readinessProbe: {httpGet: {port: http}}\n          livenessProbe: {tcpSocket: {port: 8080}}"),
-    app(pod="volumes: [{name: v, configMap: {name: x, optional: true}}, {name: w, secret: {secretName: y, optional: true}}]"),
-    app(pod="volumes: [{name: v, configMap: {name: kube-root-ca.crt}}]"), app(pod="serviceAccountName: default"), app(pod='serviceAccountName: ""'),
-    app(container=ENV % ("web-config", "mode"), more=CONFIG), app(container="envFrom: [{configMapRef: {name: x, optional: true}}]"),
-    app(pod="serviceAccountName: robot", more="---\napiVersion: v1\nkind: ServiceAccount\nmetadata: {name: robot}\n"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    "text",
+    [
+        app(),
+        app(service="targetPort: http"),
+        app(service="targetPort: 80"),
+        app(service="name: web"),
+        app(container="readinessProbe: {httpGet: {port: http}}\n          livenessProbe: {tcpSocket: {port: 8080}}"),
+        app(
+            pod="volumes: [{name: v, configMap: {name: x, optional: true}}, {name: w, secret: {secretName: y, optional: true}}]"
+        ),
+        app(pod="volumes: [{name: v, configMap: {name: kube-root-ca.crt}}]"),
+        app(pod="serviceAccountName: default"),
+        app(pod='serviceAccountName: ""'),
+        app(container=ENV % ("web-config", "mode"), more=CONFIG),
+        app(container="envFrom: [{configMapRef: {name: x, optional: true}}]"),
+        app(
+            pod="serviceAccountName: robot", more="---\napiVersion: v1\nkind: ServiceAccount\nmetadata: {name: robot}\n"
+        ),
+    ],
+)
 def test_what_is_there_or_need_not_be(text: str) -> None:
     """No remark."""
     assert notes(text) == []
 
 
-@pytest.mark.parametrize(("more", "who"), [(CERTIFICATE, "Certificate c"), (SEALED, "SealedSecret keys-tls"), (JOB, "Job make")])
+@pytest.mark.parametrize(
+    ("more", "who"), [(CERTIFICATE, "Certificate c"), (SEALED, "SealedSecret keys-tls"), (JOB, "Job make")]
+)
 def test_what_something_in_the_input_may_make(more: str, who: str) -> None:
     """Information only."""
-    assert [(one.rule, one.level, who in one.message) for one in notes(app(pod=TLS, more=more))] == [("KC319", "info", True)]
+    assert [(one.rule, one.level, who in one.message) for one in notes(app(pod=TLS, more=more))] == [
+        ("KC319", "info", True)
+    ]
 
 
 def test_token_secrets_and_context() -> None:
     """Kubernetes makes the first, the user gave the second."""
-    assert [one.level for one in notes(app(pod="volumes: [{name: v, secret: {secretName: default-token-x7k2p}}]"))] == ["info"]
+    assert [one.level for one in notes(app(pod="volumes: [{name: v, secret: {secretName: default-token-x7k2p}}]"))] == [
+        "info"
+    ]
     assert notes(app(pod=TLS), "apiVersion: v1\nkind: Secret\nmetadata: {name: keys-tls}\n") == []
 
 
@@ -148,7 +277,9 @@ def test_one_remark_for_each_missing_object() -> None:
     assert ["Deployment web (and 1 more) mounts Secret keys-tls" in one.message for one in notes(two)] == [True]
     many = ", ".join(f"{{secretRef: {{name: s{n}}}}}" for n in range(20))
     found = notes(app(container=f"envFrom: [{many}]"))
-    assert len(found) == 7 and found[-1].message.startswith("14 more Secrets that pods need are not in these files: s6, s7")
+    assert len(found) == 7 and found[-1].message.startswith(
+        "14 more Secrets that pods need are not in these files: s6, s7"
+    )
 
 
 def test_the_verdict() -> None:

@@ -16,19 +16,37 @@ from kchaos.reports.junit import junit
 from kchaos.reports.markdown import markdown
 
 
-def finding(number: int, severity: Severity = Severity.ERROR, fault: str = "drain of node-1", examples: int = 1) -> Finding:
+def finding(
+    number: int, severity: Severity = Severity.ERROR, fault: str = "drain of node-1", examples: int = 1
+) -> Finding:
     return Finding(
-        id="KC202", property="served", severity=severity, summary="was away", object=f"Deployment/d/{number}", fault=fault,
-        fingerprint=f"{number:016x}", examples=examples,
-    )  # fmt: skip
+        id="KC202",
+        property="served",
+        severity=severity,
+        summary="was away",
+        object=f"Deployment/d/{number}",
+        fault=fault,
+        fingerprint=f"{number:016x}",
+        examples=examples,
+    )
 
 
-def result(*findings: Finding, reasons: tuple[str, ...] = (), level1_done: int = 9, pairs: int = 4, seed: int = 0) -> Result:
+def result(
+    *findings: Finding, reasons: tuple[str, ...] = (), level1_done: int = 9, pairs: int = 4, seed: int = 0
+) -> Result:
     return Result(
-        verdict="fail" if findings else "pass", exit_code=1 if findings else 0, reasons=reasons, seed=seed, digest="", kubernetes="1.34",
-        topology="", examples=Counts(run=9, level1_done=level1_done, level1=9, pairs_done=pairs, pairs=9), objects=1, findings=findings,
+        verdict="fail" if findings else "pass",
+        exit_code=1 if findings else 0,
+        reasons=reasons,
+        seed=seed,
+        digest="",
+        kubernetes="1.34",
+        topology="",
+        examples=Counts(run=9, level1_done=level1_done, level1=9, pairs_done=pairs, pairs=9),
+        objects=1,
+        findings=findings,
         faults=(FaultResult(name="drain", summary="", exercised=1, bit=1, inert=0),),
-    )  # fmt: skip
+    )
 
 
 def compared(one: Result) -> BaselineResult:
@@ -85,5 +103,7 @@ def test_reports_say_it() -> None:
     assert headline(found).startswith("PASS: no new finding (1 known, 1 mended) in 9 examples")
     assert "1 known (in the baseline)" in (page := markdown(found)) and "1 mended" in page
     assert b"<failure" not in junit(found) and b'message="known: in the baseline">error: Deployment/d/1' in junit(found)
-    assert headline(against(result(finding(1), finding(3)), before, "")).startswith("FAIL: 1 new error (1 known, 1 mended)")
+    assert headline(against(result(finding(1), finding(3)), before, "")).startswith(
+        "FAIL: 1 new error (1 known, 1 mended)"
+    )
     assert json.loads(found.to_json())["baseline"]["mended"][0]["object"] == "Deployment/d/2"

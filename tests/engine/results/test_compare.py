@@ -24,7 +24,9 @@ def of(**fields: Any) -> Result:
 
 def test_findings() -> None:
     """By fingerprint; one that is gone is mended only if what showed it was tried again."""
-    elsewhere = msgspec.structs.replace(finding("d", 4), fault="zone-power-loss of zone-a")  # a fault that this run has not
+    elsewhere = msgspec.structs.replace(
+        finding("d", 4), fault="zone-power-loss of zone-a"
+    )  # a fault that this run has not
     worse = msgspec.structs.replace(finding("b", 2), summary="b was away for longer")
     found = compared(
         of(findings=(finding("a", 1), worse)), of(findings=(finding("b", 2), finding("c", 3), elsewhere)), "old.json"
@@ -42,7 +44,9 @@ def test_cells() -> None:
 
     def matrix(node: int, zone: int, *violated: str) -> Matrix:
         bad = {name: Violated(examples=1, first="x") for name in violated}
-        return Matrix(classes={"node": node, "zone": zone}, properties=(Judged(id="KC202", name="served", violated=bad),))
+        return Matrix(
+            classes={"node": node, "zone": zone}, properties=(Judged(id="KC202", name="served", violated=bad),)
+        )
 
     found = compared(of(matrix=matrix(4, 2)), of(matrix=matrix(5, 0, "node", "zone")), "old").comparison
     assert found is not None
@@ -56,10 +60,16 @@ def test_figures() -> None:
         return WorkloadResult(workload="Deployment/d/web", replicas=1, ready=1, faults=cells)
 
     before = workload(
-        drain=Cell(outage_s=5, examples=1), rollout=Cell(lost_requests=50, examples=1), crash=Cell(outage_s=9), same=Cell(examples=1)
+        drain=Cell(outage_s=5, examples=1),
+        rollout=Cell(lost_requests=50, examples=1),
+        crash=Cell(outage_s=9),
+        same=Cell(examples=1),
     )
     now = workload(
-        drain=Cell(outage_s=65, examples=1), rollout=Cell(examples=2), crash=Cell(examples=3), same=Cell(outage_s=0.5, examples=1)
+        drain=Cell(outage_s=65, examples=1),
+        rollout=Cell(examples=2),
+        crash=Cell(examples=3),
+        same=Cell(outage_s=0.5, examples=1),
     )
     found = compared(of(workloads=(now,)), of(workloads=(before,)), "old").comparison
     assert found is not None
@@ -87,7 +97,9 @@ def test_what_it_was_made_of() -> None:
 def test_another_application() -> None:
     """It says which workloads there are."""
     other = of(workloads=(WorkloadResult(workload="Deployment/d/other", replicas=1, ready=1),))
-    with pytest.raises(InvalidScenario, match=r"no workload is in both results: here Deployment/a/a, in old\.json Deployment/d/other"):
+    with pytest.raises(
+        InvalidScenario, match=r"no workload is in both results: here Deployment/a/a, in old\.json Deployment/d/other"
+    ):
         compared(of(), other, "old.json")
 
 

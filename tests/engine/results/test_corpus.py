@@ -51,7 +51,9 @@ def test_a_failure_is_kept_and_tried_first(folder: Path, capfd: pytest.CaptureFi
     capfd.readouterr()
     code, mended = ask(capfd)
     assert code == 0 and mended["examples"]["corpus"] == len(kept)
-    assert second["corpus"]["mended"] == [] and [Path(one).name for one in mended["corpus"]["mended"]] == [one.name for one in kept]
+    assert second["corpus"]["mended"] == [] and [Path(one).name for one in mended["corpus"]["mended"]] == [
+        one.name for one in kept
+    ]
 
 
 def test_no_corpus_is_written_when_none_is_wanted(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
@@ -68,7 +70,11 @@ def test_what_does_not_fit_is_told(folder: Path, capfd: pytest.CaptureFixture[st
     place = folder / "kchaos-corpus" / "shop"
     place.mkdir(parents=True)
     (place / "KC203-00000000.scenario.json").write_text("{", encoding="utf-8")
-    gone = {"format": "kchaos-scenario", "version": 1, "steps": [{"do": "rollout", "args": {"target": "Deployment/default/gone"}}]}
+    gone = {
+        "format": "kchaos-scenario",
+        "version": 1,
+        "steps": [{"do": "rollout", "args": {"target": "Deployment/default/gone"}}],
+    }
     (place / "KC204-00000000.scenario.json").write_text(json.dumps(gone), encoding="utf-8")
     code = run_cli(["run", "shop.yaml", "--faults", "drain", "--budget", "4", "--json"])
     said = capfd.readouterr()

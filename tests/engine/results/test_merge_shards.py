@@ -31,9 +31,14 @@ FAULTS = "drain,rollout,pod-kill"
 def answer(shard: Shard = Shard(), budget: str | None = None) -> Result:  # noqa: B008  # immutable
     """Return the result of a shard; without pairs beyond the budget."""
     question = Question(
-        texts=[Text(FILE.name, FILE.read_bytes())], machines=lambda objects: of_numbers(None, None, objects), faults=FAULTS,
-        budget=BudgetOption.of(budget), fail_on=Severity.WARNING, shard=shard, command=f"kchaos run . --shard {shard} -q",
-    )  # fmt: skip
+        texts=[Text(FILE.name, FILE.read_bytes())],
+        machines=lambda objects: of_numbers(None, None, objects),
+        faults=FAULTS,
+        budget=BudgetOption.of(budget),
+        fail_on=Severity.WARNING,
+        shard=shard,
+        command=f"kchaos run . --shard {shard} -q",
+    )
     return msgspec.structs.replace(execute(question).result, duration_s=1.0)
 
 
@@ -72,7 +77,9 @@ def test_shards_run_what_one_process_would() -> None:
         return done
 
     def steps(found: list[Done], *sorts: Sort) -> list[str]:
-        return sorted(str((one.case.sort, one.case.scenario)) for done in found for one in done.examples if one.case.sort in sorts)
+        return sorted(
+            str((one.case.sort, one.case.scenario)) for done in found for one in done.examples if one.case.sort in sorts
+        )
 
     alone, parts = ran(Shard()), [ran(Shard(n, 3)) for n in (1, 2, 3)]
     assert steps(parts, Sort.LEVEL1, Sort.PAIR) == steps([alone], Sort.LEVEL1, Sort.PAIR)
@@ -96,12 +103,17 @@ def test_merged_shards_are_the_whole(thirds: list[Result]) -> None:
     assert (merged.verdict, merged.exit_code, merged.shard) == (whole.verdict, whole.exit_code, "") == ("fail", 1, "")
     assert merged.examples == whole.examples and merged.workloads == whole.workloads and merged.faults == whole.faults
     assert merged.notes == whole.notes and merged.inputs == whole.inputs and merged.coverage == whole.coverage
-    assert merged.matrix.classes == whole.matrix.classes and merged.timelines and set(merged.timelines) == set(whole.timelines)
+    assert (
+        merged.matrix.classes == whole.matrix.classes
+        and merged.timelines
+        and set(merged.timelines) == set(whole.timelines)
+    )
 
     def of(result: Result) -> list[object]:
         return [
-            (f.id, f.fingerprint, f.severity, f.summary, f.examples, sorted(f.affected), sorted(f.faults)) for f in result.findings
-        ]  # fmt: skip
+            (f.id, f.fingerprint, f.severity, f.summary, f.examples, sorted(f.affected), sorted(f.faults))
+            for f in result.findings
+        ]
 
     assert of(merged) == of(whole) and merged.findings
     assert merged.command == "kchaos run . -q"
@@ -114,8 +126,15 @@ def test_merged_shards_add_up_what_they_judged(thirds: list[Result]) -> None:
     for name, count in whole.matrix.classes.items():
         assert count == sum(one.matrix.classes[name] for one in thirds)
     judged = {row.id: row for row in whole.matrix.properties}
-    broken = [(row.id, name, found.examples) for one in thirds for row in one.matrix.properties for name, found in row.violated.items()]
-    assert broken and sum(count for _, _, count in broken) == sum(f.examples for row in judged.values() for f in row.violated.values())
+    broken = [
+        (row.id, name, found.examples)
+        for one in thirds
+        for row in one.matrix.properties
+        for name, found in row.violated.items()
+    ]
+    assert broken and sum(count for _, _, count in broken) == sum(
+        f.examples for row in judged.values() for f in row.violated.values()
+    )
     assert set(whole.timelines) == {print_ for one in thirds for print_ in one.timelines} != set()
 
 
@@ -135,12 +154,22 @@ def test_an_unfinished_shard_is_unknown(thirds: list[Result]) -> None:
     counts = msgspec.structs.replace(clean[1].examples, level1_done=0)
     found = merge([clean[0], msgspec.structs.replace(clean[1], examples=counts, reasons=("unfinished",)), clean[2]])
     assert found.verdict == "unknown" and len(found.reasons) == 1
-    assert found.reasons[0].startswith("level 1 of the sweep is unfinished: 0 of ") and found.reasons[0].endswith("(shard 2/3)")
+    assert found.reasons[0].startswith("level 1 of the sweep is unfinished: 0 of ") and found.reasons[0].endswith(
+        "(shard 2/3)"
+    )
 
 
 def test_remarks_are_those_of_all_shards(thirds: list[Result]) -> None:
     """What one shard alone says of the input, it says for want of examples."""
-    remark = Finding(id="KC315", property="known-workload", severity=Severity.ERROR, summary="x", object="", fingerprint="f", examples=0)
+    remark = Finding(
+        id="KC315",
+        property="known-workload",
+        severity=Severity.ERROR,
+        summary="x",
+        object="",
+        fingerprint="f",
+        examples=0,
+    )
     first, *others = (msgspec.structs.replace(one, findings=()) for one in thirds)
     one = merge([msgspec.structs.replace(first, findings=(remark,)), *others])
     all_ = merge([msgspec.structs.replace(each, findings=(remark,)) for each in (first, *others)])

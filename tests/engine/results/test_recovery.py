@@ -20,7 +20,9 @@ WEB = "Deployment/default/web"
 def run(*marks: tuple[float, str, Any]) -> Run:
     """Return a run of phases (a name) and counts of pods that answer (a number)."""
     entries = [
-        Mark(t, "phase", {"name": value}) if what == "phase" else Mark(t, "members", {"workload": WEB, "serving": value, "ready": value})
+        Mark(t, "phase", {"name": value})
+        if what == "phase"
+        else Mark(t, "members", {"workload": WEB, "serving": value, "ready": value})
         for t, what, value in marks
     ]
     return Run(Header(), list(entries), "")

@@ -51,8 +51,12 @@ def test_times_fit() -> None:
 def test_too_much_is_put_together(monkeypatch: pytest.MonkeyPatch) -> None:
     """With less room than there are things, the picture stays within it and says so."""
     for module, name, least in (
-        (lanes, "LANES", 1), (lanes, "STRETCHES", 2), (lanes, "PARTS", 2), (pictures, "TICKS", 2), (pictures, "POINTS", 2),
-    ):  # fmt: skip
+        (lanes, "LANES", 1),
+        (lanes, "STRETCHES", 2),
+        (lanes, "PARTS", 2),
+        (pictures, "TICKS", 2),
+        (pictures, "POINTS", 2),
+    ):
         monkeypatch.setattr(module, name, least)
     result = ask([GUESTBOOK], faults="node-power-loss", budget="6").result
     found = result.timelines[next(one.fingerprint for one in result.findings if one.id == "KC202")]

@@ -78,10 +78,15 @@ def test_in_everything_that_is_written(here: Path) -> None:
     assert (found.property, found.severity.value, found.object) == ("three-are-ready", "warning", f"Deployment/{WEB}")
     assert (found.file, found.line) == ("kchaos.yaml", 6) and found.story and found.replay
     assert f'workloads["{WEB}"].ready was 2' in found.summary and "during pod-kill of" in found.summary
-    assert [(one.id, one.violated > 0, one.exercised) for one in result.properties] == [("SHOP-1", False, 8), ("SHOP-2", True, 8)]
+    assert [(one.id, one.violated > 0, one.exercised) for one in result.properties] == [
+        ("SHOP-1", False, 8),
+        ("SHOP-2", True, 8),
+    ]
     rows = {one.id: one.violated for one in result.matrix.properties}
     assert not rows["SHOP-1"] and rows["SHOP-2"]
-    rules = json.loads((here / "out" / "kchaos.sarif").read_text(encoding="utf-8"))["runs"][0]["tool"]["driver"]["rules"]
+    rules = json.loads((here / "out" / "kchaos.sarif").read_text(encoding="utf-8"))["runs"][0]["tool"]["driver"][
+        "rules"
+    ]
     assert {"SHOP-1", "SHOP-2"} <= {one["id"] for one in rules}
     for name in ("junit.xml", "report.html"):
         page = (here / "out" / name).read_text(encoding="utf-8")
@@ -109,7 +114,11 @@ def test_same_findings_on_two_processes(here: Path) -> None:
 def test_fingerprints_stay(here: Path) -> None:
     """Whatever becomes of lines, titles and the expression: the id counts."""
     first = result_of(here, YAML)[1]
-    other = YAML.replace("properties:", "# moved\n\nproperties:").replace("three are ready", "all ready").replace(">= 3", "> 2")
+    other = (
+        YAML.replace("properties:", "# moved\n\nproperties:")
+        .replace("three are ready", "all ready")
+        .replace(">= 3", "> 2")
+    )
     second = result_of(here, other)[1]
     prints = [[one.fingerprint for one in result.findings if one.id == "SHOP-2"] for result in (first, second)]
     assert prints[0] == prints[1] and len(prints[0]) == 1
@@ -174,7 +183,9 @@ def test_a_property_that_ends_the_process_ends_nothing(here: Path) -> None:
 
 def test_undecided_fails_a_state_machine(here: Path) -> None:
     """Who asks for a pass gets none."""
-    (here / "kchaos.yaml").write_text("properties:\n- {id: A, title: t, always: 'pods.all(p, p.labels.nope == \"x\")'}\n", encoding="utf-8")
+    (here / "kchaos.yaml").write_text(
+        "properties:\n- {id: A, title: t, always: 'pods.all(p, p.labels.nope == \"x\")'}\n", encoding="utf-8"
+    )
 
     class Guestbook(ClusterMachine):
         manifests = (str(GUESTBOOK / "*.yaml"),)
@@ -190,15 +201,35 @@ def test_undecided_fails_a_state_machine(here: Path) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "says", "hint"),
     [
-        (f'["{WEB}"].ready', '["default/fronted"].ready', "no workload default/fronted in the input", f"did you mean {WEB}?"),
-        (f'workloads["{WEB}"].ready', 'endpoints["default/front"].ready', "no Service default/front in the input", f"did you mean {WEB}?"),
-        (f'workloads["{WEB}"].ready', f'workloads["Deployment/{WEB}"].ready', f"no workload Deployment/{WEB}", f"did you mean {WEB}?"),
-        (f'workloads["{WEB}"].ready', "workloads.frontend.ready", "no workload frontend in the input", f"did you mean {WEB}?"),
+        (
+            f'["{WEB}"].ready',
+            '["default/fronted"].ready',
+            "no workload default/fronted in the input",
+            f"did you mean {WEB}?",
+        ),
+        (
+            f'workloads["{WEB}"].ready',
+            'endpoints["default/front"].ready',
+            "no Service default/front in the input",
+            f"did you mean {WEB}?",
+        ),
+        (
+            f'workloads["{WEB}"].ready',
+            f'workloads["Deployment/{WEB}"].ready',
+            f"no workload Deployment/{WEB}",
+            f"did you mean {WEB}?",
+        ),
+        (
+            f'workloads["{WEB}"].ready',
+            "workloads.frontend.ready",
+            "no workload frontend in the input",
+            f"did you mean {WEB}?",
+        ),
     ],
 )
 def test_what_is_not_in_the_input(
     old: str, new: str, says: str, hint: str, here: Path, capfd: pytest.CaptureFixture[str]
-) -> None:  # fmt: skip
+) -> None:
     """An expression that could never have a value is refused with file and line."""
     (here / "kchaos.yaml").write_text(YAML.replace(old, new), encoding="utf-8")
     assert run_cli(["run", str(GUESTBOOK), "--budget", "1"]) == 2
@@ -211,9 +242,17 @@ def test_what_is_not_in_the_input(
     [
         ("PY-1", "KC001", "checks.py:3: KC001: ids that begin with KC are kchaos' own"),
         ('title="three serve"', 'severity="bad"', "checks.py:3: severity: 'bad' is none of them"),
-        ('title="three serve"', 'except_during=["drian"]', "checks.py:3: no fault is called drian (did you mean drain?)"),
+        (
+            'title="three serve"',
+            'except_during=["drian"]',
+            "checks.py:3: no fault is called drian (did you mean drain?)",
+        ),
         ('title="three serve"', 'when="pods.size()"', "checks.py:3: when: the expression gives a number"),
-        ('title="three serve"', 'except_during="drain"', 'checks.py:3: except_during is a list of faults (write except_during=["drain"])'),
+        (
+            'title="three serve"',
+            'except_during="drain"',
+            'checks.py:3: except_during is a list of faults (write except_during=["drain"])',
+        ),
         ('title="three serve"', 'for_s="x"', "checks.py:3: for_s must be a number of seconds, not 'x'"),
         ("def three(cluster)", "async def three(cluster)", "checks.py:3: a property is asked and answers at once"),
         ("def three(cluster)", "def three()", "checks.py:3: a property takes the cluster, and nothing else"),
@@ -224,7 +263,9 @@ def test_what_is_not_in_the_input(
         ("PY-1", "SHOP-2", "checks.py:3: the id SHOP-2 is that of kchaos.yaml:6"),
     ],
 )
-def test_python_files_that_cannot_be_used(old: str, new: str, says: str, here: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_python_files_that_cannot_be_used(
+    old: str, new: str, says: str, here: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     """File, line, what is wrong."""
     (here / "checks.py").write_text(CHECKS.replace(old, new), encoding="utf-8")
     (here / "kchaos.yaml").write_text(YAML, encoding="utf-8")
@@ -244,10 +285,14 @@ def test_python_files_that_are_not_there(name: str, says: str, here: Path, capfd
 def test_a_replay_without_its_python_file(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """The scenario names the file; where it is not, that is said, and nothing is judged without it."""
     (here / "checks.py").write_text(CHECKS, encoding="utf-8")
-    found = next(one for one in result_of(here, "version: 1\n", "--properties", "checks.py")[1].findings if one.id == "PY-1")
+    found = next(
+        one for one in result_of(here, "version: 1\n", "--properties", "checks.py")[1].findings if one.id == "PY-1"
+    )
     assert run_cli(["replay", found.replay]) == 1 and "error   PY-1 Cluster: three serve" in capfd.readouterr().out
     (here / "checks.py").unlink()
-    sys.modules.pop(next(name for name, one in sys.modules.items() if getattr(one, "__file__", None) == str(here / "checks.py")))
+    sys.modules.pop(
+        next(name for name, one in sys.modules.items() if getattr(one, "__file__", None) == str(here / "checks.py"))
+    )
     assert run_cli(["replay", found.replay]) == 2
     assert "checks.py: no such file" in capfd.readouterr().err
 
@@ -268,7 +313,10 @@ def test_lists(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
 def test_the_page_s_examples(here: Path) -> None:
     """What docs/property.md shows runs as it stands."""
     page = (ROOT / "docs" / "property.md").read_text(encoding="utf-8")
-    told, code = page.partition("```yaml\n")[2].partition("```")[0], page.partition("```python\n")[2].partition("```")[0]
+    told, code = (
+        page.partition("```yaml\n")[2].partition("```")[0],
+        page.partition("```python\n")[2].partition("```")[0],
+    )
     (here / "checks.py").write_text(code.replace("SHOP", "PY"), encoding="utf-8")
     _, result = result_of(here, told, "--properties", "checks.py")
     assert [one.id for one in result.properties] == ["SHOP-1", "SHOP-2", "SHOP-3", "SHOP-4", "PY-1", "PY-2"]
@@ -279,10 +327,16 @@ def test_the_page_s_examples(here: Path) -> None:
 # -- the state, and what it costs ----------------------------------------------------------------------------------------
 
 OWN = (
-    BREAKS, f'endpoints["{WEB}"].ready == 3', f'pods.filter(p, p.workload == "{WEB}" && p.ready).size() >= 2', "nodes.all(n, n.ready)",
-    'faults.exists(f, f.name == "drain") || phase == "settle"', "pods.all(p, p.restarts == 0)", "claims.size() == 0",
-    f'workloads["{WEB}"].serving <= workloads["{WEB}"].ready', f'endpoints["{WEB}"].pods.all(n, pods.exists(p, p.name == n))',
-)  # fmt: skip
+    BREAKS,
+    f'endpoints["{WEB}"].ready == 3',
+    f'pods.filter(p, p.workload == "{WEB}" && p.ready).size() >= 2',
+    "nodes.all(n, n.ready)",
+    'faults.exists(f, f.name == "drain") || phase == "settle"',
+    "pods.all(p, p.restarts == 0)",
+    "claims.size() == 0",
+    f'workloads["{WEB}"].serving <= workloads["{WEB}"].ready',
+    f'endpoints["{WEB}"].pods.all(n, pods.exists(p, p.name == n))',
+)
 STEPS = (
     (step("node-power-loss", "node-1"),),
     (step("rollout", f"Deployment/{WEB}"), step("drain", "node-2")),
@@ -358,10 +412,15 @@ def test_incremental_is_from_scratch(steps: tuple[Step, ...]) -> None:
 def test_what_three_cost() -> None:
     """Three properties cost far less than the run itself (the ratio in one process; no clock decides)."""
     system, booted = guestbook()
-    declared = [Declared(id=f"A-{index}", title="a", form="always", says=source, for_s=900.0) for index, source in enumerate(OWN[:3])]
+    declared = [
+        Declared(id=f"A-{index}", title="a", form="always", says=source, for_s=900.0)
+        for index, source in enumerate(OWN[:3])
+    ]
     own: list[Property] = [property_of(one) for one in declared]
     assert msgspec.convert(msgspec.to_builtins(declared), list[Declared]) == declared
-    with_own = build(msgspec.to_builtins(system.topology), {**system.inputs, "properties": msgspec.to_builtins(declared)})
+    with_own = build(
+        msgspec.to_builtins(system.topology), {**system.inputs, "properties": msgspec.to_builtins(declared)}
+    )
     assert [one.id for one in with_own.properties] == [one.id for one in own] and with_own.digest == system.digest
     scenario = Scenario(steps=STEPS[0])
     took = []

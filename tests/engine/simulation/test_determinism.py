@@ -59,7 +59,9 @@ for scenario in scenarios(12, 9):
 
 def _digests(python: str | Path, hash_seed: str) -> str:
     env = {**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": str(ROOT)}
-    done = subprocess.run([str(python), "-c", SCRIPT], cwd=ROOT, env=env, capture_output=True, text=True, encoding="utf-8", check=False)
+    done = subprocess.run(
+        [str(python), "-c", SCRIPT], cwd=ROOT, env=env, capture_output=True, text=True, encoding="utf-8", check=False
+    )
     assert done.returncode == 0, done.stderr
     return done.stdout
 

@@ -50,7 +50,10 @@ def args(**fields: Any) -> Callable[[Document], None]:
 BAD: dict[str, tuple[Callable[[Document], None], str]] = {
     "a negative time": (step(when={"type": "at", "s": -1}), "steps[0].when.s must be 0 or more"),
     "a negative length": (step(for_s=-1), "steps[0].for_s must be 0 or more"),
-    "the 0th event": (step(when={"type": "nth", "event": {"on": "request"}, "n": 0}), "steps[0].when.n must be 1 or more"),
+    "the 0th event": (
+        step(when={"type": "nth", "event": {"on": "request"}, "n": 0}),
+        "steps[0].when.n must be 1 or more",
+    ),
     "an unknown field of an event": (step(when={"type": "nth", "event": {"verbs": "get"}}), "did you mean verb?"),
     "an unknown trigger": (step(when={"type": "never"}), "steps[0].when"),
     "an unknown field": (lambda d: d.update(foo=1), "foo is not known"),
@@ -60,25 +63,43 @@ BAD: dict[str, tuple[Callable[[Document], None], str]] = {
     "an unknown field of a node": (lambda d: d["topology"]["nodes"][0].update(zon="a"), "did you mean zone?"),
     "a negative budget": (lambda d: d["budget"].update(chaos_s=-1), "budget.chaos_s must be 0 or more"),
     "unknown noise": (lambda d: d.update(noise={"type": "zzz"}), "noise"),
-    "a probability of 7": (lambda d: d.update(noise={"type": "seeded", "seed": 1, "p": 7}), "noise.p must be 1 or less"),
+    "a probability of 7": (
+        lambda d: d.update(noise={"type": "seeded", "seed": 1, "p": 7}),
+        "noise.p must be 1 or less",
+    ),
     "noise without seed": (lambda d: d.update(noise={"type": "seeded", "p": 0.5}), "seed"),
     "no arguments": (step(args={}), "rollout needs args.target"),
     "an unknown argument": (args(targt="x"), "did you mean target?"),
     "an unknown fault": (step(do="roolout"), "did you mean rollout"),
-    "no such workload": (args(target="Deployment/default/nobody"), "no workload Deployment/default/nobody in this scenario"),
+    "no such workload": (
+        args(target="Deployment/default/nobody"),
+        "no workload Deployment/default/nobody in this scenario",
+    ),
     "no workload": (args(target="frontend"), "Kind/namespace/name"),
     "no such node": (step(do="drain", args={"target": "node-99"}), "no node node-99"),
     "no such zone": (step(do="zone-power-loss", args={"target": "zone-z"}), "no zone zone-z"),
-    "half a replica": (step(do="scale-up", args={"target": "Deployment/default/frontend", "by": 0.5}), "by must be a whole number"),
+    "half a replica": (
+        step(do="scale-up", args={"target": "Deployment/default/frontend", "by": 0.5}),
+        "by must be a whole number",
+    ),
     "no such master": (step(do="apiserver-crash", args={"target": "master-9"}), "no master master-9"),
     "no such webhook": (step(do="webhook-timeout", args={"target": "default/guard"}), "no webhook default/guard"),
     "no such component": (step(do="leader-crash", args={"target": "kubelet"}), "no component kubelet"),
     "no such resource": (step(do="events-held", args={"target": "pod"}), "did you mean pods?"),
-    "more than everything lost": (step(do="network-loss", args={"target": "node-1", "loss": 7}), "loss must be a number from 0 to 1"),
-    "a symbolic target of another sort": (step(do="drain", args={"target": "leader(kube-scheduler)"}), "leader(…) is no node"),
+    "more than everything lost": (
+        step(do="network-loss", args={"target": "node-1", "loss": 7}),
+        "loss must be a number from 0 to 1",
+    ),
+    "a symbolic target of another sort": (
+        step(do="drain", args={"target": "leader(kube-scheduler)"}),
+        "leader(…) is no node",
+    ),
     "no phase": (step(do="request-refused", args={"target": "*", "phase": "x"}), "phase must be before or after"),
     "objects that are text": (lambda d: d["inputs"].update(objects="abc"), "inputs.objects must be a list"),
-    "objects that are numbers": (lambda d: d["inputs"].update(objects=[1]), "inputs.objects[0] is no Kubernetes object"),
+    "objects that are numbers": (
+        lambda d: d["inputs"].update(objects=[1]),
+        "inputs.objects[0] is no Kubernetes object",
+    ),
     "an object of the wrong types": (lambda d: d["inputs"]["objects"][0].update(spec=5), "inputs.objects[0]"),
     "no inputs": (lambda d: d.update(inputs={}), "inputs.objects must be a list"),
     "no assumptions": (lambda d: d["inputs"].pop("assumptions"), "'assumptions' is missing"),
@@ -89,7 +110,9 @@ BAD: dict[str, tuple[Callable[[Document], None], str]] = {
 
 @pytest.mark.parametrize("name", sorted(BAD))
 @pytest.mark.parametrize("command", ["replay", "explain"])
-def test_a_scenario_of_nonsense(name: str, command: str, saved: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_scenario_of_nonsense(
+    name: str, command: str, saved: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
     """Exit 2, the file, what is wrong."""
     document = json.loads((saved / "good.json").read_text(encoding="utf-8"))
     change, says = BAD[name]
@@ -113,7 +136,14 @@ def test_every_step_of_the_sweep_can_be_saved(saved: Path) -> None:
     booted = boot(system)
     names = [kind.name for kind in catalog() if kind.klass != KLASS]
     steps = [steps[0] for steps in sweep(system, booted, names).level1 if steps]
-    assert {one.do for one in steps} >= {"drain", "leader-crash", "apiserver-crash", "events-held", "request-refused", "clock-skew"}
+    assert {one.do for one in steps} >= {
+        "drain",
+        "leader-crash",
+        "apiserver-crash",
+        "events-held",
+        "request-refused",
+        "clock-skew",
+    }
     checked(msgspec.structs.replace(scenario, steps=tuple(steps)))
 
 
@@ -123,7 +153,10 @@ LINES: dict[str, tuple[Callable[[list[str]], list[str]], str]] = {
     "a line that is no entry": (lambda rows: [*rows[:5], "5", *rows[5:]], ":6: not an entry"),
     "an entry without a time": (lambda rows: [*rows[:5], '{"e": "phase"}', *rows[5:]], ":6: not an entry"),
     "an end that is none": (lambda rows: [*rows[:-1], '{"end": 5}'], "not an entry"),
-    "a mark of nonsense": (lambda rows: [rows[0], '{"t": 0, "e": "phase"}', *rows[1:-1], one_more(rows[-1])], "can't be understood"),
+    "a mark of nonsense": (
+        lambda rows: [rows[0], '{"t": 0, "e": "phase"}', *rows[1:-1], one_more(rows[-1])],
+        "can't be understood",
+    ),
 }
 
 

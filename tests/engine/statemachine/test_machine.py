@@ -102,29 +102,44 @@ def test_what_users_do_is_recorded_and_bites() -> None:
 # -- planted bugs ------------------------------------------------------------------------------------------------------
 
 BUGS: dict[str, dict[str, Any]] = {
-    "a drain that a budget blocks": {"manifests": BLOCKED, "faults": ("drain", "rollout", "leader-crash"), "finds": "KC203"},
+    "a drain that a budget blocks": {
+        "manifests": BLOCKED,
+        "faults": ("drain", "rollout", "leader-crash"),
+        "finds": "KC203",
+    },
     "a workload that nobody may scale": {
-        "manifests": HEALTHY, "faults": ("scale", "rollout", "pod-kill"), "claim": lambda self: self.cluster.ready("Deployment/default/web") != 4,
+        "manifests": HEALTHY,
+        "faults": ("scale", "rollout", "pod-kill"),
+        "claim": lambda self: self.cluster.ready("Deployment/default/web") != 4,
         "finds": "planted",
     },
     "a config that is gone after its deletion": {
-        "manifests": HEALTHY + "---\n" + CONFIG, "faults": ("apply", "delete", "drain"), "at_end": lambda self: self.cluster.get("ConfigMap/default/app"),
+        "manifests": HEALTHY + "---\n" + CONFIG,
+        "faults": ("apply", "delete", "drain"),
+        "at_end": lambda self: self.cluster.get("ConfigMap/default/app"),
         "finds": "planted",
     },
     "too few nodes for two faults at once": {
-        "manifests": HEALTHY, "faults": ("node-power-loss", "leader-crash"), "claim": lambda self: self.cluster.ready("Deployment/default/web"),
+        "manifests": HEALTHY,
+        "faults": ("node-power-loss", "leader-crash"),
+        "claim": lambda self: self.cluster.ready("Deployment/default/web"),
         "finds": "planted",
     },
-}  # fmt: skip
+}
 
 
 def planted(name: str) -> type[ClusterMachine]:
     """Return a machine with one thing to find."""
     bug = BUGS[name]
     body: dict[str, Any] = {
-        "manifests": bug["manifests"], "faults": bug["faults"], "topology": (3, 3), "seed": 1, "examples": 40, "shrinks": 80,
+        "manifests": bug["manifests"],
+        "faults": bug["faults"],
+        "topology": (3, 3),
+        "seed": 1,
+        "examples": 40,
+        "shrinks": 80,
         "__module__": __name__,
-    }  # fmt: skip
+    }
     for key, mark in (("claim", invariant()), ("at_end", eventually())):
         if key in bug:
 
@@ -156,7 +171,13 @@ def test_planted_bugs_are_found_and_small(name: str, tmp_path: Path, monkeypatch
 def test_nothing_is_found_where_nothing_is_wrong(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The healthy twin passes, one fault after the other."""
     monkeypatch.chdir(tmp_path)
-    body = {"manifests": HEALTHY, "faults": ("drain", "rollout", "leader-crash"), "topology": (3, 3), "seed": 2, "examples": 15}
+    body = {
+        "manifests": HEALTHY,
+        "faults": ("drain", "rollout", "leader-crash"),
+        "topology": (3, 3),
+        "seed": 2,
+        "examples": 15,
+    }
     explore(type("Healthy", (ClusterMachine,), {**body, "one_at_a_time": True, "__module__": __name__}))
     assert list(tmp_path.iterdir()) == []
 
@@ -190,7 +211,9 @@ CLAIM = """
 
 def pytest_in(folder: Path, *args: str, ci: bool = False) -> subprocess.CompletedProcess[str]:
     """Run pytest there, as its user would."""
-    env = {key: value for key, value in os.environ.items() if key not in ("CI", "PYTEST_ADDOPTS", "PYTEST_CURRENT_TEST")}
+    env = {
+        key: value for key, value in os.environ.items() if key not in ("CI", "PYTEST_ADDOPTS", "PYTEST_CURRENT_TEST")
+    }
     env["PYTHONPATH"] = str(ROOT)
     env |= {"CI": "1"} if ci else {}
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *args]
@@ -211,12 +234,19 @@ def test_the_pytest_file_fails_until_the_bug_is_gone(tmp_path: Path, ci: bool) -
     assert first.returncode == 1, first.stdout
     (command,) = re.findall(r"^E?\s+(kchaos replay .+)$", first.stdout, re.M)
     replayed = subprocess.run(
-        [sys.executable, "-m", "kchaos.cli", *shlex.split(command)[1:]], cwd=tmp_path, env={**os.environ, "PYTHONPATH": str(ROOT)},
-        capture_output=True, text=True, encoding="utf-8", check=False,
-    )  # fmt: skip
+        [sys.executable, "-m", "kchaos.cli", *shlex.split(command)[1:]],
+        cwd=tmp_path,
+        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+        encoding="utf-8",
+        check=False,
+    )
     assert replayed.returncode == 1 and "KC203" in replayed.stdout, replayed.stderr
     again = pytest_in(tmp_path, "kchaos-corpus", "test_shop.py", ci=ci)
-    assert "the drain of" in again.stdout and "still broken" in again.stdout and "2 failed" in again.stdout, again.stdout
+    assert "the drain of" in again.stdout and "still broken" in again.stdout and "2 failed" in again.stdout, (
+        again.stdout
+    )
     shop(tmp_path, HEALTHY)
     mended = pytest_in(tmp_path, "kchaos-corpus", "test_shop.py", ci=ci)
     assert mended.returncode == 0, mended.stdout
@@ -294,14 +324,23 @@ def test_mistakes_are_said(body: dict[str, Any], said: str) -> None:
     ("step", "said"),
     [
         ({"do": "apply", "args": {"target": "ConfigMap/default/app"}}, "needs args.object"),
-        ({"do": "apply", "args": {"target": "ConfigMap/default/b", "object": {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}}}, "is another"),
+        (
+            {
+                "do": "apply",
+                "args": {
+                    "target": "ConfigMap/default/b",
+                    "object": {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}},
+                },
+            },
+            "is another",
+        ),
         ({"do": "apply", "args": {"target": "ConfigMap/default/b", "object": 3}}, "must be a JSON object"),
         ({"do": "delete", "args": {"target": "Nothing/default/b"}}, "no kind"),
         ({"do": "delete", "args": {"target": "ConfigMap/b"}}, "write ConfigMap/namespace/name"),
         ({"do": "scale", "args": {"target": "Deployment/default/web"}}, "needs args.replicas"),
         ({"do": "scale", "args": {"target": "Deployment/default/web", "replicas": -1}}, "0 or more"),
     ],
-)  # fmt: skip
+)
 def test_steps_of_users_are_checked(step: dict[str, Any], said: str, tmp_path: Path) -> None:
     """A saved scenario whose user operations make no sense is refused with the reason."""
     subject = subject_of(planted("a drain that a budget blocks"))
@@ -321,7 +360,11 @@ def test_a_scenario_can_apply_a_workload_and_scale_it(tmp_path: Path) -> None:
     other = {**web, "metadata": {**web["metadata"], "name": "other"}}
     steps = [
         {"do": "apply", "args": {"target": "Deployment/default/other", "object": other}},
-        {"do": "scale", "args": {"target": "Deployment/default/other", "replicas": 3}, "when": {"type": "at", "s": 5.0}},
+        {
+            "do": "scale",
+            "args": {"target": "Deployment/default/other", "replicas": 3},
+            "when": {"type": "at", "s": 5.0},
+        },
     ]
     path.write_text(json.dumps({**json.loads(path.read_text()), "steps": steps}), encoding="utf-8")
     assert replay(path).violations == ()
@@ -382,7 +425,9 @@ def test_the_public_face_is_small() -> None:
         assert not [one for one in sys.modules if one.startswith(("kchaos.engine", "hypothesis"))]
         assert all(getattr(kchaos, one) for one in kchaos.__all__)
     """)
-    done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, encoding="utf-8", check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, encoding="utf-8", check=False
+    )
     assert done.returncode == 0, done.stderr
 
 
@@ -396,7 +441,10 @@ def test_few_steps_are_told_to_test_nothing() -> None:
         examples = 2
         steps = 2
 
-    with pytest.warns(UserWarning, match=r"Short: nothing was done to the application in 2 examples: this tested nothing \(.* write steps = 20"):
+    with pytest.warns(
+        UserWarning,
+        match=r"Short: nothing was done to the application in 2 examples: this tested nothing \(.* write steps = 20",
+    ):
         explore(Short)
     assert plain("test_shop.py::TestShop", None, Short._kchaos_idle)["verdict"] == "unknown"
 

@@ -39,7 +39,9 @@ def test_every_sentence_is_in_one_moment(result: Result) -> None:
             numbers = [n for one in found if one.first for n in range(one.first, one.last + 1)]
             assert numbers == list(range(1, len(finding.story) + 1))
             assert found[0].t < 0 <= found[1].t and list(found) == sorted(found, key=lambda one: one.t)
-            assert len(found) <= MOMENTS and all(len(one.changes) <= CHANGES and len(one.places) <= PLACES + 1 for one in found)
+            assert len(found) <= MOMENTS and all(
+                len(one.changes) <= CHANGES and len(one.places) <= PLACES + 1 for one in found
+            )
 
 
 def test_a_lost_node(lost: tuple[Finding, tuple[Moment, ...]]) -> None:

@@ -29,10 +29,16 @@ def waiting(reason: str) -> list[dict[str, Any]]:
         (pod("Pending", containerStatuses=waiting("ContainerCreating")), "starting on node-1"),
         (pod("Pending", containerStatuses=waiting("ImagePullBackOff")), "ImagePullBackOff"),
         (pod("Pending", node=""), "Pending, on no node"),
-        (pod("Running", containerStatuses=[{"state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]), "OOMKilled"),
+        (
+            pod("Running", containerStatuses=[{"state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]),
+            "OOMKilled",
+        ),
         (pod("Failed", reason="Evicted"), "Evicted"),
         (pod("Succeeded"), "Succeeded"),
-        ({**pod("Running", True), "metadata": {"name": "w", "deletionTimestamp": "2026-01-01T00:00:00Z"}}, "Terminating"),
+        (
+            {**pod("Running", True), "metadata": {"name": "w", "deletionTimestamp": "2026-01-01T00:00:00Z"}},
+            "Terminating",
+        ),
     ],
 )
 def test_pods_as_kubectl_prints_them(obj: dict[str, Any], says: str) -> None:
@@ -42,7 +48,11 @@ def test_pods_as_kubectl_prints_them(obj: dict[str, Any], says: str) -> None:
 
 def test_workloads() -> None:
     """Of how many, how many are ready; of a template only a digest, since it may hold what nobody should read."""
-    obj = {"kind": "StatefulSet", "spec": {"replicas": 3, "template": {"spec": {"env": "hunter2"}}}, "status": {"readyReplicas": 2}}
+    obj = {
+        "kind": "StatefulSet",
+        "spec": {"replicas": 3, "template": {"spec": {"env": "hunter2"}}},
+        "status": {"readyReplicas": 2},
+    }
     found = facts("statefulsets", obj)
     assert found["ready"] == "2/3" and "hunter2" not in "".join(found.values())
     assert facts("deployments", {"kind": "Deployment", "spec": {}})["ready"] == "0/1"

@@ -27,14 +27,18 @@ def test_a_zone_that_is_cut_off_is_told_in_one_sentence() -> None:
 
 def test_a_cut_in_one_direction_loses_requests_and_answers() -> None:
     lost = [["n1", "n2", "the link from n1 to n2 is cut"], ["n2", "n1", "the answer: the link from n1 to n2 is cut"]]
-    assert list(lost_paths(lost, ZONES)) == ["packets between pods on n1 and pods on n2 are lost: the link from n1 to n2 is cut"]
+    assert list(lost_paths(lost, ZONES)) == [
+        "packets between pods on n1 and pods on n2 are lost: the link from n1 to n2 is cut"
+    ]
     lost += [["n1", "n4", "the link from n1 to n4 is cut"], ["n4", "n1", "the answer: the link from n1 to n4 is cut"]]
     (found,) = lost_paths(lost, ZONES)
     assert found.endswith("the links from n1 to n2, n4 are cut, so neither requests nor answers pass")
 
 
 def test_several_causes_are_told_apart() -> None:
-    lost = _both([("n1", "n2"), ("n1", "n3")], "overlay packets are lost at n1") + _both([("n2", "n4")], "no ARP entry on n2")
+    lost = _both([("n1", "n2"), ("n1", "n3")], "overlay packets are lost at n1") + _both(
+        [("n2", "n4")], "no ARP entry on n2"
+    )
     assert list(lost_paths(lost, ZONES)) == [
         "packets between pods on n1 and pods on n2, n3 are lost: overlay packets are lost at n1",
         "packets between pods on n2 and pods on n4 are lost: no ARP entry on n2",
@@ -62,14 +66,28 @@ WEB = (SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8")
 @pytest.mark.parametrize(
     ("fault", "target", "says"),
     [
-        ("overlay-loss", "node-1", ["packets between pods on node-1 and pods on node-2, node-3 are lost: overlay packets are lost at node-1",
-                                    "packets between pods of all nodes arrive again", "lost between nodes ("]),
+        (
+            "overlay-loss",
+            "node-1",
+            [
+                "packets between pods on node-1 and pods on node-2, node-3 are lost: overlay packets are lost at node-1",
+                "packets between pods of all nodes arrive again",
+                "lost between nodes (",
+            ],
+        ),
         ("lease-lost", "node-1", ["has no route to them but by its gateway", "lost between nodes ("]),
-        ("dns-replica-dead", "cluster", ["1 of 2 DNS replicas does not answer: 25 % of look-ups fail", "look-ups of names succeed again",
-                                         "no address: every try of a look-up reached a dead DNS replica"]),
+        (
+            "dns-replica-dead",
+            "cluster",
+            [
+                "1 of 2 DNS replicas does not answer: 25 % of look-ups fail",
+                "look-ups of names succeed again",
+                "no address: every try of a look-up reached a dead DNS replica",
+            ],
+        ),
         ("one-way-to-masters", "node-1", ["messages to and from the control plane until it was over"]),
     ],
-)  # fmt: skip
+)
 def test_a_story_tells_what_was_lost_where(fault: str, target: str, says: list[str]) -> None:
     text = "\n".join(story(one(system_of(WEB, nodes=3, zones=1), step(fault, target)).run))
     for sentence in says:

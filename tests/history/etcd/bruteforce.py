@@ -22,7 +22,10 @@ def apply(store: Store, one: Operation) -> tuple[Store, tuple[int, bool, tuple[t
     """Return the store after an operation, and its answer: revision, succeeded, seen, deleted."""
     revision, kv = store[0], dict(store[1])
     succeeded = all((kv[key][1] if key in kv else 0) == mod for key, mod in one.compares)
-    seen = tuple((key, kv[key][0], kv[key][1], kv[key][2], kv[key][3]) if key in kv else (key, None, 0, 0, 0) for key in one.reads)
+    seen = tuple(
+        (key, kv[key][0], kv[key][1], kv[key][2], kv[key][3]) if key in kv else (key, None, 0, 0, 0)
+        for key in one.reads
+    )
     deleted = 0
     if succeeded:
         gone = [key for key, value in one.writes if value is None and key in kv]
@@ -43,8 +46,9 @@ def changes(before: Store, after: Store) -> tuple[Event, ...]:
     old, new = dict(before[1]), dict(after[1])
     return tuple(
         Event(key, None, after[0]) if key not in new else Event(key, new[key][0], new[key][1], new[key][3], new[key][2])
-        for key in sorted({*old, *new}) if old.get(key) != new.get(key)
-    )  # fmt: skip
+        for key in sorted({*old, *new})
+        if old.get(key) != new.get(key)
+    )
 
 
 def linearizable(operations: Sequence[Operation], log: Log | None = None) -> bool:
@@ -53,9 +57,11 @@ def linearizable(operations: Sequence[Operation], log: Log | None = None) -> boo
     With ``log`` each step to a revision that it covers must change exactly what it holds there, and its last revision must be reached.
     """
     ops = [
-        one for one in operations
-        if (one.outcome is Outcome.OK and one.kind != "serializable-get") or (one.outcome is Outcome.UNKNOWN and one.writes)
-    ]  # fmt: skip
+        one
+        for one in operations
+        if (one.outcome is Outcome.OK and one.kind != "serializable-get")
+        or (one.outcome is Outcome.UNKNOWN and one.writes)
+    ]
     ends = [one.return_s if one.outcome is Outcome.OK else inf for one in ops]
     required = sum(1 << i for i, one in enumerate(ops) if one.outcome is Outcome.OK)
     tried: set[tuple[int, Store]] = set()
@@ -73,9 +79,19 @@ def linearizable(operations: Sequence[Operation], log: Log | None = None) -> boo
             if done >> i & 1 or one.call_s > deadline:
                 continue
             after, answer = apply(store, one)
-            if one.outcome is Outcome.OK and answer != (one.revision, one.succeeded, tuple(tuple(s) for s in one.seen), one.deleted):
+            if one.outcome is Outcome.OK and answer != (
+                one.revision,
+                one.succeeded,
+                tuple(tuple(s) for s in one.seen),
+                one.deleted,
+            ):
                 continue
-            if log is not None and after[0] != store[0] and log.first <= after[0] <= log.last and changes(store, after) != log.revisions.get(after[0], ()):
+            if (
+                log is not None
+                and after[0] != store[0]
+                and log.first <= after[0] <= log.last
+                and changes(store, after) != log.revisions.get(after[0], ())
+            ):
                 continue
             stack.append((done | 1 << i, after))
     return False

@@ -17,8 +17,13 @@ MEMBERS = ("m1", "m2", "m3")
 
 
 def long_history(
-    count: int, seed: int = 1, keys: int = 64, processes: int = 12, unknown_every: int = 500, events: list[Event] | None = None
-) -> list[Operation]:  # fmt: skip
+    count: int,
+    seed: int = 1,
+    keys: int = 64,
+    processes: int = 12,
+    unknown_every: int = 500,
+    events: list[Event] | None = None,
+) -> list[Operation]:
     """Return ``count`` operations of several processes at about 1,000 a second, in the order in which they returned or were given up.
 
     One of ``unknown_every`` operations is a write without an answer; half of those took effect, some long after. What happened is added to ``events``.
@@ -34,7 +39,9 @@ def long_history(
 
     def put(key: str, value: str) -> None:
         old = state.get(key)
-        now = state[key] = Seen(key, value, revision, old.version + 1 if old else 1, old.create_revision if old else revision)
+        now = state[key] = Seen(
+            key, value, revision, old.version + 1 if old else 1, old.create_revision if old else revision
+        )
         if events is not None:
             events.append(Event(key, value, revision, now.create_revision, now.version))
 
@@ -54,7 +61,9 @@ def long_history(
             continue
         value = f"v{number}"
         if number % unknown_every == unknown_every - 1:
-            out.append(Operation(process, member, "put", call, end + 1.0, unknown, writes=((key, value),), error="deadline"))
+            out.append(
+                Operation(process, member, "put", call, end + 1.0, unknown, writes=((key, value),), error="deadline")
+            )
             free[process] += 1.0
             if random.random() < 0.5:
                 pending.append((key, value))
@@ -75,21 +84,50 @@ def long_history(
             if held:
                 put(key, value)
             out.append(
-                Operation(process, member, "cas", call, end, ok, ((key, wanted),), ((key, value),), (key,), revision, held, seen)
-            )  # fmt: skip
+                Operation(
+                    process,
+                    member,
+                    "cas",
+                    call,
+                    end,
+                    ok,
+                    ((key, wanted),),
+                    ((key, value),),
+                    (key,),
+                    revision,
+                    held,
+                    seen,
+                )
+            )
         elif dice < 0.95:
             there = here is not None
             revision += there
             state.pop(key, None)
             if there and events is not None:
                 events.append(Event(key, None, revision))
-            out.append(Operation(process, member, "delete", call, end, ok, writes=((key, None),), revision=revision, deleted=int(there)))
+            out.append(
+                Operation(
+                    process,
+                    member,
+                    "delete",
+                    call,
+                    end,
+                    ok,
+                    writes=((key, None),),
+                    revision=revision,
+                    deleted=int(there),
+                )
+            )
         else:
             other = names[(names.index(key) + 1) % keys]
             revision += 1
             put(key, value)
             put(other, value)
-            out.append(Operation(process, member, "txn", call, end, ok, writes=((key, value), (other, value)), revision=revision))
+            out.append(
+                Operation(
+                    process, member, "txn", call, end, ok, writes=((key, value), (other, value)), revision=revision
+                )
+            )
     out.sort(key=lambda one: one.return_s)
     return out
 
@@ -108,23 +146,55 @@ def long_run(count: int, faults: int = 30, seed: int = 1) -> Run:
     polled = [(t / 4, max(1, applied[bisect_right(returned, t / 4)])) for t in range(int(4 * end_s))]
     for number, member in enumerate(MEMBERS):
         marks.append((0.0, "member", {"member": member, "event": "started"}))
-        marks += [(t, "status", {"member": member, "revision": at_t, "raft_term": 2, "leader": "m1", "asked_s": t}) for t, at_t in polled]
-        marks.append((end_s + 2, "hash", {"member": member, "revision": events[-1].mod_revision, "hash": 1, "compact_revision": -1}))
-        marks.append((end_s + 3, "final", {"member": member, "revision": events[-1].mod_revision, "raft_term": 2, "leader": "m1", "reachable": True}))
+        marks += [
+            (t, "status", {"member": member, "revision": at_t, "raft_term": 2, "leader": "m1", "asked_s": t})
+            for t, at_t in polled
+        ]
+        marks.append(
+            (
+                end_s + 2,
+                "hash",
+                {"member": member, "revision": events[-1].mod_revision, "hash": 1, "compact_revision": -1},
+            )
+        )
+        marks.append(
+            (
+                end_s + 3,
+                "final",
+                {
+                    "member": member,
+                    "revision": events[-1].mod_revision,
+                    "raft_term": 2,
+                    "leader": "m1",
+                    "reachable": True,
+                },
+            )
+        )
         log = {"same_as": "m1"} if number else {"from_revision": 1, "revision": events[-1].mod_revision, "events": told}
         marks.append((end_s + 2, "log", {"member": member, **log}))
         marks += _watching(f"w{number}", member, events, at, len(events) // faults)
     for step in range(faults):
         t = end_s * (step + 0.5) / faults
-        marks.append((t, "fault", {"step": step, "name": "kill", "action": "injected", "args": {"target": "m2"}, "planned": False}))
-        marks += [(t, "member", {"member": "m2", "event": "killed"}), (t + 0.5, "member", {"member": "m2", "event": "restarted"})]
+        marks.append(
+            (
+                t,
+                "fault",
+                {"step": step, "name": "kill", "action": "injected", "args": {"target": "m2"}, "planned": False},
+            )
+        )
+        marks += [
+            (t, "member", {"member": "m2", "event": "killed"}),
+            (t + 0.5, "member", {"member": "m2", "event": "restarted"}),
+        ]
         marks.append((t + 1, "evidence", {"step": step, "name": "kill", "args": {}, "status": "bit", "evidence": {}}))
     marks.sort(key=lambda one: one[0])
     entries = [Mark(t, what, msgspec.json.decode(msgspec.json.encode(data))) for t, what, data in marks]
     return Run(Header(scenario={"system": "etcd"}), list(entries), "")
 
 
-def _watching(watcher: str, member: str, events: list[Event], at: dict[int, float], resumes: int) -> list[tuple[float, str, dict[str, Any]]]:
+def _watching(
+    watcher: str, member: str, events: list[Event], at: dict[int, float], resumes: int
+) -> list[tuple[float, str, dict[str, Any]]]:
     """Return what one watcher is told: one response for each revision, a resumption now and then."""
     marks: list[tuple[float, str, dict[str, Any]]] = []
     t, last, batch = 0.0, 0, list[Event]()

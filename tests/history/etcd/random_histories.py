@@ -32,9 +32,18 @@ def _asked(random: Random, store: Store, number: int, keys: Sequence[str], value
         case _:
             many = random.sample(keys, random.randint(1, len(keys)))
             writes = tuple((k, None if random.random() < 0.35 else f"{value}{k}") for k in many)
-            compares = tuple((k, held[k][1] if k in held else 0) for k in many[: random.randrange(3)]) if random.random() < 0.4 else ()
+            compares = (
+                tuple((k, held[k][1] if k in held else 0) for k in many[: random.randrange(3)])
+                if random.random() < 0.4
+                else ()
+            )
             reads = tuple(random.sample(keys, random.randrange(len(keys) + 1)))
-            return {"kind": "txn", "writes": writes if random.random() < 0.85 else (), "compares": compares, "reads": reads}
+            return {
+                "kind": "txn",
+                "writes": writes if random.random() < 0.85 else (),
+                "compares": compares,
+                "reads": reads,
+            }
 
 
 def history(random: Random, most: int = 8, processes: int = 4, events: list[Event] | None = None) -> list[Operation]:
@@ -79,7 +88,9 @@ def history(random: Random, most: int = 8, processes: int = 4, events: list[Even
                 take(one)
         else:
             revision, succeeded, seen, deleted = take(one)
-            one = one._replace(revision=revision, succeeded=succeeded, seen=tuple(Seen(*s) for s in seen), deleted=deleted)  # type: ignore[misc]
+            one = one._replace(
+                revision=revision, succeeded=succeeded, seen=tuple(Seen(*s) for s in seen), deleted=deleted
+            )  # type: ignore[misc]
         out.append(one)
         if late and random.random() < 0.3:
             take(out[late.pop(random.randrange(len(late)))])
@@ -99,7 +110,12 @@ def shortened(random: Random, log: Log) -> Log:
         first = random.randint(1, log.last)
     if random.random() < 0.6:
         last = random.randint(first, log.last)
-    return Log(log.member, first, last, {revision: events for revision, events in log.revisions.items() if first <= revision <= last})
+    return Log(
+        log.member,
+        first,
+        last,
+        {revision: events for revision, events in log.revisions.items() if first <= revision <= last},
+    )
 
 
 def spoiled_log(random: Random, log: Log) -> Log:
@@ -112,11 +128,17 @@ def spoiled_log(random: Random, log: Log) -> Log:
         del revisions[at]
     elif what == 1:  # a revision that it does not hold, and what came after it is one too early
         last -= 1
-        moved = {one - (one > at): [event._replace(mod_revision=event.mod_revision - (one > at)) for event in events] for one, events in revisions.items() if one != at}
+        moved = {
+            one - (one > at): [event._replace(mod_revision=event.mod_revision - (one > at)) for event in events]
+            for one, events in revisions.items()
+            if one != at
+        }
         revisions = {one: tuple(events) for one, events in moved.items()}
     elif what == 2:  # two revisions with each other's contents
         other = random.choice(sorted(revisions))
-        revisions[at], revisions[other] = (tuple(event._replace(mod_revision=to) for event in revisions[of]) for to, of in ((at, other), (other, at)))
+        revisions[at], revisions[other] = (
+            tuple(event._replace(mod_revision=to) for event in revisions[of]) for to, of in ((at, other), (other, at))
+        )
     elif what == 3:  # one key of several left out, or one too many
         events = revisions[at]
         absent = [key for key in KEYS if key not in {event.key for event in events}]
@@ -133,11 +155,20 @@ def spoiled_log(random: Random, log: Log) -> Log:
         else:
             other = {"value": random.choice(("v0", "v1", "vq"))}
             gone = {"value": None, "version": 0, "create_revision": 0}
-            change = random.choice((other, gone, {"version": one.version + 1}, {"create_revision": max(1, one.create_revision - 1)}))
+            change = random.choice(
+                (other, gone, {"version": one.version + 1}, {"create_revision": max(1, one.create_revision - 1)})
+            )
         revisions[at] = (*events[:which], one._replace(**change), *events[which + 1 :])  # type: ignore[arg-type]  # fields of an event
     else:  # a write at the end that nobody was told of: one that had no answer may have made it
         last += 1
-        revisions[last] = (Event(random.choice(KEYS), random.choice(("v0", "v1", "v2")), last, *random.choice(((last, 1), (2, 2), (3, 2)))),)
+        revisions[last] = (
+            Event(
+                random.choice(KEYS),
+                random.choice(("v0", "v1", "v2")),
+                last,
+                *random.choice(((last, 1), (2, 2), (3, 2))),
+            ),
+        )
     return Log(log.member, log.first, last, revisions)
 
 
@@ -183,6 +214,12 @@ def spoiled(random: Random, operations: Sequence[Operation]) -> list[Operation]:
         elif one.writes:
             which = random.randrange(len(one.writes))
             key, value = one.writes[which]
-            one = one._replace(writes=(*one.writes[:which], (key, "vy" if value is None else random.choice((None, "v0", "vz"))), *one.writes[which + 1 :]))
+            one = one._replace(
+                writes=(
+                    *one.writes[:which],
+                    (key, "vy" if value is None else random.choice((None, "v0", "vz"))),
+                    *one.writes[which + 1 :],
+                )
+            )
         out[at] = one
     return out

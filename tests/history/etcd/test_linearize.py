@@ -58,7 +58,9 @@ def test_a_sample_of_small_histories_agrees_with_a_search_over_all_orders() -> N
 @pytest.mark.soak
 def test_many_small_histories_agree_with_a_search_over_all_orders() -> None:
     counts = _drawn(range(WHOLE))
-    assert sum(counts.values()) == WHOLE and counts[False, "ok"] == WHOLE // 2 and counts[True, "violation"] > WHOLE // 10, counts
+    assert (
+        sum(counts.values()) == WHOLE and counts[False, "ok"] == WHOLE // 2 and counts[True, "violation"] > WHOLE // 10
+    ), counts
 
 
 # -- with the log of a member ------------------------------------------------------------------------------------------
@@ -117,15 +119,26 @@ def _operation(draw: st.DrawFn) -> Operation:
     writes = draw(st.lists(st.tuples(_keys, _values), unique_by=lambda one: one[0], max_size=2))
     answered = outcome is Outcome.OK
     seen = tuple(
-        Seen(key, value, draw(st.integers(1, 5)), draw(st.integers(1, 3)), draw(st.integers(1, 5))) if value is not None else Seen(key, None)
+        Seen(key, value, draw(st.integers(1, 5)), draw(st.integers(1, 3)), draw(st.integers(1, 5)))
+        if value is not None
+        else Seen(key, None)
         for key, value in ((key, draw(_values)) for key in reads)
     )
     return Operation(
-        draw(st.integers(1, 3)), "m1", draw(st.sampled_from(("txn", "txn", "serializable-get"))) if not writes else "txn", float(call),
-        float(call + draw(st.integers(0, 4))), outcome, tuple(draw(st.lists(st.tuples(_keys, _numbers), max_size=2))), tuple(writes), tuple(reads),
-        draw(st.integers(1, 5)) if answered else 0, draw(st.booleans()) if answered else True, seen if answered else (),
+        draw(st.integers(1, 3)),
+        "m1",
+        draw(st.sampled_from(("txn", "txn", "serializable-get"))) if not writes else "txn",
+        float(call),
+        float(call + draw(st.integers(0, 4))),
+        outcome,
+        tuple(draw(st.lists(st.tuples(_keys, _numbers), max_size=2))),
+        tuple(writes),
+        tuple(reads),
+        draw(st.integers(1, 5)) if answered else 0,
+        draw(st.booleans()) if answered else True,
+        seen if answered else (),
         draw(st.integers(0, 2)) if answered and any(value is None for _, value in writes) else 0,
-    )  # fmt: skip
+    )
 
 
 @settings(max_examples=15 * settings.default.max_examples)
@@ -144,7 +157,10 @@ def test_what_a_store_answered_with_one_answer_exchanged_is_judged_alike(seed: i
         i, j = random.randrange(len(operations)), random.randrange(len(operations))
         a, b = operations[i], operations[j]
         if a.outcome is b.outcome is Outcome.OK and a.reads == b.reads:
-            operations[i], operations[j] = a._replace(seen=b.seen, revision=b.revision), b._replace(seen=a.seen, revision=a.revision)
+            operations[i], operations[j] = (
+                a._replace(seen=b.seen, revision=b.revision),
+                b._replace(seen=a.seen, revision=a.revision),
+            )
     _agree(operations)
 
 
@@ -154,7 +170,9 @@ LONG = 20_000
 
 
 def _first(operations: list[Operation], fits: Callable[[Operation], bool]) -> int:
-    return next(i for i, one in enumerate(operations) if i > len(operations) // 2 and one.outcome is Outcome.OK and fits(one))
+    return next(
+        i for i, one in enumerate(operations) if i > len(operations) // 2 and one.outcome is Outcome.OK and fits(one)
+    )
 
 
 def _read(one: Operation) -> bool:
@@ -173,7 +191,15 @@ def _lost(operations: list[Operation]) -> int:
     """A read as of the right revision, without what was last written to its key."""
     at = _first(operations, lambda one: _read(one) and one.seen[0].version > 1)
     seen = operations[at].seen[0]
-    before = max((s for one in operations for s in one.seen if s.key == seen.key and s.value and s.mod_revision < seen.mod_revision), key=lambda s: s.mod_revision)
+    before = max(
+        (
+            s
+            for one in operations
+            for s in one.seen
+            if s.key == seen.key and s.value and s.mod_revision < seen.mod_revision
+        ),
+        key=lambda s: s.mod_revision,
+    )
     operations[at] = operations[at]._replace(seen=(before,))
     return at
 
@@ -207,8 +233,14 @@ def _forgotten(operations: list[Operation]) -> int:
     return at
 
 
-PLANTED = {_stale: {"stale-read"}, _lost: {"lost-write"}, _nowhere: {"wrong-value", "value-from-nowhere"}, _version: {"wrong-version", "unexplained"},
-           _twice: {"duplicate-revision"}, _forgotten: {"gap", "lost-write", "wrong-delete-count", "unexplained"}}  # fmt: skip
+PLANTED = {
+    _stale: {"stale-read"},
+    _lost: {"lost-write"},
+    _nowhere: {"wrong-value", "value-from-nowhere"},
+    _version: {"wrong-version", "unexplained"},
+    _twice: {"duplicate-revision"},
+    _forgotten: {"gap", "lost-write", "wrong-delete-count", "unexplained"},
+}
 
 
 @pytest.mark.parametrize("unknown_every", [10**9, 200])
@@ -228,7 +260,9 @@ def test_one_thing_wrong_is_found_among_many(plant: Callable[[list[Operation]], 
 
 
 def _put(revision: int, value: str, t: float, outcome: Outcome = Outcome.OK) -> Operation:
-    return Operation(1, "m1", "put", t, t + 0.5, outcome, writes=(("a", value),), revision=revision if outcome is Outcome.OK else 0)
+    return Operation(
+        1, "m1", "put", t, t + 0.5, outcome, writes=(("a", value),), revision=revision if outcome is Outcome.OK else 0
+    )
 
 
 def test_the_log_says_what_unanswered_writes_did() -> None:
@@ -251,7 +285,12 @@ def test_what_the_log_holds_past_the_last_answer_is_explained_too() -> None:
 def test_an_acknowledged_change_is_in_the_log_as_it_was() -> None:
     operations = [_put(2, "x", 1.0)]
     assert linearizable(operations, log_of("m1", [Event("a", "x", 2, 2, 1)], 1, 2)).verdict == "ok"
-    for wrong in ([], [Event("a", "z", 2, 2, 1)], [Event("a", "x", 2, 2, 2)], [Event("a", "x", 2, 2, 1), Event("b", "x", 2, 2, 1)]):
+    for wrong in (
+        [],
+        [Event("a", "z", 2, 2, 1)],
+        [Event("a", "x", 2, 2, 2)],
+        [Event("a", "x", 2, 2, 1), Event("b", "x", 2, 2, 1)],
+    ):
         found = linearizable(operations, log_of("m1", wrong, 1, 2))
         assert [one.rule for one in found.anomalies] == ["not-in-the-log"], wrong
 

@@ -21,9 +21,13 @@ def thing(api_version: str, kind: str, **members: Any) -> dict[str, Any]:
 def test_a_pod_is_filled_in() -> None:
     """Containers, probes, ports and the spec get their defaults; limits become requests."""
     container = {
-        "name": "c", "image": "r.io:5000/app", "ports": [{"containerPort": 80}], "readinessProbe": {"httpGet": {"port": 80}},
-        "resources": {"limits": {"cpu": "1000m"}}, "env": [{"name": "E", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
-    }  # fmt: skip
+        "name": "c",
+        "image": "r.io:5000/app",
+        "ports": [{"containerPort": 80}],
+        "readinessProbe": {"httpGet": {"port": 80}},
+        "resources": {"limits": {"cpu": "1000m"}},
+        "env": [{"name": "E", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+    }
     volumes = [{"name": "v"}, {"name": "s", "secret": {"secretName": "s"}}]
     spec = default_object(thing("v1", "Pod", spec={"containers": [container], "volumes": volumes}))["spec"]
     out = spec["containers"][0]
@@ -69,27 +73,62 @@ def test_tag_of_an_image(image: str, tag: str) -> None:
 
 
 CASES: list[tuple[dict[str, Any], tuple[str, ...], Any]] = [
-    (thing("apps/v1", "Deployment", spec={"template": TEMPLATE}), ("spec", "strategy", "rollingUpdate"), {"maxUnavailable": "25%", "maxSurge": "25%"}),
+    (
+        thing("apps/v1", "Deployment", spec={"template": TEMPLATE}),
+        ("spec", "strategy", "rollingUpdate"),
+        {"maxUnavailable": "25%", "maxSurge": "25%"},
+    ),
     (thing("apps/v1", "Deployment", spec={"template": TEMPLATE}), ("spec", "progressDeadlineSeconds"), 600),
-    (thing("apps/v1", "StatefulSet", spec={"template": TEMPLATE}), ("spec", "updateStrategy"), {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}),
-    (thing("apps/v1", "DaemonSet", spec={"template": TEMPLATE}), ("spec", "updateStrategy", "rollingUpdate"), {"maxUnavailable": 1, "maxSurge": 0}),
+    (
+        thing("apps/v1", "StatefulSet", spec={"template": TEMPLATE}),
+        ("spec", "updateStrategy"),
+        {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}},
+    ),
+    (
+        thing("apps/v1", "DaemonSet", spec={"template": TEMPLATE}),
+        ("spec", "updateStrategy", "rollingUpdate"),
+        {"maxUnavailable": 1, "maxSurge": 0},
+    ),
     (thing("v1", "ReplicationController", spec={"template": TEMPLATE}), ("spec", "selector"), {"app": "a"}),
-    (thing("batch/v1", "Job", spec={"template": TEMPLATE, "backoffLimitPerIndex": 1}), ("spec", "backoffLimit"), 2147483647),
+    (
+        thing("batch/v1", "Job", spec={"template": TEMPLATE, "backoffLimitPerIndex": 1}),
+        ("spec", "backoffLimit"),
+        2147483647,
+    ),
     (thing("batch/v1", "CronJob", spec={"schedule": "* * * * *"}), ("spec", "failedJobsHistoryLimit"), 1),
-    (thing("v1", "Service", spec={"ports": [{"port": 80}]}), ("spec", "ports"), [{"port": 80, "protocol": "TCP", "targetPort": 80}]),
+    (
+        thing("v1", "Service", spec={"ports": [{"port": 80}]}),
+        ("spec", "ports"),
+        [{"port": 80, "protocol": "TCP", "targetPort": 80}],
+    ),
     (thing("v1", "Service", spec={"type": "LoadBalancer"}), ("spec", "externalTrafficPolicy"), "Cluster"),
     (thing("v1", "PersistentVolumeClaim", spec={}), ("spec", "volumeMode"), "Filesystem"),
     (thing("storage.k8s.io/v1", "StorageClass", provisioner="p"), ("volumeBindingMode",), "Immediate"),
     (thing("autoscaling/v2", "HorizontalPodAutoscaler", spec={"maxReplicas": 2}), ("spec", "minReplicas"), 1),
-    (thing("networking.k8s.io/v1", "NetworkPolicy", spec={"egress": [{}]}), ("spec", "policyTypes"), ["Ingress", "Egress"]),
-    (thing("discovery.k8s.io/v1", "EndpointSlice", ports=[{"port": 1}]), ("ports",), [{"name": "", "protocol": "TCP", "port": 1}]),
+    (
+        thing("networking.k8s.io/v1", "NetworkPolicy", spec={"egress": [{}]}),
+        ("spec", "policyTypes"),
+        ["Ingress", "Egress"],
+    ),
+    (
+        thing("discovery.k8s.io/v1", "EndpointSlice", ports=[{"port": 1}]),
+        ("ports",),
+        [{"name": "", "protocol": "TCP", "port": 1}],
+    ),
     (thing("v1", "Secret", stringData={"a": "b"}), ("data",), {"a": "Yg=="}),
     (thing("v1", "Namespace"), ("metadata", "labels"), {"kubernetes.io/metadata.name": "x"}),
     (thing("v1", "Namespace"), ("spec", "finalizers"), ["kubernetes"]),
-    (thing("v1", "LimitRange", spec={"limits": [{"type": "Container", "max": {"cpu": "1"}}]}), ("spec", "limits"),
-     [{"type": "Container", "max": {"cpu": "1"}, "default": {"cpu": "1"}, "defaultRequest": {"cpu": "1"}}]),
-    (thing("rbac.authorization.k8s.io/v1", "RoleBinding", roleRef={"kind": "Role", "name": "r"}), ("roleRef", "apiGroup"), "rbac.authorization.k8s.io"),
-]  # fmt: skip
+    (
+        thing("v1", "LimitRange", spec={"limits": [{"type": "Container", "max": {"cpu": "1"}}]}),
+        ("spec", "limits"),
+        [{"type": "Container", "max": {"cpu": "1"}, "default": {"cpu": "1"}, "defaultRequest": {"cpu": "1"}}],
+    ),
+    (
+        thing("rbac.authorization.k8s.io/v1", "RoleBinding", roleRef={"kind": "Role", "name": "r"}),
+        ("roleRef", "apiGroup"),
+        "rbac.authorization.k8s.io",
+    ),
+]
 
 
 @pytest.mark.parametrize(("obj", "path", "wanted"), CASES)
@@ -130,6 +169,8 @@ def test_written_form() -> None:
         },
     )
     assert normalise(pod) == thing(
-        "v1", "Pod",
-        spec={"containers": [{"name": "c", "resources": {"requests": {"memory": "512Mi"}}}], "odd": 1}, status={},
-    )  # fmt: skip
+        "v1",
+        "Pod",
+        spec={"containers": [{"name": "c", "resources": {"requests": {"memory": "512Mi"}}}], "odd": 1},
+        status={},
+    )

@@ -35,9 +35,12 @@ def text(kind: str = "Deployment", replicas: str = "", api: str = "autoscaling/v
     """Return a workload and its autoscaler."""
     core = kind == "ReplicationController"
     values = {
-        "kind": kind, "target": "v1" if core else "apps/v1", "api": api, "replicas": replicas or "minReadySeconds: 0",
+        "kind": kind,
+        "target": "v1" if core else "apps/v1",
+        "api": api,
+        "replicas": replicas or "minReadySeconds: 0",
         "selector": "{app: web}" if core else "{matchLabels: {app: web}}",
-    }  # fmt: skip
+    }
     return WORKLOAD.format(**values) + SCALER.format(**values)
 
 

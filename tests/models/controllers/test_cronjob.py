@@ -15,10 +15,11 @@ from kchaos.models.controllers.cronjob_schedule import next_s, parse
 def cron(**spec: Any) -> dict[str, Any]:
     """Return a CronJob made at 10:00:30 that fires each minute."""
     return {
-        "apiVersion": "batch/v1", "kind": "CronJob",
+        "apiVersion": "batch/v1",
+        "kind": "CronJob",
         "metadata": {"name": "tick", "namespace": "a", "uid": "u", "creationTimestamp": "2026-03-01T10:00:30Z"},
         "spec": {"schedule": "* * * * *", "jobTemplate": {"metadata": {"labels": {"app": "t"}}, "spec": {}}, **spec},
-    }  # fmt: skip
+    }
 
 
 @pytest.mark.parametrize(
@@ -32,8 +33,18 @@ def cron(**spec: Any) -> dict[str, Any]:
         ("@daily", "", "2026-03-01T10:00:00Z", "2026-03-02T00:00:00Z"),
         ("@every 90s", "", "2026-03-01T10:00:00Z", "2026-03-01T10:01:30Z"),
         ("30 9 * * *", "Europe/Berlin", "2026-03-01T10:00:00Z", "2026-03-02T08:30:00Z"),
-        ("30 2 * * *", "Europe/Berlin", "2026-03-28T12:00:00Z", "2026-03-30T00:30:00Z"),  # 02:30 does not exist on the 29th
-        ("30 2 * * *", "Europe/Berlin", "2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z"),  # and exists twice on 25 October
+        (
+            "30 2 * * *",
+            "Europe/Berlin",
+            "2026-03-28T12:00:00Z",
+            "2026-03-30T00:30:00Z",
+        ),  # 02:30 does not exist on the 29th
+        (
+            "30 2 * * *",
+            "Europe/Berlin",
+            "2026-10-25T00:30:00Z",
+            "2026-10-25T01:30:00Z",
+        ),  # and exists twice on 25 October
         ("0 0 29 2 *", "", "2026-03-01T00:00:00Z", "2028-02-29T00:00:00Z"),
     ],
 )
@@ -43,7 +54,9 @@ def test_next(schedule: str, zone: str, after: str, expected: str) -> None:
     assert found is not None and stamp(found) == expected
 
 
-@pytest.mark.parametrize("text", ["* * * *", "60 * * * *", "* * * * 7", "*/0 * * * *", "5-1 * * * *", "@every x", "a * * * *"])
+@pytest.mark.parametrize(
+    "text", ["* * * *", "60 * * * *", "* * * * 7", "*/0 * * * *", "5-1 * * * *", "@every x", "a * * * *"]
+)
 def test_refused(text: str) -> None:
     """What the real parser refuses."""
     with pytest.raises(ValueError, match=r"."):
@@ -82,7 +95,9 @@ def test_job() -> None:
     start = at("2026-03-01T10:05:00Z")
     job = new_job(cron(timeZone="Europe/Berlin"), start)
     assert job["metadata"]["name"] == job_name(cron(), start) == f"tick-{int(start) // 60}"
-    assert job["metadata"]["annotations"]["batch.kubernetes.io/cronjob-scheduled-timestamp"] == "2026-03-01T11:05:00+01:00"
+    assert (
+        job["metadata"]["annotations"]["batch.kubernetes.io/cronjob-scheduled-timestamp"] == "2026-03-01T11:05:00+01:00"
+    )
     assert job["metadata"]["ownerReferences"][0]["controller"] is True
 
 
@@ -91,9 +106,18 @@ def test_history() -> None:
 
     def job(name: str, kind: str, minute: int) -> dict[str, Any]:
         conditions = [{"type": kind, "status": "True"}] if kind else []
-        return {"metadata": {"name": name}, "status": {"startTime": f"2026-03-01T10:{minute:02}:00Z", "conditions": conditions}}
+        return {
+            "metadata": {"name": name},
+            "status": {"startTime": f"2026-03-01T10:{minute:02}:00Z", "conditions": conditions},
+        }
 
-    jobs = [job("c3", "Complete", 3), job("c1", "Complete", 1), job("f2", "Failed", 2), job("f4", "Failed", 4), job("a0", "", 0)]
+    jobs = [
+        job("c3", "Complete", 3),
+        job("c1", "Complete", 1),
+        job("f2", "Failed", 2),
+        job("f4", "Failed", 4),
+        job("a0", "", 0),
+    ]
     gone = too_old(cron(successfulJobsHistoryLimit=1, failedJobsHistoryLimit=0), jobs)
     assert [one["metadata"]["name"] for one in gone] == ["c1", "f2", "f4"]
 
@@ -107,7 +131,11 @@ def test_what_was_missed_is_looked_for_from_the_deadline_on() -> None:
     assert most_recent(cron, schedule, at("2026-01-01T00:35:00Z"), True)[::2] == (at("2026-01-01T00:30:00Z"), 3)
     assert most_recent(cron, schedule, at("2026-01-01T01:59:00Z"), True)[::2] == (at("2026-01-01T01:50:00Z"), 11)
     late = {**cron, "spec": {"startingDeadlineSeconds": 600}}
-    assert most_recent(late, schedule, at("2026-01-01T00:35:00Z"), True) == (at("2026-01-01T00:30:00Z"), at("2026-01-01T00:25:00Z"), 1)
+    assert most_recent(late, schedule, at("2026-01-01T00:35:00Z"), True) == (
+        at("2026-01-01T00:30:00Z"),
+        at("2026-01-01T00:25:00Z"),
+        1,
+    )
     assert most_recent(late, schedule, at("2026-01-01T00:35:00Z"), False)[2] == 3
 
 

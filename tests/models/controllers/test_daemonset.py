@@ -26,14 +26,24 @@ def _node(taints: list[dict[str, str]], **labels: str) -> dict[str, Any]:
 
 
 def _pod(called: str, digest: str, ready: bool = True) -> dict[str, Any]:
-    conditions = [{"type": "Ready", "status": "True" if ready else "False", "lastTransitionTime": "2024-01-01T00:00:00Z"}]
-    meta = {"name": called, "uid": called, "creationTimestamp": "2024-01-01T00:00:00Z", "labels": {"controller-revision-hash": digest}}
+    conditions = [
+        {"type": "Ready", "status": "True" if ready else "False", "lastTransitionTime": "2024-01-01T00:00:00Z"}
+    ]
+    meta = {
+        "name": called,
+        "uid": called,
+        "creationTimestamp": "2024-01-01T00:00:00Z",
+        "labels": {"controller-revision-hash": digest},
+    }
     return {"metadata": meta, "spec": {"nodeName": called}, "status": {"phase": "Running", "conditions": conditions}}
 
 
 def _set(surge: int | str, unavailable: int | str) -> dict[str, Any]:
     rolling = {"maxSurge": surge, "maxUnavailable": unavailable}
-    return {"metadata": {"name": "ds", "uid": "u"}, "spec": {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": rolling}}}
+    return {
+        "metadata": {"name": "ds", "uid": "u"},
+        "spec": {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": rolling}},
+    }
 
 
 @pytest.mark.parametrize(
@@ -82,15 +92,24 @@ def test_node_affinity_and_names() -> None:
     """A pod that names its node belongs on no other; terms are alternatives, an empty one fits nothing."""
 
     def term(**more: Any) -> dict[str, Any]:
-        return {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [more, {}]}}}}
+        return {
+            "affinity": {
+                "nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [more, {}]}}
+            }
+        }
 
     ssd = [{"key": "disk", "operator": "In", "values": ["ssd"]}]
     assert should_run({"nodeName": "n2"}, _node([])) == (False, False)
     assert should_run({"nodeName": "n1"}, _node([])) == (True, True)
     assert should_run(term(matchExpressions=ssd), _node([], disk="ssd")) == (True, True)
     assert should_run(term(matchExpressions=ssd), _node([], disk="hdd")) == (False, False)
-    assert should_run(term(matchFields=[{"key": "metadata.name", "operator": "In", "values": ["n1"]}]), _node([])) == (True, True)
-    assert should_run(term(matchFields=[{"key": "metadata.name", "operator": "NotIn", "values": ["n1"]}]), _node([])) == (False, False)
+    assert should_run(term(matchFields=[{"key": "metadata.name", "operator": "In", "values": ["n1"]}]), _node([])) == (
+        True,
+        True,
+    )
+    assert should_run(
+        term(matchFields=[{"key": "metadata.name", "operator": "NotIn", "values": ["n1"]}]), _node([])
+    ) == (False, False)
 
 
 def test_what_is_of_the_present_template() -> None:
@@ -126,7 +145,10 @@ def test_a_surge_is_bounded_and_the_old_pod_goes_at_last() -> None:
     assert roll(_set(1, 0), pods, "new", 3, 2e9) == ([], [])
     assert roll(_set(2, 0), pods, "new", 3, 2e9) == ([], ["b"])
     pods["a"] = [_pod("a", "old"), _pod("x", "new")]
-    assert (_names(roll(_set(1, 0), pods, "new", 3, 2e9)[0]), roll(_set(1, 0), pods, "new", 3, 2e9)[1]) == (["a"], ["b"])
+    assert (_names(roll(_set(1, 0), pods, "new", 3, 2e9)[0]), roll(_set(1, 0), pods, "new", 3, 2e9)[1]) == (
+        ["a"],
+        ["b"],
+    )
     pods["c"] = [_pod("c", "old", ready=False)]
     assert roll(_set(1, 0), pods, "new", 3, 2e9)[1] == ["c", "b"]
     pods["a"] = [_pod("a", "old"), _pod("y", "old")]  # two of one sort: the node counts as busy
@@ -140,7 +162,14 @@ def test_status() -> None:
     nodes = [("a", True), ("b", True), ("c", True), ("d", False), ("e", False)]
     by_node = {"a": [_pod("a", "new")], "b": [_pod("b", "old", ready=False)], "d": [_pod("d", "new")]}
     assert status_of(owner, nodes, by_node, "new", 2e9, observed=False) == {
-        "desiredNumberScheduled": 3, "currentNumberScheduled": 2, "numberMisscheduled": 1, "numberReady": 1, "updatedNumberScheduled": 1,
-        "numberAvailable": 1, "numberUnavailable": 2, "observedGeneration": 3, "collisionCount": 1,
-    }  # fmt: skip
+        "desiredNumberScheduled": 3,
+        "currentNumberScheduled": 2,
+        "numberMisscheduled": 1,
+        "numberReady": 1,
+        "updatedNumberScheduled": 1,
+        "numberAvailable": 1,
+        "numberUnavailable": 2,
+        "observedGeneration": 3,
+        "collisionCount": 1,
+    }
     assert status_of(owner, nodes, by_node, "new", 2e9, observed=True)["observedGeneration"] == 4

@@ -14,7 +14,12 @@ def _map(called: str, space: str = "default", owner: dict[str, Any] | None = Non
     meta: dict[str, Any] = {"name": called, "namespace": space}
     if owner is not None:
         meta["ownerReferences"] = [
-            {"apiVersion": "v1", "kind": "ConfigMap", "name": owner["metadata"]["name"], "uid": owner["metadata"]["uid"]}
+            {
+                "apiVersion": "v1",
+                "kind": "ConfigMap",
+                "name": owner["metadata"]["name"],
+                "uid": owner["metadata"]["uid"],
+            }
         ]
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": {}}
 
@@ -33,7 +38,9 @@ def test_dependents_go_wait_or_stay_as_asked() -> None:
     for policy in ("Background", "Foreground", "Orphan"):
         _delete(cluster, f"owner-{policy.lower()}", policy)
     cluster.run_for(5.0)
-    left = [key for key in cluster.control.store.table("configmaps") if key.startswith("default/") and "root-ca" not in key]
+    left = [
+        key for key in cluster.control.store.table("configmaps") if key.startswith("default/") and "root-ca" not in key
+    ]
     assert left == ["default/child-orphan"]
     assert "ownerReferences" not in cluster.control.store.table("configmaps")["default/child-orphan"]["metadata"]
     cluster.close()

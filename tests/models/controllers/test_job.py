@@ -34,7 +34,11 @@ def _pod(phase: str, index: int | None = None, code: int = 0, **meta: Any) -> di
     notes = {INDEX: str(index)} if index is not None else {}
     state = {"terminated": {"exitCode": code, "finishedAt": "2024-01-01T00:00:10Z"}}
     body = {"name": "p", "namespace": "default", "uid": "u", "annotations": notes, "finalizers": [FINALIZER], **meta}
-    return {"metadata": body, "spec": {}, "status": {"phase": phase, "containerStatuses": [{"name": "c", "state": state}]}}
+    return {
+        "metadata": body,
+        "spec": {},
+        "status": {"phase": phase, "containerStatuses": [{"name": "c", "state": state}]},
+    }
 
 
 def _job(**spec: Any) -> dict[str, Any]:
@@ -71,7 +75,10 @@ def test_policies() -> None:
     codes = {"operator": "In", "values": [42]}
     job = _job(podFailurePolicy={"rules": [{"action": "FailJob", "onExitCodes": codes}]}, backoffLimit=6)
     found = policy_match(job, _pod("Failed", code=42))
-    assert found == ("FailJob", "Container c for pod default/p failed with exit code 42 matching FailJob rule at index 0")
+    assert found == (
+        "FailJob",
+        "Container c for pod default/p failed with exit code 42 matching FailJob rule at index 0",
+    )
     assert policy_match(job, _pod("Failed", code=1)) is None
     assert verdict(job, [_pod("Failed", code=42)], 1, 0.0) == ("FailureTarget", "PodFailurePolicy", found[1])
     assert verdict(_job(backoffLimit=0), [], 1, 0.0) is not None
@@ -87,7 +94,10 @@ def test_a_deleted_pod_has_failed_unless_only_failed_ones_are_replaced() -> None
 
 
 def _restarted(phase: str, count: int) -> dict[str, Any]:
-    return {"metadata": {"name": "p"}, "status": {"phase": phase, "containerStatuses": [{"name": "c", "restartCount": count}]}}
+    return {
+        "metadata": {"name": "p"},
+        "status": {"phase": phase, "containerStatuses": [{"name": "c", "restartCount": count}]},
+    }
 
 
 def test_restarts_count_under_on_failure() -> None:
@@ -98,7 +108,9 @@ def test_restarts_count_under_on_failure() -> None:
     assert not too_many_restarts(job, [_restarted("Running", 2), _restarted("Failed", 1)])
     assert too_many_restarts(_job(template=template, backoffLimit=0), [_restarted("Running", 1)])
     assert not too_many_restarts(_job(template=template, backoffLimit=0), [_restarted("Running", 0)])
-    assert not too_many_restarts(_job(template={"spec": {"restartPolicy": "Never"}}, backoffLimit=0), [_restarted("Running", 1)])
+    assert not too_many_restarts(
+        _job(template={"spec": {"restartPolicy": "Never"}}, backoffLimit=0), [_restarted("Running", 1)]
+    )
 
 
 def test_the_limit_is_exceeded_by_one_more() -> None:
@@ -111,7 +123,11 @@ def test_the_limit_is_exceeded_by_one_more() -> None:
     assert verdict(_job(), [], 6, 0.0) is None
     late = {**_job(activeDeadlineSeconds=10), "status": {"startTime": "1970-01-01T00:00:00Z"}}
     assert verdict(late, [], 0, 9.0) is None
-    assert verdict(late, [], 0, 10.0) == ("FailureTarget", "DeadlineExceeded", "Job was active longer than specified deadline")
+    assert verdict(late, [], 0, 10.0) == (
+        "FailureTarget",
+        "DeadlineExceeded",
+        "Job was active longer than specified deadline",
+    )
 
 
 def test_when_a_pod_ended() -> None:
@@ -145,8 +161,14 @@ def test_limits_index_by_index() -> None:
     assert list(failed_indexes(_indexed(), [failed(0, 1), failed(1, 0), _pod("Succeeded", 2)])) == [3, 0]
     assert list(failed_indexes(_indexed(), [failed(0, 1, finalizers=[])])) == [3]
     rules = {"rules": [{"action": "FailIndex", "onExitCodes": {"operator": "In", "values": [42]}}]}
-    assert list(failed_indexes(_indexed(podFailurePolicy=rules), [_pod("Failed", 1, code=42), _pod("Failed", 2, code=1)])) == [3, 1]
-    assert (per_index(_indexed()), per_index(_indexed(None)), per_index(_job(backoffLimitPerIndex=1))) == (True, False, False)
+    assert list(
+        failed_indexes(_indexed(podFailurePolicy=rules), [_pod("Failed", 1, code=42), _pod("Failed", 2, code=1)])
+    ) == [3, 1]
+    assert (per_index(_indexed()), per_index(_indexed(None)), per_index(_job(backoffLimitPerIndex=1))) == (
+        True,
+        False,
+        False,
+    )
 
 
 def test_failures_are_inherited() -> None:

@@ -22,12 +22,15 @@ from kchaos.models.controllers.nodelifecycle_decide import (
 from kchaos.models.controllers.tainteviction import stay_s, tolerates
 
 
-def _node(ready: str = "True", beat: str = "2026-01-01T00:00:00Z", taints: tuple[tuple[str, str], ...] = ()) -> dict[str, Any]:
+def _node(
+    ready: str = "True", beat: str = "2026-01-01T00:00:00Z", taints: tuple[tuple[str, str], ...] = ()
+) -> dict[str, Any]:
     conditions = [{"type": "Ready", "status": ready, "lastHeartbeatTime": beat}]
     return {
-        "metadata": {"name": "n", "labels": {}}, "spec": {"taints": [{"key": key, "effect": effect} for key, effect in taints]},
+        "metadata": {"name": "n", "labels": {}},
+        "spec": {"taints": [{"key": key, "effect": effect} for key, effect in taints]},
         "status": {"conditions": conditions},
-    }  # fmt: skip
+    }
 
 
 def _lease(renewed: str) -> dict[str, Any]:
@@ -42,7 +45,9 @@ def test_seen_in_passes() -> None:
     assert same.probe_s == 5.0
     assert observed(same, _node(), _lease("2026-01-01T00:00:11Z"), 15.0).probe_s == 15.0
     assert observed(same, _node(beat="2026-01-01T00:05:00Z"), None, 15.0).probe_s == 15.0
-    assert observed(same, _node(), _lease("2025-12-31T23:59:59Z"), 15.0).probe_s == 5.0  # an older Lease from a stale server
+    assert (
+        observed(same, _node(), _lease("2025-12-31T23:59:59Z"), 15.0).probe_s == 5.0
+    )  # an older Lease from a stale server
 
 
 def test_swaps() -> None:
@@ -61,7 +66,11 @@ def test_taints() -> None:
     """Other taints stay; one that is there is not added again."""
     node = _node(taints=(("mine", "NoExecute"), (UNREACHABLE, "NoSchedule")))
     assert [t["key"] for t in with_taints(node, [UNREACHABLE], "NoSchedule", "now")] == ["mine", UNREACHABLE]
-    assert [t["effect"] for t in with_taints(node, [UNREACHABLE], "NoExecute", "now")] == ["NoExecute", "NoSchedule", "NoExecute"]
+    assert [t["effect"] for t in with_taints(node, [UNREACHABLE], "NoExecute", "now")] == [
+        "NoExecute",
+        "NoSchedule",
+        "NoExecute",
+    ]
     assert [t["key"] for t in without_taints(node, [UNREACHABLE], "NoSchedule")] == ["mine"]
 
 

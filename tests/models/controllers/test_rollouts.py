@@ -23,9 +23,12 @@ def _deployment(replicas: int, surge: Any = 1, unavailable: Any = 0, status: Obj
 def _set(name: str, size: int, up: int | None = None, minute: int = 0, **notes: int) -> Obj:
     keys = {"desired": rolling.DESIRED, "most": rolling.MAX, "revision": rolling.REVISION}
     meta = {
-        "name": name, "uid": name, "creationTimestamp": f"2026-01-01T00:{minute:02}:00Z", "generation": 1,
+        "name": name,
+        "uid": name,
+        "creationTimestamp": f"2026-01-01T00:{minute:02}:00Z",
+        "generation": 1,
         "annotations": {keys[key]: str(value) for key, value in notes.items()},
-    }  # fmt: skip
+    }
     have = size if up is None else up
     status = {"replicas": size, "readyReplicas": have, "availableReplicas": have, "observedGeneration": 1}
     return {"metadata": meta, "spec": {"replicas": size}, "status": status}
@@ -37,7 +40,14 @@ def _sizes(plan: rolling.Plan) -> dict[str, int]:
 
 @pytest.mark.parametrize(
     ("replicas", "surge", "unavailable", "expected"),
-    [(10, "25%", "25%", (3, 2)), (3, 0, 0, (0, 1)), (3, 0, 2, (0, 2)), (3, 2, 0, (2, 0)), (2, 1, 5, (1, 2)), (1, "1%", "1%", (1, 0))],
+    [
+        (10, "25%", "25%", (3, 2)),
+        (3, 0, 0, (0, 1)),
+        (3, 0, 2, (0, 2)),
+        (3, 2, 0, (2, 0)),
+        (2, 1, 5, (1, 2)),
+        (1, "1%", "1%", (1, 0)),
+    ],
 )
 def test_bounds(replicas: int, surge: Any, unavailable: Any, expected: tuple[int, int]) -> None:
     """A surge rounds up, what may be unavailable down; both 0 means one unavailable, and never more than there are."""
@@ -48,7 +58,8 @@ def test_bounds(replicas: int, surge: Any, unavailable: Any, expected: tuple[int
 
 
 @pytest.mark.parametrize(
-    ("new", "old", "surge", "expected"), [(0, 3, 1, 1), (0, 4, 1, 0), (0, 6, 1, 0), (2, 2, 2, 3), (1, 0, 3, 3), (None, 2, 0, 1)]
+    ("new", "old", "surge", "expected"),
+    [(0, 3, 1, 1), (0, 4, 1, 0), (0, 6, 1, 0), (2, 2, 2, 3), (1, 0, 3, 3), (None, 2, 0, 1)],
 )
 def test_size_of_the_new_set(new: int | None, old: int, surge: int, expected: int) -> None:
     """It grows into the room below replicas + maxSurge, to replicas at most, and never shrinks for others that are too many."""
@@ -80,7 +91,9 @@ def test_recreate_takes_all_old_pods() -> None:
 def test_a_change_of_replicas_is_noticed() -> None:
     """By the annotation of any set that has pods."""
     assert rolling.is_scaling_event(_deployment(5), [_set("old", 3, desired=3)])
-    assert not rolling.is_scaling_event(_deployment(3), [_set("old", 3, desired=3), _set("older", 0, desired=7), _set("mine", 1)])
+    assert not rolling.is_scaling_event(
+        _deployment(3), [_set("old", 3, desired=3), _set("older", 0, desired=7), _set("mine", 1)]
+    )
     assert rolling.is_scaling_event(_deployment(3), [_set("old", 1, desired=2)])
 
 
@@ -88,14 +101,21 @@ def test_one_set_is_scaled_as_a_whole() -> None:
     """The only active one; else the new one; else the newest."""
     assert _sizes(rolling.plan_scale(_deployment(5), _set("new", 3), [_set("old", 0)])) == {"new": 5}
     assert _sizes(rolling.plan_scale(_deployment(5), _set("new", 0), [_set("old", 1)])) == {"old": 5}
-    assert _sizes(rolling.plan_scale(_deployment(5), None, [_set("a", 0, minute=1), _set("b", 0, minute=2)])) == {"b": 5}
+    assert _sizes(rolling.plan_scale(_deployment(5), None, [_set("a", 0, minute=1), _set("b", 0, minute=2)])) == {
+        "b": 5
+    }
     assert _sizes(rolling.plan_scale(_deployment(5), _set("new", 0), [_set("old", 0)])) == {"new": 5}
     assert rolling.plan_scale(_deployment(3), _set("new", 3), []) == [] == rolling.plan_scale(_deployment(3), None, [])
 
 
 def test_old_sets_go_when_the_new_one_serves_alone() -> None:
-    assert _sizes(rolling.plan_scale(_deployment(3), _set("new", 3, desired=3), [_set("old", 1), _set("gone", 0)])) == {"old": 0}
-    assert _sizes(rolling.plan_scale(_deployment(3, 3), _set("new", 3, up=2, desired=3), [_set("old", 1, most=6)]))["old"] != 0
+    assert _sizes(rolling.plan_scale(_deployment(3), _set("new", 3, desired=3), [_set("old", 1), _set("gone", 0)])) == {
+        "old": 0
+    }
+    assert (
+        _sizes(rolling.plan_scale(_deployment(3, 3), _set("new", 3, up=2, desired=3), [_set("old", 1, most=6)]))["old"]
+        != 0
+    )
 
 
 def test_several_sets_are_scaled_in_proportion() -> None:
@@ -127,16 +147,30 @@ def test_history_keeps_the_newest_revisions() -> None:
     olds = [_set(f"r{n}", 0, revision=n, minute=9 - n) for n in range(1, 5)]
     names = [rs["metadata"]["name"] for rs in rolling.stale_history(_deployment(3, revisionHistoryLimit=2), olds)]
     assert names == ["r1", "r2"]
-    assert rolling.stale_history(_deployment(3), olds) == [] == rolling.stale_history(_deployment(3, revisionHistoryLimit=4), olds)
+    assert (
+        rolling.stale_history(_deployment(3), olds)
+        == []
+        == rolling.stale_history(_deployment(3, revisionHistoryLimit=4), olds)
+    )
     busy = {**olds[0], "status": {**olds[0]["status"], "replicas": 1}}
-    assert [rs["metadata"]["name"] for rs in rolling.stale_history(_deployment(3, revisionHistoryLimit=2), [busy, *olds[1:]])] == ["r2"]
+    assert [
+        rs["metadata"]["name"]
+        for rs in rolling.stale_history(_deployment(3, revisionHistoryLimit=2), [busy, *olds[1:]])
+    ] == ["r2"]
 
 
 # -- status ------------------------------------------------------------------------------------------------------------
 
 
 def _condition(kind: str, status: str, reason: str, at: str = "2026-01-01T00:00:00Z") -> Obj:
-    return {"type": kind, "status": status, "reason": reason, "message": "", "lastUpdateTime": at, "lastTransitionTime": at}
+    return {
+        "type": kind,
+        "status": status,
+        "reason": reason,
+        "message": "",
+        "lastUpdateTime": at,
+        "lastTransitionTime": at,
+    }
 
 
 def _progress(reason: str = "ReplicaSetUpdated", status: str = "True", at: str = "2026-01-01T00:00:00Z") -> Obj:
@@ -153,7 +187,9 @@ def test_a_condition_keeps_its_times_while_it_says_the_same() -> None:
     assert progress.with_condition([old], same) == [old]
     why = progress.with_condition([old], progress.new_condition("Available", "True", "Other", "", NOW))
     assert (why[0]["lastTransitionTime"], why[0]["lastUpdateTime"]) == (old["lastTransitionTime"], NOW)
-    off = progress.with_condition([old, _condition("Progressing", "True", "x")], progress.new_condition("Available", "False", "x", "", NOW))
+    off = progress.with_condition(
+        [old, _condition("Progressing", "True", "x")], progress.new_condition("Available", "False", "x", "", NOW)
+    )
     assert [one["type"] for one in off] == ["Progressing", "Available"]
     assert off[1]["lastTransitionTime"] == NOW
 
@@ -172,9 +208,14 @@ def test_counts() -> None:
     status = progress.calculate(web, _set("new", 2, up=1), [_set("new", 2, up=1), _set("old", 3, up=2)], NOW)
     counts = {key: value for key, value in status.items() if key != "conditions"}
     assert counts == {
-        "observedGeneration": 2, "replicas": 5, "updatedReplicas": 2, "readyReplicas": 3, "availableReplicas": 3, "unavailableReplicas": 2,
+        "observedGeneration": 2,
+        "replicas": 5,
+        "updatedReplicas": 2,
+        "readyReplicas": 3,
+        "availableReplicas": 3,
+        "unavailableReplicas": 2,
         "collisionCount": 2,
-    }  # fmt: skip
+    }
     assert status["conditions"][0]["reason"] == "MinimumReplicasAvailable"
     less = progress.calculate(web, None, [_set("old", 3, up=2)], NOW)
     assert less["conditions"][0]["reason"] == "MinimumReplicasUnavailable"
@@ -192,12 +233,19 @@ def test_progress_is_what_grows() -> None:
     before = {**_progress(), "replicas": 3, "updatedReplicas": 1, "readyReplicas": 3, "availableReplicas": 3}
     found = _of(_rolled(before, [_set("new", 2), _set("old", 1)]), "Progressing")
     assert found is not None
-    assert (found["reason"], found["lastUpdateTime"], found["lastTransitionTime"]) == ("ReplicaSetUpdated", NOW, "2026-01-01T00:00:00Z")
+    assert (found["reason"], found["lastUpdateTime"], found["lastTransitionTime"]) == (
+        "ReplicaSetUpdated",
+        NOW,
+        "2026-01-01T00:00:00Z",
+    )
     same = _of(_rolled(before, [_set("new", 1), _set("old", 2)], deadline=36000), "Progressing")
     assert same is not None
     assert same["lastUpdateTime"] == "2026-01-01T00:00:00Z"
     again = _of(
-        _rolled({**_progress(status="False", reason="ProgressDeadlineExceeded"), "updatedReplicas": 1}, [_set("new", 2)]), "Progressing"
+        _rolled(
+            {**_progress(status="False", reason="ProgressDeadlineExceeded"), "updatedReplicas": 1}, [_set("new", 2)]
+        ),
+        "Progressing",
     )
     assert again is not None
     assert (again["status"], again["lastTransitionTime"]) == ("True", NOW)
@@ -216,7 +264,13 @@ def test_no_progress_for_too_long_is_told() -> None:
 
 def test_what_is_done_stays_done() -> None:
     """A rollout that is over does not begin anew when pods are lost or added."""
-    before = {**_progress("NewReplicaSetAvailable"), "replicas": 3, "updatedReplicas": 3, "readyReplicas": 2, "availableReplicas": 2}
+    before = {
+        **_progress("NewReplicaSetAvailable"),
+        "replicas": 3,
+        "updatedReplicas": 3,
+        "readyReplicas": 2,
+        "availableReplicas": 2,
+    }
     found = _of(_rolled(before, [_set("new", 3, up=3)]), "Progressing")
     assert found is not None
     assert found["lastUpdateTime"] == "2026-01-01T00:00:00Z"
@@ -224,7 +278,10 @@ def test_what_is_done_stays_done() -> None:
 
 def test_a_sets_failure_is_the_deployments() -> None:
     bad = _set("new", 1)
-    bad["status"]["conditions"] = [_condition("Other", "True", "x"), _condition("ReplicaFailure", "True", "FailedCreate")]
+    bad["status"]["conditions"] = [
+        _condition("Other", "True", "x"),
+        _condition("ReplicaFailure", "True", "FailedCreate"),
+    ]
     found = _of(_rolled(_progress(), [bad]), "ReplicaFailure")
     assert found is not None
     assert found["reason"] == "FailedCreate"

@@ -14,13 +14,27 @@ Obj = dict[str, Any]
 
 def _set(replicas: int = 3, policy: str = "OrderedReady", status: Obj | None = None, **spec: Any) -> Obj:
     meta = {"name": "db", "namespace": "shop", "uid": "u", "generation": 4}
-    return {"metadata": meta, "spec": {"replicas": replicas, "podManagementPolicy": policy, **spec}, "status": status or {}}
+    return {
+        "metadata": meta,
+        "spec": {"replicas": replicas, "podManagementPolicy": policy, **spec},
+        "status": status or {},
+    }
 
 
 def _pod(
-    ordinal: int, phase: str = "Running", ready: bool = True, revision: str = "r1", going: bool = False, since: str = "2026-01-01T00:00:00Z"
+    ordinal: int,
+    phase: str = "Running",
+    ready: bool = True,
+    revision: str = "r1",
+    going: bool = False,
+    since: str = "2026-01-01T00:00:00Z",
 ) -> Obj:
-    meta: Obj = {"name": f"db-{ordinal}", "namespace": "shop", "uid": f"p{ordinal}", "labels": {"controller-revision-hash": revision}}
+    meta: Obj = {
+        "name": f"db-{ordinal}",
+        "namespace": "shop",
+        "uid": f"p{ordinal}",
+        "labels": {"controller-revision-hash": revision},
+    }
     if going:
         meta["deletionTimestamp"] = since
     conditions = [{"type": "Ready", "status": str(ready and phase == "Running"), "lastTransitionTime": since}]
@@ -41,7 +55,8 @@ def _does(owner: Obj, *pods: Obj, update: str = "r1", wall_s: float = 2e9) -> li
 
 
 @pytest.mark.parametrize(
-    ("name", "expected"), [("db-0", 0), ("db-12", 12), ("db-", -1), ("other-1", -1), ("db-x", -1), ("db", -1), ("db-1-2", -1)]
+    ("name", "expected"),
+    [("db-0", 0), ("db-12", 12), ("db-", -1), ("other-1", -1), ("db-x", -1), ("db", -1), ("db-1-2", -1)],
 )
 def test_ordinals_in_names(name: str, expected: int) -> None:
     assert ordinal_of(_set(), {"metadata": {"name": name}}) == expected
@@ -82,7 +97,11 @@ def test_scaling_down_waits() -> None:
 
 def _rolls(*pods: Obj, partition: int = 0, kind: str = "RollingUpdate") -> list[str]:
     strategy = {"type": kind, "rollingUpdate": {"partition": partition}}
-    return [one for one in _does(_set(updateStrategy=strategy, policy="Parallel"), *pods, update="r2") if one.startswith("-")]
+    return [
+        one
+        for one in _does(_set(updateStrategy=strategy, policy="Parallel"), *pods, update="r2")
+        if one.startswith("-")
+    ]
 
 
 def test_an_update_goes_from_the_largest_down() -> None:
@@ -121,12 +140,25 @@ def test_counts() -> None:
     pods = [_pod(0), _pod(1, revision="r2", ready=False), _pod(2, going=True, revision="r2")]
     status = decide(owner, pods, "r1", "r2", 7, 2e9).status
     assert status == {
-        "replicas": 3, "readyReplicas": 2, "availableReplicas": 2, "currentReplicas": 1, "updatedReplicas": 1, "observedGeneration": 4,
-        "currentRevision": "r1", "updateRevision": "r2", "collisionCount": 7, "conditions": [{"type": "Mine"}],
-    }  # fmt: skip
+        "replicas": 3,
+        "readyReplicas": 2,
+        "availableReplicas": 2,
+        "currentReplicas": 1,
+        "updatedReplicas": 1,
+        "observedGeneration": 4,
+        "currentRevision": "r1",
+        "updateRevision": "r2",
+        "collisionCount": 7,
+        "conditions": [{"type": "Mine"}],
+    }
     assert decide(_set(0), [], "r1", "r1", 0, 0.0).status == {
-        "replicas": 0, "availableReplicas": 0, "observedGeneration": 4, "currentRevision": "r1", "updateRevision": "r1", "collisionCount": 0,
-    }  # fmt: skip
+        "replicas": 0,
+        "availableReplicas": 0,
+        "observedGeneration": 4,
+        "currentRevision": "r1",
+        "updateRevision": "r1",
+        "collisionCount": 0,
+    }
 
 
 def test_the_update_becomes_current_when_all_have_it() -> None:

@@ -14,19 +14,26 @@ NOW_S = parse("2026-01-01T01:00:00Z")
 
 
 def _pod(
-    uid: str, node: str = "n1", phase: str = "Running", ready: bool = True, cost: str | None = None, ready_for_s: float = 100.0,
-    restarts: int = 0, age_s: float = 1000.0,
-) -> Obj:  # fmt: skip
+    uid: str,
+    node: str = "n1",
+    phase: str = "Running",
+    ready: bool = True,
+    cost: str | None = None,
+    ready_for_s: float = 100.0,
+    restarts: int = 0,
+    age_s: float = 1000.0,
+) -> Obj:
     notes = {} if cost is None else {"controller.kubernetes.io/pod-deletion-cost": cost}
     since = {"lastTransitionTime": stamp(NOW_S - ready_for_s)} if ready_for_s else {}
     return {
         "metadata": {"name": uid, "uid": uid, "annotations": notes, "creationTimestamp": stamp(NOW_S - age_s)},
         "spec": {"nodeName": node} if node else {},
         "status": {
-            "phase": phase, "conditions": [{"type": "Ready", "status": str(ready), **since}],
+            "phase": phase,
+            "conditions": [{"type": "Ready", "status": str(ready), **since}],
             "containerStatuses": [{"name": "app", "restartCount": restarts}],
         },
-    }  # fmt: skip
+    }
 
 
 def _first(*pods: Obj, related: list[Obj] | None = None) -> str:

@@ -16,7 +16,12 @@ from kchaos.models.topology import spread_over_zones
 
 def _claim(space: str = "default") -> dict[str, Any]:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": space}, "spec": spec}
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "data", "namespace": space},
+        "spec": spec,
+    }
 
 
 def _pod(node: str, called: str = "db") -> dict[str, Any]:
@@ -37,7 +42,9 @@ def _cluster() -> Cluster:
 def _select(cluster: Cluster, node: str) -> None:
     body = {"metadata": {"annotations": {SELECTED_NODE: node}}}
     how = {"patch_type": "merge"}
-    cluster.execute(Request("patch", "persistentvolumeclaims", "default", "data", body=body, options=how, identity=USER))
+    cluster.execute(
+        Request("patch", "persistentvolumeclaims", "default", "data", body=body, options=how, identity=USER)
+    )
 
 
 def _claim_of(cluster: Cluster) -> dict[str, Any]:
@@ -103,7 +110,9 @@ def test_disk_of_a_dead_node_stays_until_its_pod_is_taken_away() -> None:
     assert [one["spec"]["nodeName"] for one in cluster.control.store.table("volumeattachments").values()] == ["node-1"]
     assert get(cluster.control.store.get("pods", "default/other"), "status", "phase") == "Pending"
     taints = {"spec": {"taints": [{"key": OUT_OF_SERVICE, "value": "nodeshutdown", "effect": "NoExecute"}]}}
-    cluster.execute(Request("patch", "nodes", "", "node-1", body=taints, options={"patch_type": "merge"}, identity=USER))
+    cluster.execute(
+        Request("patch", "nodes", "", "node-1", body=taints, options={"patch_type": "merge"}, identity=USER)
+    )
     cluster.run_for(40.0)
     assert [one["spec"]["nodeName"] for one in cluster.control.store.table("volumeattachments").values()] == ["node-2"]
     cluster.close()

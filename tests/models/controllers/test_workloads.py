@@ -39,9 +39,18 @@ def _stateful(policy: str, replicas: int, **spec: Any) -> dict[str, Any]:
 
 
 def _pod(ordinal: int, phase: str = "Running", revision: str = "r1") -> dict[str, Any]:
-    meta = {"name": f"db-{ordinal}", "namespace": "a", "uid": f"p{ordinal}", "labels": {"controller-revision-hash": revision}}
+    meta = {
+        "name": f"db-{ordinal}",
+        "namespace": "a",
+        "uid": f"p{ordinal}",
+        "labels": {"controller-revision-hash": revision},
+    }
     ready = "True" if phase == "Running" else "False"
-    return {"metadata": meta, "spec": {}, "status": {"phase": phase, "conditions": [{"type": "Ready", "status": ready}]}}
+    return {
+        "metadata": meta,
+        "spec": {},
+        "status": {"phase": phase, "conditions": [{"type": "Ready", "status": ready}]},
+    }
 
 
 def _names(actions: list[Any], kind: type) -> list[str]:
@@ -89,7 +98,9 @@ def test_unmanaged() -> None:
     with pytest.raises(ValueError, match=r"jobs\.batch"):
         expected({"spec": {"maxUnavailable": 1}}, [_owned("a", "job")], scale)
     text = unmanaged_text({"spec": {"selector": {"matchLabels": {"app": "p"}}}})
-    assert "&LabelSelector{MatchLabels:map[string]string{app: p,},MatchExpressions:[]LabelSelectorRequirement{},}" in text
+    assert (
+        "&LabelSelector{MatchLabels:map[string]string{app: p,},MatchExpressions:[]LabelSelectorRequirement{},}" in text
+    )
 
 
 def test_aggregated() -> None:
@@ -101,8 +112,14 @@ def test_aggregated() -> None:
         "aggregationRule": {"clusterRoleSelectors": [{"matchLabels": marked}]},
         "rules": [nodes],
     }
-    others = [{"metadata": {"name": n, "labels": marked}, "rules": rules} for n, rules in (("b", [nodes, pods]), ("a", [pods]))]
-    assert aggregated(role, [role, *others, {"metadata": {"name": "c"}, "rules": [{"resources": ["x"]}]}]) == [pods, nodes]
+    others = [
+        {"metadata": {"name": n, "labels": marked}, "rules": rules}
+        for n, rules in (("b", [nodes, pods]), ("a", [pods]))
+    ]
+    assert aggregated(role, [role, *others, {"metadata": {"name": "c"}, "rules": [{"resources": ["x"]}]}]) == [
+        pods,
+        nodes,
+    ]
 
 
 def test_healthy_pods_of_a_budget() -> None:

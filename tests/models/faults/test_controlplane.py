@@ -73,7 +73,11 @@ def test_an_answer_that_is_lost_was_carried_out() -> None:
     """The replicaset-controller hears nothing of some pods that it made, and makes none twice."""
     found = outcome("answer-lost", "replicaset-controller")
     assert found.steps[0]["evidence"]["requests_failed"] > 0
-    new = [e for e in found.run.entries if isinstance(e, Write) and e.resource == "pods" and e.type == "ADDED" and "api-" in e.key]
+    new = [
+        e
+        for e in found.run.entries
+        if isinstance(e, Write) and e.resource == "pods" and e.type == "ADDED" and "api-" in e.key
+    ]
     assert len(new) == 3
 
 
@@ -114,5 +118,11 @@ def test_level_1_leaves_them_out() -> None:
     """They are tried when they are named, by name or by group."""
     kinds = catalog()
     assert "leader-crash" not in choose(None, kinds)
-    assert choose("process", kinds) == ["leader-crash", "leader-loss", "two-leaders", "apiserver-crash", "stale-apiserver"]
+    assert choose("process", kinds) == [
+        "leader-crash",
+        "leader-loss",
+        "two-leaders",
+        "apiserver-crash",
+        "stale-apiserver",
+    ]
     assert set(choose("all", kinds)) == {kind.name for kind in kinds if kind.klass != KLASS}

@@ -71,7 +71,11 @@ def test_a_wrong_address_loses_requests() -> None:
 def test_an_orphan_is_collected_and_replaced() -> None:
     """A reference to an owner that there is not makes a pod garbage."""
     found = corrupted("corrupt-owner", API)
-    pods = [(e.type, e.actor) for e in found.run.entries if isinstance(e, Write) and e.resource == "pods" and e.type != "MODIFIED"]
+    pods = [
+        (e.type, e.actor)
+        for e in found.run.entries
+        if isinstance(e, Write) and e.resource == "pods" and e.type != "MODIFIED"
+    ]
     assert ("ADDED", "replicaset-controller") in pods and ("DELETED", "kubelet") in pods
 
 

@@ -44,7 +44,11 @@ def test_flags(pods: list[dict[str, Any]], flags: tuple[str, ...]) -> None:
 
 def test_a_bare_pod_is_told_with_the_flag() -> None:
     outcome = one(system_of(POD, nodes=1, zones=1), step("drain", "node-1"))
-    commands = [entry.data["command"] for entry in outcome.run.entries if isinstance(entry, Mark) and entry.data.get("state") == "listed"]
+    commands = [
+        entry.data["command"]
+        for entry in outcome.run.entries
+        if isinstance(entry, Mark) and entry.data.get("state") == "listed"
+    ]
     assert commands == ["kubectl drain node-1 --delete-emptydir-data --force"]
     (said,) = (violation.summary for prop, violation in outcome.violations if prop.id == "KC202")
     assert "nothing makes a bare Pod again (kubectl drain takes one only with --force)" in said

@@ -24,7 +24,11 @@ def test_requests_are_lost(fault: str, reason: str) -> None:
     assert outcome.steps[0]["status"] == "bit"
     assert max(_lost(outcome, reason)) > 0
     assert [prop.id for prop, _ in outcome.violations if prop.id in ("KC050", "KC051", "KC052")] == []
-    wrong = {mark.data["node"]: mark.data["wrong"] for mark in outcome.run.entries if isinstance(mark, Mark) and mark.what == "overlay"}
+    wrong = {
+        mark.data["node"]: mark.data["wrong"]
+        for mark in outcome.run.entries
+        if isinstance(mark, Mark) and mark.what == "overlay"
+    }
     assert not any(wrong.values())
 
 
@@ -34,7 +38,9 @@ def test_a_stopped_proxy_without_a_change_is_inert() -> None:
 
 
 def test_a_stopped_proxy_sends_requests_to_pods_that_are_gone() -> None:
-    outcome = one(system_of(WEB, nodes=3, zones=1), step("proxy-stopped", "node-1"), step("rollout", "Deployment/default/api"))
+    outcome = one(
+        system_of(WEB, nodes=3, zones=1), step("proxy-stopped", "node-1"), step("rollout", "Deployment/default/api")
+    )
     assert outcome.steps[0]["status"] == "bit"
     assert _lost(outcome, "refused")
 

@@ -45,7 +45,10 @@ FORCE: tuple[tuple[Step, Callable[[Cluster], Any]], ...] = (
     (step("node-power-loss", "node-1"), lambda cluster: cluster.world.hosts["node-1"].up),
     (step("network-partition", "node-1"), lambda cluster: cluster.world.network.is_cut("node-1", "master-0")),
     (step("stale-apiserver", "master-0"), lambda cluster: cluster.control.apis["master-0"].frozen),
-    (step("two-leaders", "kube-scheduler"), lambda cluster: cluster.world.processes["master-0/kube-scheduler"].owner.paused),
+    (
+        step("two-leaders", "kube-scheduler"),
+        lambda cluster: cluster.world.processes["master-0/kube-scheduler"].owner.paused,
+    ),
     (step("overlay-loss", "node-1"), lambda cluster: "node-1" in cluster.network.drops_overlay),
     (step("stale-fdb", "node-1"), first_entry),
     (step("proxy-stopped", "node-1"), lambda cluster: cluster.proxies["node-1"].stopped),
@@ -56,7 +59,7 @@ FORCE: tuple[tuple[Step, Callable[[Cluster], Any]], ...] = (
     (step("network-delay", "node-1"), lambda cluster: cluster.world.network.link("node-1", "master-0").delay_s > 0),
     (step("drain", "node-1"), cordoned),
     (step("clock-skew", "node-1"), lambda cluster: cluster.world.hosts["node-1"].skew_s > 0),
-)  # fmt: skip
+)
 
 
 @pytest.mark.parametrize("first_ends_first", [True, False], ids=["in order", "last first"])
@@ -99,7 +102,10 @@ def test_a_node_is_back_in_service_when_all_say_so(shop: tuple[System, Boot], or
 def test_a_node_that_is_back_before_it_was_given_up_gets_no_taint(shop: tuple[System, Boot]) -> None:
     session = Session(*shop, Scenario())
     early = session.inject(step("out-of-service", "node-1"))
-    while all(c["status"] != "Unknown" for c in (session.cluster.control.store.get("nodes", "node-1") or {})["status"]["conditions"]):
+    while all(
+        c["status"] != "Unknown"
+        for c in (session.cluster.control.store.get("nodes", "node-1") or {})["status"]["conditions"]
+    ):
         session.advance(session.t + 1.0)
     session.advance(session.t + 8.0)  # the operator is about to set it
     session.undo(early)
@@ -134,8 +140,15 @@ def test_a_pause_outlasts_a_power_loss(shop: tuple[System, Boot]) -> None:
 
 
 def test_a_member_that_is_cut_off_and_stale_follows_when_both_are_over(shop: tuple[System, Boot]) -> None:
-    session = Session(shop[0]._replace(topology=shop[0].topology.__class__(nodes=shop[0].topology.nodes, masters=3)), shop[1], Scenario())
-    stale, apart = session.inject(step("stale-apiserver", "master-2")), session.inject(step("masters-apart", "master-2"))
+    session = Session(
+        shop[0]._replace(topology=shop[0].topology.__class__(nodes=shop[0].topology.nodes, masters=3)),
+        shop[1],
+        Scenario(),
+    )
+    stale, apart = (
+        session.inject(step("stale-apiserver", "master-2")),
+        session.inject(step("masters-apart", "master-2")),
+    )
     session.undo(apart)
     assert session.cluster.control.apis["master-2"].frozen
     session.undo(stale)
@@ -161,7 +174,10 @@ def test_a_field_that_is_wrong_is_not_made_right_by_a_second_corruption(shop: tu
     def replicas() -> int:
         return int(session.cluster.control.store.get("deployments", "default/web")["spec"]["replicas"])
 
-    first, second = session.inject(step("corrupt-replicas", DEPLOYMENT)), session.inject(step("corrupt-replicas", DEPLOYMENT))
+    first, second = (
+        session.inject(step("corrupt-replicas", DEPLOYMENT)),
+        session.inject(step("corrupt-replicas", DEPLOYMENT)),
+    )
     assert replicas() == 2 and session.evidence(second) == {"fields_changed": 0}
     session.undo(first)
     session.undo(second)
@@ -196,7 +212,9 @@ class Scaled:
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (2, 1, 0), (1, 2, 0), (0, 2, 1)])
 @pytest.mark.parametrize("by", [(1, 2, 1), (1, -1, 2), (-1, -1, -1), (-1, 3, -2)])
-def test_scalings_add_up_and_end_at_what_the_user_had(shop: tuple[System, Boot], by: tuple[int, ...], order: tuple[int, ...]) -> None:
+def test_scalings_add_up_and_end_at_what_the_user_had(
+    shop: tuple[System, Boot], by: tuple[int, ...], order: tuple[int, ...]
+) -> None:
     session = Session(*shop, Scenario())
     web = Scaled(session)
     steps = [web.by(count) for count in by]  # at one instant: no answer has come

@@ -40,7 +40,9 @@ def safety(found: Outcome) -> list[str]:
 @pytest.mark.parametrize(("do", "target", "masters"), _cases())
 def test_it_bites_and_heals(do: str, target: str, masters: int) -> None:
     """While a rollout goes on; safety holds throughout."""
-    found = outcome(step(do, target), Step(do="rollout", args={"target": "Deployment/default/api"}, when=At(2.0)), masters=masters)
+    found = outcome(
+        step(do, target), Step(do="rollout", args={"target": "Deployment/default/api"}, when=At(2.0)), masters=masters
+    )
     assert found.steps[0]["status"] == "bit", found.steps[0]
     assert safety(found) == []
 
@@ -48,7 +50,12 @@ def test_it_bites_and_heals(do: str, target: str, masters: int) -> None:
 def test_what_one_api_server_can_not_show_is_left_out() -> None:
     """With one master, who loses an API server loses all of them, which other faults ask."""
     plan = sweep(*booted(1), KINDS)
-    assert {one.do for (one,) in plan.level1[1:]} == {"zone-partition", "partition-halves", "partition-bridge", "partition-ring"}
+    assert {one.do for (one,) in plan.level1[1:]} == {
+        "zone-partition",
+        "partition-halves",
+        "partition-bridge",
+        "partition-ring",
+    }
 
 
 def ready_turns(found: Outcome, node: str) -> list[str]:
@@ -60,10 +67,17 @@ def ready_turns(found: Outcome, node: str) -> list[str]:
     return out
 
 
-@pytest.mark.parametrize(("masters", "args", "lost"), [
-    (3, {"masters": "server-of()"}, False), (3, {"masters": "majority()"}, False), (3, {"masters": "minority()"}, False),
-    (3, {"masters": "server-of()", "way": "to"}, False), (3, {"masters": "server-of()", "way": "from"}, False), (1, {}, True),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("masters", "args", "lost"),
+    [
+        (3, {"masters": "server-of()"}, False),
+        (3, {"masters": "majority()"}, False),
+        (3, {"masters": "minority()"}, False),
+        (3, {"masters": "server-of()", "way": "to"}, False),
+        (3, {"masters": "server-of()", "way": "from"}, False),
+        (1, {}, True),
+    ],
+)
 def test_a_node_goes_to_another_api_server(masters: int, args: dict[str, str], lost: bool) -> None:
     """It renews its Lease there before anybody misses it; only without any other it is taken for dead."""
     found = outcome(Step(do="apiserver-partition", args={"target": "node-2", **args}, for_s=200.0), masters=masters)
@@ -72,9 +86,13 @@ def test_a_node_goes_to_another_api_server(masters: int, args: dict[str, str], l
 
 def test_a_leader_without_quorum_is_followed_by_another() -> None:
     """Its API server answers nothing; it can't renew and steps down."""
-    found = outcome(Step(do="masters-apart", args={"target": "leader(kube-scheduler)"}, for_s=120.0), step("drain", "node-1", 60.0))
+    found = outcome(
+        Step(do="masters-apart", args={"target": "leader(kube-scheduler)"}, for_s=120.0), step("drain", "node-1", 60.0)
+    )
     assert found.steps[0]["targets"] == ["master-0"]
-    drained = [e for e in found.run.entries if isinstance(e, Mark) and e.what == "operation" and e.data["state"] == "done"]
+    drained = [
+        e for e in found.run.entries if isinstance(e, Mark) and e.what == "operation" and e.data["state"] == "done"
+    ]
     assert drained and drained[0].t - next(m.t for m in found.run.marks("phase") if m.data["name"] == "chaos") < 200
 
 

@@ -108,7 +108,11 @@ def test_any_node_counts_on_from_the_first() -> None:
     [
         (None, ("apiserver-crash", "minority()"), "1 master has no minority"),
         ("kube-scheduler", ("apiserver-crash", "leader(kube-scheduler)"), "nobody leads kube-scheduler now"),
-        ("kube-controller-manager", ("apiserver-crash", "server-of(kube-controller-manager)"), "nobody leads kube-controller-manager now"),
+        (
+            "kube-controller-manager",
+            ("apiserver-crash", "server-of(kube-controller-manager)"),
+            "nobody leads kube-controller-manager now",
+        ),
         (None, ("rollout", "owner(Pod/default/gone)"), "Pod/default/gone is gone"),
         (None, ("pod-kill", "pod-of(Pod/default/gone)"), "Pod/default/gone has no pod now"),
     ],
@@ -154,5 +158,10 @@ def test_every_word_fits_a_fault() -> None:
 
 
 def test_controllers_are_found_by_their_kind() -> None:
-    names = {"deployment": "deployment-controller", "daemonset": "daemon-set-controller", "node-controller": "node-controller", "web": ""}
+    names = {
+        "deployment": "deployment-controller",
+        "daemonset": "daemon-set-controller",
+        "node-controller": "node-controller",
+        "web": "",
+    }
     assert {one: actor_of(one) for one in names} == names

@@ -37,13 +37,19 @@ def booted(policy: str, timeout_s: int = 5, kind: str = "Validating") -> tuple[S
 
 def outcome(system: System, image: Boot, do: str, target: str = "default/guard") -> Outcome:
     fault = Step(do=do, args={"target": target}, for_s=60.0)
-    return run(system, image, Scenario(steps=(fault, Step(do="rollout", args={"target": "Deployment/default/api"}, when=At(1.0)))))
+    return run(
+        system,
+        image,
+        Scenario(steps=(fault, Step(do="rollout", args={"target": "Deployment/default/api"}, when=At(1.0)))),
+    )
 
 
 def made_s(found: Outcome) -> list[float]:
     """Return when the rollout's pods are made, in seconds since chaos began."""
     chaos_s = next(m.t for m in found.run.marks("phase") if m.data["name"] == "chaos")
-    return [e.t - chaos_s for e in found.run.entries if isinstance(e, Write) and (e.resource, e.type) == ("pods", "ADDED")]
+    return [
+        e.t - chaos_s for e in found.run.entries if isinstance(e, Write) and (e.resource, e.type) == ("pods", "ADDED")
+    ]
 
 
 @pytest.mark.parametrize("do", ["webhook-timeout", "webhook-refused"])
@@ -60,9 +66,14 @@ def test_fail_refuses_until_it_answers_again(do: str, target: str) -> None:
     assert all(("deadline exceeded" in text) == (do == "webhook-timeout") for text in why)
 
 
-@pytest.mark.parametrize(("do", "kind", "wait_s"), [
-    ("webhook-timeout", "Validating", 5.0), ("webhook-timeout", "Mutating", 5.0), ("webhook-refused", "Validating", 0.0),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("do", "kind", "wait_s"),
+    [
+        ("webhook-timeout", "Validating", 5.0),
+        ("webhook-timeout", "Mutating", 5.0),
+        ("webhook-refused", "Validating", 0.0),
+    ],
+)
 def test_ignore_lets_pass_after_the_wait(do: str, kind: str, wait_s: float) -> None:
     """One that hangs costs timeoutSeconds for each request; one where nothing listens costs nothing."""
     found = outcome(*booted("Ignore", 5, kind), do)

@@ -10,7 +10,12 @@ from kchaos.models.manifests.load import Loaded, Text, load
 
 def read(text: str, name: str = "app.yaml", **others: str) -> Loaded:
     """Read one file, and others beside it."""
-    return load([Text(name, text.encode("utf-8")), *(Text(f"repo/{key}/app.yaml", one.encode("utf-8")) for key, one in others.items())])
+    return load(
+        [
+            Text(name, text.encode("utf-8")),
+            *(Text(f"repo/{key}/app.yaml", one.encode("utf-8")) for key, one in others.items()),
+        ]
+    )
 
 
 def resource(kind: str, spec: str = "{}") -> str:
@@ -22,13 +27,22 @@ def resource(kind: str, spec: str = "{}") -> str:
 @pytest.mark.parametrize(
     "kind",
     [
-        "externaldns.k8s.io/v1alpha1/DNSEndpoint", "app.k8s.io/v1beta1/Application", "kops.k8s.io/v1alpha2/Cluster",
-        "groupsnapshot.storage.k8s.io/v1beta1/VolumeGroupSnapshot", "flowcontrol.apiserver.k8s.io/v1/FlowSchema",
-        "image.toolkit.fluxcd.io/v1beta2/ImageRepository", "argoproj.io/v1alpha1/AppProject", "source.toolkit.fluxcd.io/v1/GitRepository",
-        "keda.sh/v1alpha1/ScaledObject", "autoscaling.k8s.io/v1/VerticalPodAutoscaler", "metallb.io/v1beta1/IPAddressPool",
-        "monitoring.coreos.com/v1alpha1/ScrapeConfig", "k8s.nginx.org/v1/VirtualServer", "example.org/v1/Thing",
+        "externaldns.k8s.io/v1alpha1/DNSEndpoint",
+        "app.k8s.io/v1beta1/Application",
+        "kops.k8s.io/v1alpha2/Cluster",
+        "groupsnapshot.storage.k8s.io/v1beta1/VolumeGroupSnapshot",
+        "flowcontrol.apiserver.k8s.io/v1/FlowSchema",
+        "image.toolkit.fluxcd.io/v1beta2/ImageRepository",
+        "argoproj.io/v1alpha1/AppProject",
+        "source.toolkit.fluxcd.io/v1/GitRepository",
+        "keda.sh/v1alpha1/ScaledObject",
+        "autoscaling.k8s.io/v1/VerticalPodAutoscaler",
+        "metallb.io/v1beta1/IPAddressPool",
+        "monitoring.coreos.com/v1alpha1/ScrapeConfig",
+        "k8s.nginx.org/v1/VirtualServer",
+        "example.org/v1/Thing",
     ],
-)  # fmt: skip
+)
 def test_resources_without_pods(kind: str) -> None:
     """One remark, no more."""
     found = read(resource(kind))
@@ -38,9 +52,15 @@ def test_resources_without_pods(kind: str) -> None:
 
 @pytest.mark.parametrize(
     "kind",
-    ["kafka.strimzi.io/v1beta2/Kafka", "monitoring.coreos.com/v1/Prometheus", "sparkoperator.k8s.io/v1beta2/SparkApplication",
-     "helm.toolkit.fluxcd.io/v2/HelmRelease", "argoproj.io/v1alpha1/Rollout", "kubedb.com/v1/MySQL"],
-)  # fmt: skip
+    [
+        "kafka.strimzi.io/v1beta2/Kafka",
+        "monitoring.coreos.com/v1/Prometheus",
+        "sparkoperator.k8s.io/v1beta2/SparkApplication",
+        "helm.toolkit.fluxcd.io/v2/HelmRelease",
+        "argoproj.io/v1alpha1/Rollout",
+        "kubedb.com/v1/MySQL",
+    ],
+)
 def test_resources_with_pods(kind: str) -> None:
     """They are handed on."""
     found = read(resource(kind))
@@ -61,7 +81,10 @@ def test_built_in_kinds_in_wrong_groups() -> None:
         ("argoproj.io/v1alpha1/Application", "{source: {path: %s}}"),
         ("argoproj.io/v1alpha1/Application", "{sources: [{path: %s/}]}"),
         ("argoproj.io/v1alpha1/ApplicationSet", "{template: {spec: {source: {path: %s}}}}"),
-        ("argoproj.io/v1alpha1/ApplicationSet", "{generators: [{matrix: {generators: [{git: {directories: [{path: '%s/*'}]}}]}}]}"),
+        (
+            "argoproj.io/v1alpha1/ApplicationSet",
+            "{generators: [{matrix: {generators: [{git: {directories: [{path: '%s/*'}]}}]}}]}",
+        ),
         ("fleet.cattle.io/v1alpha1/GitRepo", "{paths: [%s]}"),
     ],
 )
@@ -79,11 +102,17 @@ def test_variables_of_flux() -> None:
     values = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: vars}\ndata: {ZONE: eu, SIZE: '9'}\n"
     text = "apiVersion: v1\nkind: Service\nmetadata:\n  name: a\n  labels:\n    a: ${ZONE}-${SIZE}-${MORE:=x}-${HIDDEN_NAME}-$${ZONE}\n"
     found = read(flux + "---\n" + values, web=text, other=text.replace("name: a", "name: b"))
-    labels = {one.obj["metadata"]["name"]: one.obj["metadata"]["labels"]["a"] for one in found.manifests if one.obj["kind"] == "Service"}
+    labels = {
+        one.obj["metadata"]["name"]: one.obj["metadata"]["labels"]["a"]
+        for one in found.manifests
+        if one.obj["kind"] == "Service"
+    }
     assert labels == {"a": "eu-3-x-hidden-name-$${ZONE}", "b": "${ZONE}-${SIZE}-${MORE:=x}-${HIDDEN_NAME}-$${ZONE}"}
 
 
-@pytest.mark.parametrize("text", ["kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: []\n", '{\n // words\n "a": 1}\n'])
+@pytest.mark.parametrize(
+    "text", ["kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: []\n", '{\n // words\n "a": 1}\n']
+)
 def test_files_of_other_tools(text: str) -> None:
     """They lie in every repository, and are no mistake."""
     found = read(text, "tool.json")
@@ -98,7 +127,9 @@ def test_what_kchaos_wrote() -> None:
 def test_the_users_word_counts() -> None:
     """Whatever the table says."""
     text = resource("example.org/v1/Thing") + "---\n" + resource("kafka.strimzi.io/v1beta2/KafkaConnect")
-    found = load([Text("a", text.encode("utf-8"))], customs={"example.org/Thing": True, "kafka.strimzi.io/KafkaConnect": False})
+    found = load(
+        [Text("a", text.encode("utf-8"))], customs={"example.org/Thing": True, "kafka.strimzi.io/KafkaConnect": False}
+    )
     assert [one.pods for one in found.custom] == [True, False]
 
 
@@ -110,5 +141,9 @@ def test_the_table() -> None:
 
 def test_a_scaled_object_is_simulated() -> None:
     """Nobody is told that it is not."""
-    found = read("apiVersion: keda.sh/v1alpha1\nkind: ScaledObject\nmetadata: {name: queue}\nspec: {scaleTargetRef: {name: web}}\n")
-    assert [note.message for note in found.notes] == ["ScaledObject queue: simulated as the autoscaler that KEDA makes of it"]
+    found = read(
+        "apiVersion: keda.sh/v1alpha1\nkind: ScaledObject\nmetadata: {name: queue}\nspec: {scaleTargetRef: {name: web}}\n"
+    )
+    assert [note.message for note in found.notes] == [
+        "ScaledObject queue: simulated as the autoscaler that KEDA makes of it"
+    ]

@@ -19,7 +19,8 @@ def read(data: str | bytes) -> Loaded:
 def test_secrets_with_readable_names(field: str) -> None:
     """They are there with all their keys; one note tells of all of them."""
     text = "".join(
-        f"---\napiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\n{field}:\n  password: {ENC % 'str'}\n{SOPS}" for name in ("a", "b")
+        f"---\napiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\n{field}:\n  password: {ENC % 'str'}\n{SOPS}"
+        for name in ("a", "b")
     )
     found = read(text)
     assert [(one.id, list(one.obj[field])) for one in found.manifests] == [
@@ -35,7 +36,9 @@ def test_secrets_with_readable_names(field: str) -> None:
 
 def test_numbers_that_nobody_can_read() -> None:
     """They count as left out."""
-    found = read(f"apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: a}}\nspec:\n  replicas: {ENC % 'int'}\n{SOPS}")
+    found = read(
+        f"apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: a}}\nspec:\n  replicas: {ENC % 'int'}\n{SOPS}"
+    )
     assert found.manifests[0].obj["spec"] == {}
     assert [note.level for note in found.notes] == ["info"]
 

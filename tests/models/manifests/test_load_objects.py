@@ -45,21 +45,75 @@ def swapped(old: str, new: str) -> str:
         (swapped("metadata: {name: web}\n", ""), 1, "KC302", "Deployment without metadata", "metadata:"),
         (swapped("{name: web}", "hello"), 3, "KC302", "metadata of a Deployment must be a mapping", "metadata:"),
         (swapped("{name: web}", "{labels: {a: b}}"), 3, "KC302", "Deployment without a name", "metadata.name"),
-        ("apiVersion: example.org/v1\nkind: Thing\nmetadata: [a]\n", 3, "KC302", "metadata of a Thing must be a mapping", "metadata:"),
+        (
+            "apiVersion: example.org/v1\nkind: Thing\nmetadata: [a]\n",
+            3,
+            "KC302",
+            "metadata of a Thing must be a mapping",
+            "metadata:",
+        ),
         ("apiVersion: example.org/v1\nkind: Thing\n", 1, "KC302", "Thing without metadata", "metadata:"),
-        (swapped("kind: Deployment", "kind: Deploymnet"), 2, "KC303", "apps/v1 has no kind Deploymnet", "did you mean Deployment?"),
-        (swapped("kind: Deployment", "kind: DEPLOYMENT"), 2, "KC303", "apps/v1 has no kind DEPLOYMENT", "did you mean Deployment?"),
+        (
+            swapped("kind: Deployment", "kind: Deploymnet"),
+            2,
+            "KC303",
+            "apps/v1 has no kind Deploymnet",
+            "did you mean Deployment?",
+        ),
+        (
+            swapped("kind: Deployment", "kind: DEPLOYMENT"),
+            2,
+            "KC303",
+            "apps/v1 has no kind DEPLOYMENT",
+            "did you mean Deployment?",
+        ),
         (swapped("apps/v1", "v1"), 1, "KC303", "v1 has no kind Deployment", "apiVersion: apps/v1"),
-        (swapped("replicas: 2", 'replicas: "2"'), 5, "KC305", "spec.replicas must be a whole number", "without quotes: 2"),
+        (
+            swapped("replicas: 2", 'replicas: "2"'),
+            5,
+            "KC305",
+            "spec.replicas must be a whole number",
+            "without quotes: 2",
+        ),
         (swapped("replicas: 2", "replicas: yes"), 5, "KC305", "not a boolean", ""),
-        (swapped("{labels: {app: web}}", "{labels: {app: 5}}"), 8, "KC305", "app must be a string", 'put it in quotes: "5"'),
-        (swapped("{labels: {app: web}}", "{labels: {app: on}}"), 8, "KC305", "app must be a string", 'put it in quotes: "true"'),
-        (swapped("      - name: c\n        image: nginx", "        name: c\n        image: nginx"), 10, "KC305", "must be a list", "- "),
+        (
+            swapped("{labels: {app: web}}", "{labels: {app: 5}}"),
+            8,
+            "KC305",
+            "app must be a string",
+            'put it in quotes: "5"',
+        ),
+        (
+            swapped("{labels: {app: web}}", "{labels: {app: on}}"),
+            8,
+            "KC305",
+            "app must be a string",
+            'put it in quotes: "true"',
+        ),
+        (
+            swapped("      - name: c\n        image: nginx", "        name: c\n        image: nginx"),
+            10,
+            "KC305",
+            "must be a list",
+            "- ",
+        ),
         ("apiVersion: v1\nkind: Pod\nmetadata: {name: b}\nspec: 5\n", 4, "KC305", "spec must be a mapping", ""),
         (swapped("{name: web}", "{name: 5}"), 3, "KC305", "metadata.name must be a string", "quotes"),
-        (swapped("replicas: 2", 'replicas: "{{ .Values.n }}"'), 5, "KC305", "spec.replicas", "render the template first"),
+        (
+            swapped("replicas: 2", 'replicas: "{{ .Values.n }}"'),
+            5,
+            "KC305",
+            "spec.replicas",
+            "render the template first",
+        ),
         (swapped("replicas: 2", "replicas: ${N}"), 5, "KC305", "spec.replicas", "render the template first"),
-        (swapped("image: nginx", "image: nginx\n        resources: {limits: {cpu: lots}}"), 13, "KC305", "limits.cpu is 'lots'", "500m"),
+        (
+            swapped("image: nginx", "image: nginx\n        resources: {limits: {cpu: lots}}"),
+            13,
+            "KC305",
+            "limits.cpu is 'lots'",
+            "500m",
+        ),
         (
             swapped("image: nginx", "image: nginx\n        resources: {limits: {cpu: 1 core}}"),
             13,
@@ -67,8 +121,20 @@ def swapped(old: str, new: str) -> str:
             "is '1 core', which is no",
             "128Mi",
         ),
-        ("apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: q}\nspec:\n  hard: {pods: ten}\n", 5, "KC305", "spec.hard.pods", "500m"),
-        ("apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata:\n  a: plain!\n", 5, "KC305", "data.a is not base64", "stringData"),
+        (
+            "apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: q}\nspec:\n  hard: {pods: ten}\n",
+            5,
+            "KC305",
+            "spec.hard.pods",
+            "500m",
+        ),
+        (
+            "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\ndata:\n  a: plain!\n",
+            5,
+            "KC305",
+            "data.a is not base64",
+            "stringData",
+        ),
         ("apiVersion: v1\nkind: List\nitems: 5\n", 3, "KC302", "items of a List must be a list", "- "),
     ],
 )
@@ -110,7 +176,9 @@ def test_removed_apis(version: str, kind: str, since: str, instead: str) -> None
 def test_unknown_fields() -> None:
     """kubectl refuses them; kchaos says so with the line and the nearest name, and goes on without."""
     found = read(
-        swapped("replicas: 2", "replcas: 2").replace("        image: nginx", "        image: nginx\n        prot: 80\n        x: 1")
+        swapped("replicas: 2", "replcas: 2").replace(
+            "        image: nginx", "        image: nginx\n        prot: 80\n        x: 1"
+        )
     )
     assert [(note.rule, note.level, note.line) for note in found.notes] == [("KC304", "error", n) for n in (5, 13, 14)]
     assert "did you mean replicas?" in found.notes[0].hint and "remove it" in found.notes[2].hint
@@ -131,7 +199,13 @@ def test_declared_twice() -> None:
     found = load([Text("a.yaml", DEPLOYMENT.encode("utf-8")), Text("b.yaml", b"# moved\n" + other.encode("utf-8"))])
     assert [(one.file, one.line, one.obj["spec"]["replicas"]) for one in found.manifests] == [("b.yaml", 2, 3)]
     (note,) = found.notes
-    assert (note.rule, note.level, note.file, note.line, note.object) == ("KC306", "warning", "b.yaml", 2, "Deployment/default/web")
+    assert (note.rule, note.level, note.file, note.line, note.object) == (
+        "KC306",
+        "warning",
+        "b.yaml",
+        2,
+        "Deployment/default/web",
+    )
     assert "with different content: this one is used, not a.yaml:1" in note.message
     same = read(DEPLOYMENT + "---\n" + DEPLOYMENT).notes
     assert [(note.rule, note.level) for note in same] == [("KC306", "info")]
@@ -168,7 +242,14 @@ def test_odd_lists() -> None:
 
 @pytest.mark.parametrize(
     ("hook", "kept"),
-    [("pre-install", True), ("post-install,post-upgrade", True), ("crd-install", True), ("", True), ("test", False), ("pre-delete", False)],
+    [
+        ("pre-install", True),
+        ("post-install,post-upgrade", True),
+        ("crd-install", True),
+        ("", True),
+        ("test", False),
+        ("pre-delete", False),
+    ],
 )
 def test_helm_hooks(hook: str, kept: bool) -> None:
     """What `helm install` does not run is left out, and told."""
@@ -188,7 +269,8 @@ def test_hooks_come_in_their_order() -> None:
 
 
 @pytest.mark.parametrize(
-    ("image", "shown"), [('"{{ .Values.image }}"', "{{ .Values.image }}"), ("nginx:${TAG}", "${TAG}"), ("<IMAGE>", "<IMAGE>")]
+    ("image", "shown"),
+    [('"{{ .Values.image }}"', "{{ .Values.image }}"), ("nginx:${TAG}", "${TAG}"), ("<IMAGE>", "<IMAGE>")],
 )
 def test_unrendered_images(image: str, shown: str) -> None:
     """The API server takes them; no node can pull them."""

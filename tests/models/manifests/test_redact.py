@@ -16,16 +16,28 @@ def _pod(*words: str) -> dict[str, Any]:
 @pytest.mark.parametrize(
     "words",
     [
-        ["--password=MARKER"], ["--password", "MARKER"], ["--redis-password=MARKER", "x"], ["DB_PASSWORD=MARKER exec app"], ["--api-key=MARKER"],
-        ["sh", "-c", "curl -H 'Authorization: Bearer MARKER' http://x"], ["postgres://user:MARKER@db/app"],
+        ["--password=MARKER"],
+        ["--password", "MARKER"],
+        ["--redis-password=MARKER", "x"],
+        ["DB_PASSWORD=MARKER exec app"],
+        ["--api-key=MARKER"],
+        ["sh", "-c", "curl -H 'Authorization: Bearer MARKER' http://x"],
+        ["postgres://user:MARKER@db/app"],
     ],
-)  # fmt: skip
+)
 def test_values_of_options(words: list[str]) -> None:
     assert "MARKER" not in str(redact(_pod(*words)))
 
 
 @pytest.mark.parametrize(
-    "words", [["--password=$(PASSWORD)"], ["--port=80", "--verbose"], ["--token", "--verbose"], ["sleep", "5"], ["http://host:80/path"]]
+    "words",
+    [
+        ["--password=$(PASSWORD)"],
+        ["--port=80", "--verbose"],
+        ["--token", "--verbose"],
+        ["sleep", "5"],
+        ["http://host:80/path"],
+    ],
 )
 def test_what_stays(words: list[str]) -> None:
     pod = _pod(*words)
@@ -39,5 +51,7 @@ def test_config_maps() -> None:
 
 def test_hooks() -> None:
     pod = _pod()
-    pod["spec"]["containers"][0]["lifecycle"] = {"preStop": {"exec": {"command": ["curl", "-H", "Authorization: Basic MARKER"]}}}
+    pod["spec"]["containers"][0]["lifecycle"] = {
+        "preStop": {"exec": {"command": ["curl", "-H", "Authorization: Basic MARKER"]}}
+    }
     assert "MARKER" not in str(redact(pod))

@@ -106,11 +106,19 @@ def test_messages_about_mistakes_do_not_repeat_it(text: str, tmp_path: Path, cap
 
 
 @pytest.mark.parametrize(
-    "where", [("spec",), ("template", "spec"), ("spec", "template", "spec"), ("spec", "jobTemplate", "spec", "template", "spec")]
+    "where",
+    [
+        ("spec",),
+        ("template", "spec"),
+        ("spec", "template", "spec"),
+        ("spec", "jobTemplate", "spec", "template", "spec"),
+    ],
 )
 def test_env_is_redacted_wherever_containers_stand(where: tuple[str, ...]) -> None:
     """Pods, PodTemplates, workloads, CronJobs; the rest of the object is the same."""
-    tree: dict[str, object] = {"containers": [{"name": "c", "env": [{"name": "A", "value": MARK}, {"name": "B"}], "args": ["x"]}]}
+    tree: dict[str, object] = {
+        "containers": [{"name": "c", "env": [{"name": "A", "value": MARK}, {"name": "B"}], "args": ["x"]}]
+    }
     for name in reversed(where):
         tree = {name: tree}
     found = redact({"kind": "Any", "metadata": {"name": "a"}, **tree})

@@ -15,7 +15,9 @@ spec:
   - name: c
     image: nginx
 """
-WARNING = "WARNING: Kubernetes configuration file is group-readable. This is insecure. Location: /home/me/.kube/config\n"
+WARNING = (
+    "WARNING: Kubernetes configuration file is group-readable. This is insecure. Location: /home/me/.kube/config\n"
+)
 COALESCE = "coalesce.go:286: warning: cannot overwrite table with non table for app.resources (map[])\n"
 RELEASE = f"""\
 NAME: web
@@ -59,7 +61,13 @@ def read(text: str) -> Loaded:
         (POD + "---\n" + COALESCE + "---\n" + WARNING, "info", 9, "line 9 and 1 more are no YAML", 1),
         ("```yaml\n" + POD + "```\n", "warning", 1, "fence", 2),
         (POD + "```\n", "warning", 8, "fence", 1),
-        ("# Shop\nWrite: this\n```yaml\n" + POD + "```\nThen: run\n```sh\nkubectl apply -f x: y\n```\n", "warning", 3, "fence", 4),
+        (
+            "# Shop\nWrite: this\n```yaml\n" + POD + "```\nThen: run\n```sh\nkubectl apply -f x: y\n```\n",
+            "warning",
+            3,
+            "fence",
+            4,
+        ),
     ],
 )
 def test_what_stands_around_manifests(text: str, level: str, line: int, says: str, begins: int) -> None:
@@ -89,13 +97,43 @@ def test_fences_within_a_value_stay() -> None:
 @pytest.mark.parametrize(
     ("old", "new", "line", "says", "hint"),
     [
-        ("image: nginx", "image:\u00a0nginx\n    tty: true", 7, "a no-break space (U+00A0) after `image:`", "type a plain space"),
-        ("    image: nginx", "  \u00a0 image: nginx", 7, "a no-break space (U+00A0) before `image:`", "type a plain space"),
+        (
+            "image: nginx",
+            "image:\u00a0nginx\n    tty: true",
+            7,
+            "a no-break space (U+00A0) after `image:`",
+            "type a plain space",
+        ),
+        (
+            "    image: nginx",
+            "  \u00a0 image: nginx",
+            7,
+            "a no-break space (U+00A0) before `image:`",
+            "type a plain space",
+        ),
         ("  - name: c", "  \u2013 name: c", 6, "an en dash (U+2013) before `name:`", "type a plain -"),
-        ("image: nginx", "image: \u201cnginx:1: x\u201d", 7, "a left double quotation mark (U+201C) after `image:`", 'type a plain "'),
+        (
+            "image: nginx",
+            "image: \u201cnginx:1: x\u201d",
+            7,
+            "a left double quotation mark (U+201C) after `image:`",
+            'type a plain "',
+        ),
         ("image: nginx", "ima\u200bge: nginx", 7, "a zero width space (U+200B)", "remove it"),
-        ("image: nginx", "image\uff1anginx\n    tty: true", 7, "a fullwidth colon (U+FF1A)", "type a colon and a space"),
-        ("image: nginx", "image: \u201cnginx\u201d", 7, "a left double quotation mark (U+201C) in spec.containers[0].image", 'type a plain "'),
+        (
+            "image: nginx",
+            "image\uff1anginx\n    tty: true",
+            7,
+            "a fullwidth colon (U+FF1A)",
+            "type a colon and a space",
+        ),
+        (
+            "image: nginx",
+            "image: \u201cnginx\u201d",
+            7,
+            "a left double quotation mark (U+201C) in spec.containers[0].image",
+            'type a plain "',
+        ),
         ("image: nginx", "image: nginx\u200b", 7, "no node can pull the image", "remove it"),
         ("kind: Pod", "kind:\u3000Pod", 2, "an ideographic space (U+3000) after `kind:`", "type a plain space"),
     ],

@@ -16,8 +16,12 @@ spec:
   - name: c
     image: nginx
 """
-LAUGHS = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n" + "".join(f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 10)}]\n" for n in range(1, 10))
-MERGES = "a0: &a0 {k: 1}\n" + "".join(f"a{n}: &a{n} {{<<: [{', '.join([f'*a{n - 1}'] * 10)}], k{n}: 1}}\n" for n in range(1, 10))
+LAUGHS = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n" + "".join(
+    f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 10)}]\n" for n in range(1, 10)
+)
+MERGES = "a0: &a0 {k: 1}\n" + "".join(
+    f"a{n}: &a{n} {{<<: [{', '.join([f'*a{n - 1}'] * 10)}], k{n}: 1}}\n" for n in range(1, 10)
+)
 
 
 def read(data: str | bytes, name: str = "app.yaml") -> Loaded:
@@ -44,10 +48,22 @@ def read(data: str | bytes, name: str = "app.yaml") -> Loaded:
         ("? {a: b}\n: 1\n", 1, "KC301", "as a key", "quotes"),
         (POD.replace("{name: web}", "{<<: 3}"), 3, "KC301", "`<<` takes a mapping", "<<: *name"),
         ("a: &a [*a]\n", 1, "KC301", "an alias that contains itself", "write the value out"),
-        ("{{- if .Values.on }}\n" + POD + "{{- end }}\n", 1, "KC308", "an unrendered template: {{- if .Values.on }}", "helm template"),
+        (
+            "{{- if .Values.on }}\n" + POD + "{{- end }}\n",
+            1,
+            "KC308",
+            "an unrendered template: {{- if .Values.on }}",
+            "helm template",
+        ),
         (POD.replace("{name: web}", "\n  name: {{ .Values.name }}"), 4, "KC308", "{{ .Values.name }}", "helm template"),
         (POD.replace("{name: web}", "{name: {{ .x }}}"), 3, "KC308", "{{ .x }}", "helm template"),
-        (POD.replace("spec:", "{{- with .Values.spec }}\nspec:"), 4, "KC308", "{{- with .Values.spec }}", "helm template"),
+        (
+            POD.replace("spec:", "{{- with .Values.spec }}\nspec:"),
+            4,
+            "KC308",
+            "{{- with .Values.spec }}",
+            "helm template",
+        ),
         ("%YAML 3.0\n---\n" + POD, 1, "KC301", "not YAML", "line"),
     ],
 )
@@ -55,7 +71,9 @@ def test_mistakes(text: str, line: int, rule: str, says: str, hint: str) -> None
     """One note: the rule, file, line, words and advice."""
     found = read(text)
     assert found.manifests == ()
-    assert [(note.rule, note.level, note.file, note.line) for note in found.notes] == [(rule, "error", "app.yaml", line)]
+    assert [(note.rule, note.level, note.file, note.line) for note in found.notes] == [
+        (rule, "error", "app.yaml", line)
+    ]
     assert says in found.notes[0].message
     assert hint in found.notes[0].hint
 
@@ -78,7 +96,11 @@ def test_mistakes(text: str, line: int, rule: str, says: str, hint: str) -> None
 def test_a_broken_document_costs_only_itself(broken: str) -> None:
     """What stands before and behind it is read, and all lines are those of the file."""
     found = read(f"{POD}---\n{broken}\n--- # next\n{MAP % 'a'}---\n{broken}\n---\n{MAP % 'b'}")
-    assert sorted(one.id for one in found.manifests) == ["ConfigMap/default/a", "ConfigMap/default/b", "Pod/default/web"]
+    assert sorted(one.id for one in found.manifests) == [
+        "ConfigMap/default/a",
+        "ConfigMap/default/b",
+        "Pod/default/web",
+    ]
     second = 10 + broken.count("\n") + 1
     assert [one.line for one in found.manifests if one.id.endswith("/a")] == [second]
     assert [(note.rule, note.level) for note in found.notes] == [("KC301", "error")] * 2
@@ -86,7 +108,8 @@ def test_a_broken_document_costs_only_itself(broken: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "text", [LAUGHS, MERGES, "[" * 100_000, "{a: " * 3000 + "}" * 3000, "- " * 3000 + "x", "a: " + "[" * 300 + "]" * 300]
+    "text",
+    [LAUGHS, MERGES, "[" * 100_000, "{a: " * 3000 + "}" * 3000, "- " * 3000 + "x", "a: " + "[" * 300 + "]" * 300],
 )
 def test_bombs_are_refused(text: str) -> None:
     """Aliases that multiply, and nesting without end, are refused before memory or the stack run out; another file is still read."""
@@ -178,7 +201,9 @@ def test_forms_of_one_text(data: bytes) -> None:
 @pytest.mark.parametrize("between", ["\n", "\n\n", "", " "])
 def test_json_objects_in_a_row(between: str) -> None:
     """Like `kubectl get -o json` for one object after the other."""
-    text = between.join('{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "' + name + '"}}' for name in "abc")
+    text = between.join(
+        '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "' + name + '"}}' for name in "abc"
+    )
     found = read(text, "all.json")
     assert [one.id for one in found.manifests] == ["ConfigMap/default/a", "ConfigMap/default/b", "ConfigMap/default/c"]
     assert found.notes == ()

@@ -46,37 +46,61 @@ def draw(seed: int) -> Cluster:
     pods: list[Obj] = []
     for i in range(rng.randint(3, 8)):
         home = rng.randrange(len(nodes))
-        pods.append({
-            "metadata": {"name": f"p{i}", "namespace": rng.choice(["shop", "shop", "test"]), "labels": {"app": rng.choice("ab")}},
-            "spec": {"nodeName": nodes[home], "containers": [{"ports": [{"name": "web", "containerPort": 8080}]}]},
-            "status": {"podIP": f"10.244.{home}.{10 + i}"},
-        })  # fmt: skip
+        pods.append(
+            {
+                "metadata": {
+                    "name": f"p{i}",
+                    "namespace": rng.choice(["shop", "shop", "test"]),
+                    "labels": {"app": rng.choice("ab")},
+                },
+                "spec": {"nodeName": nodes[home], "containers": [{"ports": [{"name": "web", "containerPort": 8080}]}]},
+                "status": {"podIP": f"10.244.{home}.{10 + i}"},
+            }
+        )
     services, slices = [], []
     for i in range(rng.randint(1, 3)):
         kind = rng.choice(["ClusterIP", "NodePort", "NodePort"])
         port = {"port": 80, "protocol": "TCP", "targetPort": 8080}
         if kind == "NodePort":
             port["nodePort"] = 30000 + i
-        services.append({
-            "kind": "Service", "metadata": {"name": f"s{i}", "namespace": "shop"},
-            "spec": {
-                "type": kind, "clusterIP": f"10.96.0.{10 + i}", "clusterIPs": [f"10.96.0.{10 + i}"], "ports": [port],
-                "internalTrafficPolicy": rng.choice(["Cluster", "Cluster", "Local"]),
-                "externalTrafficPolicy": rng.choice(["Cluster", "Local"]),
-            },
-        })  # fmt: skip
+        services.append(
+            {
+                "kind": "Service",
+                "metadata": {"name": f"s{i}", "namespace": "shop"},
+                "spec": {
+                    "type": kind,
+                    "clusterIP": f"10.96.0.{10 + i}",
+                    "clusterIPs": [f"10.96.0.{10 + i}"],
+                    "ports": [port],
+                    "internalTrafficPolicy": rng.choice(["Cluster", "Cluster", "Local"]),
+                    "externalTrafficPolicy": rng.choice(["Cluster", "Local"]),
+                },
+            }
+        )
         endpoints = []
         for pod in rng.sample(pods, rng.randint(0, min(4, len(pods)))):
             state = rng.choice(["ready", "ready", "ready", "leaving", "not"])
-            endpoints.append({
-                "addresses": [pod["status"]["podIP"]], "nodeName": pod["spec"]["nodeName"],
-                "conditions": {"ready": state == "ready", "serving": state != "not", "terminating": state == "leaving"},
-                "targetRef": {"kind": "Pod", "name": pod["metadata"]["name"]},
-            })  # fmt: skip
-        slices.append({
-            "kind": "EndpointSlice", "addressType": "IPv4", "endpoints": endpoints, "ports": [{"name": "", "protocol": "TCP", "port": 8080}],
-            "metadata": {"name": f"s{i}-x", "namespace": "shop", "labels": {"kubernetes.io/service-name": f"s{i}"}},
-        })  # fmt: skip
+            endpoints.append(
+                {
+                    "addresses": [pod["status"]["podIP"]],
+                    "nodeName": pod["spec"]["nodeName"],
+                    "conditions": {
+                        "ready": state == "ready",
+                        "serving": state != "not",
+                        "terminating": state == "leaving",
+                    },
+                    "targetRef": {"kind": "Pod", "name": pod["metadata"]["name"]},
+                }
+            )
+        slices.append(
+            {
+                "kind": "EndpointSlice",
+                "addressType": "IPv4",
+                "endpoints": endpoints,
+                "ports": [{"name": "", "protocol": "TCP", "port": 8080}],
+                "metadata": {"name": f"s{i}-x", "namespace": "shop", "labels": {"kubernetes.io/service-name": f"s{i}"}},
+            }
+        )
     return Cluster(nodes, pods, services, slices, [_policy(rng, i) for i in range(rng.choice([0, 0, 1, 2]))], spaces)
 
 
@@ -87,7 +111,13 @@ def _policy(rng: random.Random, index: int) -> Obj:
         {"ipBlock": {"cidr": "10.244.0.0/16", "except": [f"10.244.{rng.randrange(3)}.0/24"]}},
         {"ipBlock": {"cidr": "192.168.0.0/16"}},
     ]
-    ports: list[Obj] = [{"port": 8080}, {"port": "web"}, {"port": 8000, "endPort": 8079}, {"protocol": "UDP", "port": 8080}, {}]
+    ports: list[Obj] = [
+        {"port": 8080},
+        {"port": "web"},
+        {"port": 8000, "endPort": 8079},
+        {"protocol": "UDP", "port": 8080},
+        {},
+    ]
     direction = rng.choice(["Ingress", "Ingress", "Egress"])
     rules = []
     for _ in range(rng.randint(0, 2)):
@@ -95,7 +125,11 @@ def _policy(rng: random.Random, index: int) -> Obj:
         if rng.random() < 0.6:
             rule["ports"] = [rng.choice(ports)]
         rules.append(rule)
-    spec = {"podSelector": rng.choice([{}, {"matchLabels": {"app": "a"}}]), "policyTypes": [direction], direction.lower(): rules}
+    spec = {
+        "podSelector": rng.choice([{}, {"matchLabels": {"app": "a"}}]),
+        "policyTypes": [direction],
+        direction.lower(): rules,
+    }
     return {"metadata": {"name": f"np{index}", "namespace": "shop"}, "spec": spec}
 
 
@@ -104,7 +138,13 @@ def questions(cluster: Cluster, seed: int, count: int) -> list[Ask]:
     out = []
     for _ in range(count):
         kind = rng.choice(["pod", "pod", "node", "outside"])
-        client = rng.choice(cluster.pods)["metadata"]["name"] if kind == "pod" else rng.choice(cluster.nodes) if kind == "node" else "user"
+        client = (
+            rng.choice(cluster.pods)["metadata"]["name"]
+            if kind == "pod"
+            else rng.choice(cluster.nodes)
+            if kind == "node"
+            else "user"
+        )
         service = rng.choice(cluster.services)
         targets = [(rng.choice(cluster.pods)["status"]["podIP"], rng.choice([8080, 8080, 9]))]
         if kind != "outside":
@@ -128,9 +168,15 @@ def fabric_of(cluster: Cluster) -> Fabric:
     nodes = {}
     for lease in leases:
         rules = compile_rules(cluster.services, cluster.slices, Options(lease.node, (lease.public_ip,)))
-        ports = {number(p["status"]["podIP"]): Port(p["metadata"]["name"]) for p in cluster.pods if p["spec"]["nodeName"] == lease.node}
+        ports = {
+            number(p["status"]["podIP"]): Port(p["metadata"]["name"])
+            for p in cluster.pods
+            if p["spec"]["nodeName"] == lease.node
+        }
         node = with_peers(base_tables(lease), peers_of(leases, lease.node))
-        nodes[lease.node] = node._replace(ports=ports, rules=with_masquerade(rules, NETWORK, lease.subnet), policies=policies)
+        nodes[lease.node] = node._replace(
+            ports=ports, rules=with_masquerade(rules, NETWORK, lease.subnet), policies=policies
+        )
     listens = {pod["metadata"]["name"]: frozenset({("tcp", 8080)}) for pod in cluster.pods}
     return Fabric(nodes, {"user": Outside("user", number(USER))}, listens)
 
@@ -177,14 +223,20 @@ def _results(
     cluster: Cluster, ask: Ask, me: Obj | None, at: str, chosen: list[str], endpoints: list[Obj], masked: bool
 ) -> set[tuple[str, str, str]]:
     if not chosen:
-        if me is not None and at != me["spec"]["nodeName"] and not _allowed(cluster, me, "Egress", ask.to, ask.port, me):
+        if (
+            me is not None
+            and at != me["spec"]["nodeName"]
+            and not _allowed(cluster, me, "Egress", ask.to, ask.port, me)
+        ):
             return {("timeout", "", "")}  # its own node lets it ask no other node
         return {("timeout", "", "")} if _usable(endpoints, "") else {("refused", "", "")}
     pods = {pod["status"]["podIP"]: pod for pod in cluster.pods}
     return {_at_pod(cluster, ask, me, at, pods[one], 8080, masked) for one in chosen}
 
 
-def _at_pod(cluster: Cluster, ask: Ask, me: Obj | None, at: str, target: Obj, port: int, masked: bool) -> tuple[str, str, str]:
+def _at_pod(
+    cluster: Cluster, ask: Ask, me: Obj | None, at: str, target: Obj, port: int, masked: bool
+) -> tuple[str, str, str]:
     """One endpoint is asked by way of node ``at``: under which address, and do policies allow it?"""
     index, there = cluster.nodes.index(at), target["spec"]["nodeName"]
     address, mine = target["status"]["podIP"], me["status"]["podIP"] if me else USER
@@ -202,23 +254,28 @@ def _at_pod(cluster: Cluster, ask: Ask, me: Obj | None, at: str, target: Obj, po
     leaves_to = (address, port) if not through else (ask.to, ask.port)
     if me is not None and (me is not target or through) and not _allowed(cluster, me, "Egress", *leaves_to, target):
         return ("timeout", "", "")
-    if source not in (entry, address_of(cluster, there)) and not _allowed(cluster, target, "Ingress", source, port, target):
+    if source not in (entry, address_of(cluster, there)) and not _allowed(
+        cluster, target, "Ingress", source, port, target
+    ):
         return ("timeout", "", "")
     return ("answered", target["metadata"]["name"], source) if port == 8080 else ("refused", "", "")
 
 
 def _allowed(cluster: Cluster, pod: Obj, direction: str, peer: str, port: int, target: Obj) -> bool:
     bound = [
-        one["spec"] for one in cluster.policies
-        if pod["metadata"]["namespace"] == "shop" and one["spec"]["policyTypes"] == [direction]
+        one["spec"]
+        for one in cluster.policies
+        if pod["metadata"]["namespace"] == "shop"
+        and one["spec"]["policyTypes"] == [direction]
         and one["spec"]["podSelector"].get("matchLabels", {}).items() <= pod["metadata"]["labels"].items()
-    ]  # fmt: skip
+    ]
     if not bound:
         return True
     rules = [rule for spec in bound for rule in spec[direction.lower()]]
     side = "from" if direction == "Ingress" else "to"
     return any(
-        any(_is(cluster, one, peer) for one in rule[side]) and _port(rule, port, peer if side == "to" else "", cluster) for rule in rules
+        any(_is(cluster, one, peer) for one in rule[side]) and _port(rule, port, peer if side == "to" else "", cluster)
+        for rule in rules
     )
 
 
@@ -230,7 +287,10 @@ def _is(cluster: Cluster, wanted: Obj, peer: str) -> bool:
         if pod["status"]["podIP"] == peer:
             if "namespaceSelector" in wanted:
                 return pod["metadata"]["namespace"][0] == wanted["namespaceSelector"]["matchLabels"]["team"]
-            return pod["metadata"]["namespace"] == "shop" and pod["metadata"]["labels"] == wanted["podSelector"]["matchLabels"]
+            return (
+                pod["metadata"]["namespace"] == "shop"
+                and pod["metadata"]["labels"] == wanted["podSelector"]["matchLabels"]
+            )
     return False
 
 

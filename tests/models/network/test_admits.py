@@ -31,7 +31,9 @@ def test_policies_add_up_to_a_list_of_peers() -> None:
 
 
 @pytest.mark.parametrize(
-    ("labels", "blocked"), [({"team": "a"}, False), ({"team": "b"}, True), (None, False)], ids=["fits", "does not", "nobody knows"]
+    ("labels", "blocked"),
+    [({"team": "a"}, False), ({"team": "b"}, True), (None, False)],
+    ids=["fits", "does not", "nobody knows"],
 )
 def test_a_namespace_that_nobody_has_seen_may_have_any_labels(labels: dict[str, str] | None, blocked: bool) -> None:
     policy = _policy({"ingress": [{"from": [{"namespaceSelector": {"matchLabels": {"team": "a"}}}]}]})
@@ -42,7 +44,13 @@ def test_a_namespace_that_nobody_has_seen_may_have_any_labels(labels: dict[str, 
 def test_the_same_port_must_be_let_in_and_out() -> None:
     ports = [Port("TCP", 1), Port("TCP", 2)]
     enter = _policy({"podSelector": {"matchLabels": {"app": "db"}}, "ingress": [{"ports": [{"port": 1}]}]})
-    leave = _policy({"podSelector": {"matchLabels": {"app": "web"}}, "policyTypes": ["Egress"], "egress": [{"ports": [{"port": 2}]}]})
+    leave = _policy(
+        {
+            "podSelector": {"matchLabels": {"app": "web"}},
+            "policyTypes": ["Egress"],
+            "egress": [{"ports": [{"port": 2}]}],
+        }
+    )
     assert blocks([enter], WEB, DB, ports, {}) == []
     assert blocks([leave], WEB, DB, ports, {}) == []
     assert blocks([enter, leave], WEB, DB, ports, {}) == [leave]
@@ -67,7 +75,9 @@ def test_a_gate_follows_labels_and_policies() -> None:
     gate = Gate(policies, pods)
     ports = (("tcp", 5433),)
     assert not gate.closed("shop/db-0", ports)
-    policies["shop/p"] = _policy({"podSelector": {"matchLabels": {"app": "db"}}, "ingress": [{"ports": [{"port": 5432}]}]})
+    policies["shop/p"] = _policy(
+        {"podSelector": {"matchLabels": {"app": "db"}}, "ingress": [{"ports": [{"port": 5432}]}]}
+    )
     assert gate.closed("shop/db-0", ports)
     assert not gate.closed("shop/db-0", (("tcp", 5433), ("tcp", 5432))), "another port of the Service is open"
     pods["shop/db-0"] = {"metadata": {"namespace": "shop", "name": "db-0", "labels": {"app": "other"}}, "spec": spec}

@@ -17,7 +17,12 @@ A, B, C = (Backend(f"shop/{name}", f"node-{name}", f"10.244.0.{i}") for i, name 
 
 
 def _entry(*to: Backend, serving: tuple[Backend, ...] = ()) -> Entry:
-    return Entry((), tuple((1 / len(to), backend) for backend in to), "" if to else "no endpoints", tuple(one.address for one in serving))
+    return Entry(
+        (),
+        tuple((1 / len(to), backend) for backend in to),
+        "" if to else "no endpoints",
+        tuple(one.address for one in serving),
+    )
 
 
 def _shares(flows: dict[Backend, Held]) -> dict[str, float]:
@@ -28,7 +33,10 @@ def test_new_flows_go_by_the_rules_and_kept_ones_stay() -> None:
     first = follow({}, _entry(A, B).spread, lambda backend, held: held)
     assert _shares(first) == {"shop/a": 0.5, "shop/b": 0.5}
     assert _shares(follow(first, _entry(C).spread, lambda backend, held: held)) == {"shop/a": 0.5, "shop/b": 0.5}
-    assert _shares(follow(first, _entry(C).spread, lambda backend, held: held if backend is A else None)) == {"shop/a": 0.5, "shop/c": 0.5}
+    assert _shares(follow(first, _entry(C).spread, lambda backend, held: held if backend is A else None)) == {
+        "shop/a": 0.5,
+        "shop/c": 0.5,
+    }
     assert _shares(follow(first, (), lambda backend, held: None)) == {}
 
 
@@ -37,7 +45,9 @@ def test_a_udp_flow_ends_when_its_endpoint_serves_no_more() -> None:
     terminating = udp(first, _entry(B, C, serving=(A, B, C)))
     assert _shares(terminating) == {"shop/a": 0.5, "shop/b": 0.5}, "a terminating endpoint that serves keeps its flows"
     assert _shares(udp(terminating, _entry(B, C, serving=(B, C)))) == {"shop/b": 0.75, "shop/c": 0.25}
-    assert _shares(udp(first, _entry())) == {"shop/a": 0.5, "shop/b": 0.5}, "without any serving endpoint conntrack is left alone"
+    assert _shares(udp(first, _entry())) == {"shop/a": 0.5, "shop/b": 0.5}, (
+        "without any serving endpoint conntrack is left alone"
+    )
 
 
 def test_a_tcp_connection_ends_at_a_refusal_and_hangs_in_silence() -> None:
@@ -46,7 +56,10 @@ def test_a_tcp_connection_ends_at_a_refusal_and_hangs_in_silence() -> None:
     after = tcp(first, _entry(C), lambda backend: why[backend], 10.0)
     assert _shares(after) == {"shop/b": 0.5, "shop/c": 0.5}
     assert next_s(after) == 10.0 + HANG_S
-    assert _shares(tcp(after, _entry(C), lambda backend: why[backend], 10.0 + HANG_S - 1)) == {"shop/b": 0.5, "shop/c": 0.5}
+    assert _shares(tcp(after, _entry(C), lambda backend: why[backend], 10.0 + HANG_S - 1)) == {
+        "shop/b": 0.5,
+        "shop/c": 0.5,
+    }
     assert _shares(tcp(after, _entry(C), lambda backend: why[backend], 10.0 + HANG_S)) == {"shop/c": 1.0}
     back = tcp(after, _entry(C), lambda backend: "", 60.0)
     assert (next_s(back), _shares(back)) == (None, {"shop/b": 0.5, "shop/c": 0.5}), "what was only silent goes on"
@@ -86,7 +99,10 @@ def _lost(text: str, kept: bool, fault: str, target: str) -> dict[str, float]:
 
 
 def test_kept_connections_to_a_lost_node_hang_long_after_it_left_the_endpoints() -> None:
-    fresh, kept = (_lost(WEB.replace("PROTOCOL", "TCP"), kept, "node-power-loss", "node-1").get("timeout", 0.0) for kept in (False, True))
+    fresh, kept = (
+        _lost(WEB.replace("PROTOCOL", "TCP"), kept, "node-power-loss", "node-1").get("timeout", 0.0)
+        for kept in (False, True)
+    )
     assert 5.0 < fresh < 30.0
     assert kept > 4 * fresh
 
@@ -102,7 +118,8 @@ def test_a_clean_end_is_noticed(kept: bool) -> None:
 def test_udp_flows_lose_more_than_new_connections_in_a_rollout() -> None:
     """The process is gone before its endpoint stops to serve: whoever has it in conntrack goes on asking it."""
     tcp_lost, udp_lost = (
-        sum(_lost(WEB.replace("PROTOCOL", one), False, "rollout", "Deployment/default/web").values()) for one in ("TCP", "UDP")
+        sum(_lost(WEB.replace("PROTOCOL", one), False, "rollout", "Deployment/default/web").values())
+        for one in ("TCP", "UDP")
     )
     assert udp_lost > tcp_lost > 0.0
 
@@ -116,9 +133,14 @@ def test_rounding_does_not_stop_time() -> None:
     asked: list[float] = []
     clock, silent = [0.0], [""]
     traffic = Traffic(
-        lambda: clock[0], lambda: {"node-1": {"shop/a": entry}}, lambda backend, node: silent[0], lambda *_: None, lambda *_: None,
-        names, asked.append,
-    )  # fmt: skip
+        lambda: clock[0],
+        lambda: {"node-1": {"shop/a": entry}},
+        lambda backend, node: silent[0],
+        lambda *_: None,
+        lambda *_: None,
+        names,
+        asked.append,
+    )
     traffic.watch("shop/a", kept=True)
     traffic.recompute()
     for moment, why in ((since, "timeout"), (since + HANG_S, "timeout")):

@@ -70,13 +70,19 @@ def test_schedulers(scheduler: str, servers: tuple[Server, ...], counts: dict[in
 
 def test_a_source_stays_with_its_server() -> None:
     servers = (Server("a"), Server("b"), Server("c"))
-    chosen = {client: {choose("sh", servers, Turn(i), client)[0] for i in range(3)} for client in ("10.0.0.1", "10.0.0.2", "10.9.8.7")}
+    chosen = {
+        client: {choose("sh", servers, Turn(i), client)[0] for i in range(3)}
+        for client in ("10.0.0.1", "10.0.0.2", "10.9.8.7")
+    }
     assert all(len(found) == 1 for found in chosen.values())
 
 
 def test_udp_flows_to_endpoints_that_are_gone_are_deleted() -> None:
     port = ServicePort("shop", "dns", "", "udp", "10.96.0.10", 53, node_port=30053)
-    endpoints = (Endpoint("10.244.0.2", 53, "n1", True, True, False), Endpoint("10.244.0.3", 53, "n1", False, True, True))
+    endpoints = (
+        Endpoint("10.244.0.2", 53, "n1", True, True, False),
+        Endpoint("10.244.0.3", 53, "n1", False, True, True),
+    )
     kept = Flow("udp", "10.244.0.9", 1, "10.96.0.10", 53, "10.244.0.2", 53)
     leaving = kept._replace(reply_src="10.244.0.3")
     gone = kept._replace(reply_src="10.244.0.4")

@@ -76,12 +76,18 @@ def _flow_kept(story: Story) -> None:
 @pytest.mark.parametrize(
     ("name", "change", "sort"),
     [
-        ("rules", _endpoint_gone, "rules"), ("conntrack", _flow_kept, "conntrack"), ("scene-hostgw", _other_answer, "verdict"),
-        ("faults", _other_answer, "verdict"), ("distribution", _other_share, "distribution"), ("distribution", _other_share, "affinity"),
-        ("dns-slices", _other_records, "dns"), ("dns-big", _other_records, "dns"), ("overlay", _other_entries, "entries"),
+        ("rules", _endpoint_gone, "rules"),
+        ("conntrack", _flow_kept, "conntrack"),
+        ("scene-hostgw", _other_answer, "verdict"),
+        ("faults", _other_answer, "verdict"),
+        ("distribution", _other_share, "distribution"),
+        ("distribution", _other_share, "affinity"),
+        ("dns-slices", _other_records, "dns"),
+        ("dns-big", _other_records, "dns"),
+        ("overlay", _other_entries, "entries"),
         ("overlay", _other_ping, "ping"),
     ],
-)  # fmt: skip
+)
 def test_a_difference_is_noticed(name: str, change: Callable[[Story], None], sort: str) -> None:
     story = _story(name)
     before = sum(not fact.holds for fact in judge_network(story))
@@ -155,7 +161,8 @@ def test_autopath_answers_the_first_question() -> None:
     search = ("shop.svc.cluster.local.", "svc.cluster.local.", "cluster.local.")
     found = along(ask, search, "db.shop.svc.cluster.local.", "A")
     assert [one.text for one in found.answer] == [
-        "db.shop.svc.cluster.local. 5 CNAME db.svc.cluster.local.", "db.svc.cluster.local. 5 A 10.96.0.7",
-    ]  # fmt: skip
+        "db.shop.svc.cluster.local. 5 CNAME db.svc.cluster.local.",
+        "db.svc.cluster.local. 5 A 10.96.0.7",
+    ]
     assert along(ask, search, "db.svc.cluster.local.", "A").answer[0].type == "A"
     assert along(ask, search, "db.shop.svc.cluster.local.", "SRV").rcode == "NXDOMAIN"

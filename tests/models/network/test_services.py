@@ -20,10 +20,15 @@ def _service(labels: Obj | None = None, **spec: Any) -> Obj:
 @pytest.mark.parametrize(
     "service",
     [
-        _service(type="ExternalName"), _service(clusterIP="None"), _service(clusterIP=""), _service(clusterIP=None),
-        _service(labels={"service.kubernetes.io/service-proxy-name": "other"}), _service(clusterIPs=["fd00::1"]), _service(ports=[]),
+        _service(type="ExternalName"),
+        _service(clusterIP="None"),
+        _service(clusterIP=""),
+        _service(clusterIP=None),
+        _service(labels={"service.kubernetes.io/service-proxy-name": "other"}),
+        _service(clusterIPs=["fd00::1"]),
+        _service(ports=[]),
     ],
-)  # fmt: skip
+)
 def test_services_without_rules(service: Obj) -> None:
     assert service_ports(service) == []
     assert len(service_ports(_service())) == 1
@@ -31,13 +36,20 @@ def test_services_without_rules(service: Obj) -> None:
 
 def test_node_ports_and_balancers_are_those_of_their_types() -> None:
     ports = [{"port": 80, "nodePort": 30080}]
-    assert [one.node_port for kind in ("ClusterIP", "NodePort", "LoadBalancer") for one in service_ports(_service(type=kind, ports=ports))] == [
-        0, 30080, 30080,
-    ]  # fmt: skip
+    assert [
+        one.node_port
+        for kind in ("ClusterIP", "NodePort", "LoadBalancer")
+        for one in service_ports(_service(type=kind, ports=ports))
+    ] == [0, 30080, 30080]
 
 
 def _endpoint(
-    name: str, node: str = "n1", ready: bool = True, going: bool = False, zones: tuple[str, ...] = (), nodes: tuple[str, ...] = ()
+    name: str,
+    node: str = "n1",
+    ready: bool = True,
+    going: bool = False,
+    zones: tuple[str, ...] = (),
+    nodes: tuple[str, ...] = (),
 ) -> Endpoint:
     return Endpoint(f"10.0.0.{name}", 80, node, ready, ready or going, going, name, zones, nodes)
 
@@ -77,9 +89,16 @@ def test_hints_count_if_every_ready_endpoint_has_them() -> None:
 
 
 def _slice(*nodes: str, ready: bool = True) -> Obj:
-    endpoints = [{"addresses": [f"10.0.0.{i}"], "nodeName": node, "conditions": {"ready": ready}} for i, node in enumerate(nodes)]
+    endpoints = [
+        {"addresses": [f"10.0.0.{i}"], "nodeName": node, "conditions": {"ready": ready}} for i, node in enumerate(nodes)
+    ]
     meta = {"name": "web-1", "namespace": "shop", "labels": {"kubernetes.io/service-name": "web"}}
-    return {"metadata": meta, "addressType": "IPv4", "ports": [{"name": "", "port": 8080, "protocol": "TCP"}], "endpoints": endpoints}
+    return {
+        "metadata": meta,
+        "addressType": "IPv4",
+        "ports": [{"name": "", "port": 8080, "protocol": "TCP"}],
+        "endpoints": endpoints,
+    }
 
 
 def test_health_checks_count_the_nodes_own_ready_endpoints() -> None:
@@ -87,5 +106,7 @@ def test_health_checks_count_the_nodes_own_ready_endpoints() -> None:
     found = health_checks(service, [_slice("n1", "n1", "n2")], "n1")
     assert [(one.status, one.endpoints) for one in found] == [(200, 2)]
     assert [(one.status, one.endpoints) for one in health_checks(service, [_slice("n2")], "n1")] == [(503, 0)]
-    assert [(one.status, one.endpoints) for one in health_checks(service, [_slice("n1", ready=False)], "n1")] == [(503, 0)]
+    assert [(one.status, one.endpoints) for one in health_checks(service, [_slice("n1", ready=False)], "n1")] == [
+        (503, 0)
+    ]
     assert len(endpoints_of([_slice("n1", "n2")], "", "tcp")) == 2

@@ -16,7 +16,9 @@ def disagreements(cluster: Cluster, fabric: Fabric, seed: int, count: int) -> li
         found = probe(fabric, client_of(cluster, ask), "tcp", f"{ask.to}:{ask.port}")
         got = {(one.verdict, one.by, one.source) for one in found}
         if got != expected(cluster, ask):
-            out.append(f"{ask}: walk {sorted(got)}, expected {sorted(expected(cluster, ask))}, because {[one.reason for one in found]}")
+            out.append(
+                f"{ask}: walk {sorted(got)}, expected {sorted(expected(cluster, ask))}, because {[one.reason for one in found]}"
+            )
     return out
 
 
@@ -49,7 +51,9 @@ def _found(break_it: str) -> int:
             node = node._replace(rules={**node.rules, "nat": nat._replace(chains=rules)})
         elif break_it == "old rules":
             node = node._replace(
-                rules=fabric_of(cluster._replace(slices=[{**one, "endpoints": []} for one in cluster.slices])).nodes[name].rules
+                rules=fabric_of(cluster._replace(slices=[{**one, "endpoints": []} for one in cluster.slices]))
+                .nodes[name]
+                .rules
             )
         broken = fabric._replace(nodes={**fabric.nodes, name: node})
         noticed += bool(disagreements(cluster, broken, seed, 25))
@@ -70,9 +74,12 @@ def test_the_way_back_counts() -> None:
     for home, there in (("n0", "n1"), ("n1", "n0")):
         source, target = (fabric.nodes[name].subnet.value + 99 for name in (home, there))
         nodes = {
-            name: one._replace(ports={**one.ports, one.subnet.value + 99: _port(name)}, policies={}) for name, one in broken.nodes.items()
+            name: one._replace(ports={**one.ports, one.subnet.value + 99: _port(name)}, policies={})
+            for name, one in broken.nodes.items()
         }
-        found = probe(broken._replace(nodes=nodes), Client("pod", f"x-{home}", home, source), "tcp", f"10.244.{there[1]}.99:80")
+        found = probe(
+            broken._replace(nodes=nodes), Client("pod", f"x-{home}", home, source), "tcp", f"10.244.{there[1]}.99:80"
+        )
         assert target and found[0].verdict == "timeout"
         assert found[0].reason.startswith("the answer:") == (home == "n0")
 

@@ -23,9 +23,12 @@ from tests.support import one, system_of
 LIST: Obj = {"verb": "list", "resource": "pods", "every_s": 2}
 ROLE: Obj = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "r"}}
 BINDING: Obj = {
-    "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "b"},
-    "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "r"}, "subjects": [{"kind": "ServiceAccount", "name": "robot"}],
-}  # fmt: skip
+    "apiVersion": "rbac.authorization.k8s.io/v1",
+    "kind": "RoleBinding",
+    "metadata": {"name": "b"},
+    "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "r"},
+    "subjects": [{"kind": "ServiceAccount", "name": "robot"}],
+}
 
 
 class Node:
@@ -43,15 +46,24 @@ class Node:
             self.create("roles", {**ROLE, "rules": rules})
             self.create("rolebindings", BINDING)
         container = {"name": "c", "image": "app", **({"readinessProbe": probe} if probe else {})}
-        self.create("pods", {
-            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"},
-            "spec": {"nodeName": "node-1", "serviceAccountName": "robot", "containers": [container]},
-        })  # fmt: skip
+        self.create(
+            "pods",
+            {
+                "apiVersion": "v1",
+                "kind": "Pod",
+                "metadata": {"name": "p"},
+                "spec": {"nodeName": "node-1", "serviceAccountName": "robot", "containers": [container]},
+            },
+        )
 
     def _heard(self, entry: Any) -> None:
         if isinstance(entry, Mark) and entry.what == "call":
             self.marks.append(entry)
-        elif isinstance(entry, Mark) and entry.what == "audit" and entry.data["user"] == "system:serviceaccount:default:robot":
+        elif (
+            isinstance(entry, Mark)
+            and entry.what == "audit"
+            and entry.data["user"] == "system:serviceaccount:default:robot"
+        ):
             self.audit.append(entry.data)
 
     def create(self, resource: str, body: Obj) -> None:
@@ -86,7 +98,9 @@ def test_sent_under_the_service_account() -> None:
     """As often as it says, allowed by its role, and told only if refused."""
     node = Node(LIST, rules=[rule("list")])
     assert node.run(21.0) == []
-    assert [(one["verb"], one["resource"], one["stage"], one["code"]) for one in node.audit] == [("list", "pods", "complete", 200)] * 10
+    assert [(one["verb"], one["resource"], one["stage"], one["code"]) for one in node.audit] == [
+        ("list", "pods", "complete", 200)
+    ] * 10
 
 
 @pytest.mark.parametrize(
@@ -99,20 +113,36 @@ def test_sent_under_the_service_account() -> None:
         ({"verb": "watch", "resource": "pods"}, [rule("list")], ["forbidden"]),
         ({"verb": "watch", "resource": "pods"}, [rule("watch")], []),
         ({"verb": "watch", "resource": "pods", "name": "p"}, [{**rule("watch"), "resourceNames": ["p"]}], []),
-        ({"verb": "watch", "resource": "pods", "name": "q"}, [{**rule("watch"), "resourceNames": ["p"]}], ["forbidden"]),
-        ({"verb": "list", "resource": "things", "apiGroup": "x.io"}, [rule("list", resource="things", group="x.io")], []),
+        (
+            {"verb": "watch", "resource": "pods", "name": "q"},
+            [{**rule("watch"), "resourceNames": ["p"]}],
+            ["forbidden"],
+        ),
+        (
+            {"verb": "list", "resource": "things", "apiGroup": "x.io"},
+            [rule("list", resource="things", group="x.io")],
+            [],
+        ),
         ({"verb": "list", "resource": "things", "apiGroup": "x.io"}, [rule("list", resource="things")], ["forbidden"]),
         ({"verb": "get", "resource": "pods", "subresource": "log", "name": "p"}, [rule("get")], ["forbidden"]),
-        ({"verb": "get", "resource": "pods", "subresource": "log", "name": "p"}, [rule("get", resource="pods/log")], []),
+        (
+            {"verb": "get", "resource": "pods", "subresource": "log", "name": "p"},
+            [rule("get", resource="pods/log")],
+            [],
+        ),
         ({"verb": "get", "resource": "configmaps", "name": "x"}, [rule("get", resource="configmaps")], ["missing"]),
         ({"verb": "update", "resource": "configmaps", "name": "x"}, [rule("update", resource="configmaps")], []),
-        ({"verb": "create", "resource": "pods", "subresource": "eviction", "name": "p"}, [rule("create", resource="pods/eviction")], []),
+        (
+            {"verb": "create", "resource": "pods", "subresource": "eviction", "name": "p"},
+            [rule("create", resource="pods/eviction")],
+            [],
+        ),
         ({"verb": "delete", "resource": "pods", "name": "p"}, [rule("delete")], []),
         ({"verb": "deletecollection", "resource": "pods"}, [rule("deletecollection")], []),
         ({"verb": "patch", "resource": "pods", "name": "p"}, [rule("update")], ["forbidden"]),
         ({"verb": "create", "resource": "configmaps"}, [rule("create", resource="configmaps")], []),
     ],
-)  # fmt: skip
+)
 def test_what_roles_allow(call: Obj, rules: list[Obj], state: list[str]) -> None:
     """Verb, group, subresource, name and namespace count; a write changes nothing."""
     node = Node(call, rules=rules)
@@ -176,7 +206,9 @@ def test_calls_end_with_the_containers() -> None:
     node.run(3.0)
     before = len(node.audit)
     assert node.run(20.0) == [] and len(node.audit) == before
-    assert not any(watcher.address == "node-1/pods" for watcher in node.cluster.control.apis["master-0"].cache.watchers())
+    assert not any(
+        watcher.address == "node-1/pods" for watcher in node.cluster.control.apis["master-0"].cache.watchers()
+    )
 
 
 def test_they_cost_nothing_where_there_are_none() -> None:
@@ -198,14 +230,18 @@ def test_running_pods_go_on_asking_in_each_example() -> None:
 @pytest.mark.parametrize(
     ("verb", "error", "state"),
     [
-        ("get", ApiError("NotFound", "x"), "missing"), ("update", ApiError("NotFound", "x"), "answered"),
-        ("create", ApiError("AlreadyExists", "x"), "answered"), ("create", ApiError("Invalid", "x"), "answered"),
+        ("get", ApiError("NotFound", "x"), "missing"),
+        ("update", ApiError("NotFound", "x"), "answered"),
+        ("create", ApiError("AlreadyExists", "x"), "answered"),
+        ("create", ApiError("Invalid", "x"), "answered"),
         ("create", ApiError("Forbidden", "exceeded quota: q"), "refused"),
         ("create", ApiError("Forbidden", 'pods is forbidden: User "u" cannot create resource "pods"'), "forbidden"),
-        ("list", ApiError("TooManyRequests", "x"), "unanswered"), ("list", ApiError("ConnectionRefused", "x", code=0), "unanswered"),
-        ("list", ApiError("InternalError", "x"), "unanswered"), ("list", None, "answered"),
+        ("list", ApiError("TooManyRequests", "x"), "unanswered"),
+        ("list", ApiError("ConnectionRefused", "x", code=0), "unanswered"),
+        ("list", ApiError("InternalError", "x"), "unanswered"),
+        ("list", None, "answered"),
     ],
-)  # fmt: skip
+)
 def test_what_answers_mean(verb: Any, error: ApiError | None, state: str) -> None:
     """A dry run that is refused for what was sent has been answered."""
     assert state_of(ApiCall(verb=verb, resource="pods"), error) == state

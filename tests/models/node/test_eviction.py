@@ -79,10 +79,14 @@ def turned(found: Outcome, kind: str = "DiskPressure") -> list[tuple[str, float]
 def evicted(found: Outcome) -> list[Obj]:
     """Return pods as they were when they became Failed with reason Evicted."""
     return [
-        e.obj for e in found.run.entries
-        if isinstance(e, Write) and e.resource == "pods" and (e.obj.get("status") or {}).get("reason") == "Evicted"
-        and e.prev is not None and (e.prev.get("status") or {}).get("reason") != "Evicted"
-    ]  # fmt: skip
+        e.obj
+        for e in found.run.entries
+        if isinstance(e, Write)
+        and e.resource == "pods"
+        and (e.obj.get("status") or {}).get("reason") == "Evicted"
+        and e.prev is not None
+        and (e.prev.get("status") or {}).get("reason") != "Evicted"
+    ]
 
 
 def test_the_order_of_eviction() -> None:
@@ -90,7 +94,10 @@ def test_the_order_of_eviction() -> None:
 
     def pod(name: str, priority: int = 0, request: str = "") -> Obj:
         resources: Obj = {"resources": {"requests": {"ephemeral-storage": request}}} if request else {}
-        return {"metadata": {"name": name, "uid": name, "namespace": "x"}, "spec": {"priority": priority, "containers": [resources]}}
+        return {
+            "metadata": {"name": name, "uid": name, "namespace": "x"},
+            "spec": {"priority": priority, "containers": [resources]},
+        }
 
     mirror = pod("mirror")
     mirror["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
@@ -118,14 +125,21 @@ def test_what_an_evicted_pod_is_told() -> None:
 def test_pods_go_one_by_one_and_none_comes() -> None:
     """DiskPressure and its taint at once, a pod every ten seconds, and five minutes after there is room again none of it is left."""
     found = outcome()
-    assert turned(found)[1:] == [("True", 0.0), ("False", 400.0)]  # it was last seen full at 100 s, just before its healing
+    assert turned(found)[1:] == [
+        ("True", 0.0),
+        ("False", 400.0),
+    ]  # it was last seen full at 100 s, just before its healing
     gone = [pod for pod in evicted(found) if not pod["status"]["message"].startswith("Pod was rejected")]
     assert {pod["metadata"]["labels"]["app"] for pod in gone} == {"web", "agent"}
     for pod in gone:
         assert pod["status"]["phase"] == "Failed"
         why = condition(pod, "DisruptionTarget")
         assert why is not None and why["reason"] == "TerminationByKubelet"
-    node = next(e.obj for e in reversed(found.run.entries) if isinstance(e, Write) and e.key == "node-1" and e.resource == "nodes")
+    node = next(
+        e.obj
+        for e in reversed(found.run.entries)
+        if isinstance(e, Write) and e.key == "node-1" and e.resource == "nodes"
+    )
     assert not node["spec"].get("taints")
     assert found.steps[0]["evidence"]["pods_evicted"] == len(gone) == 3
     assert not [prop.id for prop, _ in found.violations if not prop.id.startswith("KC2")]
@@ -143,7 +157,9 @@ def test_daemon_pods_are_refused_until_then() -> None:
 def test_what_one_pod_has_written_goes_with_it() -> None:
     """Only that pod is evicted, and the disk has room again."""
     found = outcome(filler="pod")
-    gone = [pod["metadata"]["name"] for pod in evicted(found) if not pod["status"]["message"].startswith("Pod was rejected")]
+    gone = [
+        pod["metadata"]["name"] for pod in evicted(found) if not pod["status"]["message"].startswith("Pod was rejected")
+    ]
     assert len(gone) == 1 and gone[0].startswith("agent-")
     times = turned(found)
     assert times[1][0] == "True" and times[2][0] == "False" and 300.0 <= times[2][1] <= 320.0

@@ -31,9 +31,11 @@ class Node:
         container = {"name": "c", "image": "app"}
         containers = [{**container, **one} for one in spec.pop("containers", [{}])]
         body = {
-            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "namespace": "default"},
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {"name": "p", "namespace": "default"},
             "spec": {"nodeName": "node-1", **spec, "containers": containers},
-        }  # fmt: skip
+        }
         self.cluster.execute(Request("create", "pods", "default", body=body, identity=USER))
 
     def _seen(self, event: Event) -> None:
@@ -78,7 +80,9 @@ def test_a_running_container_is_found_dead_and_restarted_once() -> None:
     assert found["containerStatuses"][0]["restartCount"] == 0
     assert {c["type"]: c["status"] for c in found["conditions"]}["Ready"] == "False"
     now = status["containerStatuses"][0]
-    assert now["restartCount"] == 1 and now["lastState"]["terminated"]["reason"] == "Unknown" and "running" in now["state"]
+    assert (
+        now["restartCount"] == 1 and now["lastState"]["terminated"]["reason"] == "Unknown" and "running" in now["state"]
+    )
     assert status["startTime"] == begun, "a pod starts once"
     assert node.never_went_back()
 
@@ -109,7 +113,10 @@ def test_init_containers_run_again_and_the_phase_stays() -> None:
     node.run(30.0)
     node.reboot()
     status = node.run(5.0)
-    assert "running" in status["initContainerStatuses"][0]["state"] and "terminated" in status["containerStatuses"][0]["state"]
+    assert (
+        "running" in status["initContainerStatuses"][0]["state"]
+        and "terminated" in status["containerStatuses"][0]["state"]
+    )
     status = node.run(30.0)
     assert status["initContainerStatuses"][0]["restartCount"] == status["containerStatuses"][0]["restartCount"] == 1
     assert node.never_went_back()

@@ -62,7 +62,13 @@ def test_it_stays_with_its_node(fault: str) -> None:
 @pytest.mark.parametrize("nodes", [2, 3])
 def test_one_that_is_deleted_is_shown_again(nodes: int) -> None:
     """Its kubelet makes another mirror pod; the containers run on, as nobody asked the node."""
-    system = system_of(VIP.replace("hostNetwork: true", "nodeName: node-2").replace("}", ", annotations: {kubernetes.io/config.source: file}}", 1), nodes=nodes, zones=1)
+    system = system_of(
+        VIP.replace("hostNetwork: true", "nodeName: node-2").replace(
+            "}", ", annotations: {kubernetes.io/config.source: file}}", 1
+        ),
+        nodes=nodes,
+        zones=1,
+    )
     booted = boot(system)
     (before,) = booted.image.store.tables["pods"].values()
     assert before["spec"]["nodeName"] == "node-2" and "Pod/kube-system/kube-vip" in booted.workloads
@@ -79,7 +85,12 @@ def test_it_comes_back_with_its_node() -> None:
     system = system_of(VIP, nodes=2, zones=1)
     booted = boot(system)
     (home,) = booted.placed
-    outcome = one(system, step("node-power-loss", home), Step(do="pod-kill", args={"target": "Pod/kube-system/kube-vip"}, when=At(5.0)), booted=booted)
+    outcome = one(
+        system,
+        step("node-power-loss", home),
+        Step(do="pod-kill", args={"target": "Pod/kube-system/kube-vip"}, when=At(5.0)),
+        booted=booted,
+    )
     last = [entry for entry in outcome.run.entries if getattr(entry, "resource", "") == "pods"][-1]
     assert last.type != "DELETED" and ready(last.obj)
     assert not [violation for _, violation in outcome.violations if violation.severity is Severity.ERROR]

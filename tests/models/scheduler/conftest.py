@@ -53,7 +53,10 @@ class Lab:
     def node(self, called: str, cpu: str = "4", memory: str = "8Gi", pods: str = "110", **extra: Any) -> None:
         tags = {HOST: called, **extra.pop("labels", {})}
         allocatable = {"cpu": cpu, "memory": memory, "pods": pods, **extra.pop("allocatable", {})}
-        obj = self.put("nodes", {"metadata": {"name": called, "labels": tags}, "spec": extra, "status": {"allocatable": allocatable}})
+        obj = self.put(
+            "nodes",
+            {"metadata": {"name": called, "labels": tags}, "spec": extra, "status": {"allocatable": allocatable}},
+        )
         self.engine.changed("nodes", None, obj)
 
     def pod(self, cpu: str = "1", memory: str = "1Gi", labels: dict[str, str] | None = None, **spec: Any) -> Obj:

@@ -9,23 +9,32 @@ SELECTED = "volume.kubernetes.io/selected-node"
 
 
 def _class(lab: Any, called: str, provisioner: str, mode: str = "WaitForFirstConsumer", **more: Any) -> None:
-    lab.put("storageclasses", {"metadata": {"name": called}, "provisioner": provisioner, "volumeBindingMode": mode, **more})
+    lab.put(
+        "storageclasses", {"metadata": {"name": called}, "provisioner": provisioner, "volumeBindingMode": mode, **more}
+    )
 
 
 def _volume(lab: Any, called: str, size: str, node: str, kind: str = "loc", **more: Any) -> None:
     term = {"matchExpressions": [{"key": HOST, "operator": "In", "values": [node]}]}
     spec = {
-        "capacity": {"storage": size}, "accessModes": ["ReadWriteOnce"], "storageClassName": kind,
+        "capacity": {"storage": size},
+        "accessModes": ["ReadWriteOnce"],
+        "storageClassName": kind,
         "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
-    }  # fmt: skip
+    }
     meta = {"name": called, "labels": more.pop("labels", {})}
     lab.put("persistentvolumes", {"metadata": meta, "spec": spec | more, "status": {"phase": "Available"}})
 
 
-def _claim(lab: Any, called: str, kind: str = "loc", size: str = "1Gi", mode: str = "ReadWriteOnce", **more: Any) -> None:
+def _claim(
+    lab: Any, called: str, kind: str = "loc", size: str = "1Gi", mode: str = "ReadWriteOnce", **more: Any
+) -> None:
     spec = {"accessModes": [mode], "storageClassName": kind, "resources": {"requests": {"storage": size}}}
     notes = {"pv.kubernetes.io/bind-completed": "yes"} if "volumeName" in more else {}
-    lab.put("persistentvolumeclaims", {"metadata": {"name": called, "namespace": "d", "annotations": notes}, "spec": spec | more})
+    lab.put(
+        "persistentvolumeclaims",
+        {"metadata": {"name": called, "namespace": "d", "annotations": notes}, "spec": spec | more},
+    )
 
 
 def _pod(lab: Any, claim: str) -> Any:
@@ -36,8 +45,14 @@ def test_missing_and_unbound_immediate_claims(lab: Any) -> None:
     lab.node("n1")
     _class(lab, "imm", "x", "Immediate")
     _claim(lab, "c", "imm")
-    assert lab.decide(_pod(lab, "no")).message == '0/1 nodes are available: persistentvolumeclaim "no" not found. not found'
-    assert lab.decide(_pod(lab, "c")).message == "0/1 nodes are available: pod has unbound immediate PersistentVolumeClaims. not found"
+    assert (
+        lab.decide(_pod(lab, "no")).message
+        == '0/1 nodes are available: persistentvolumeclaim "no" not found. not found'
+    )
+    assert (
+        lab.decide(_pod(lab, "c")).message
+        == "0/1 nodes are available: pod has unbound immediate PersistentVolumeClaims. not found"
+    )
 
 
 def test_smallest_volume_decides_the_node_and_is_not_given_twice(lab: Any) -> None:
@@ -51,13 +66,19 @@ def test_smallest_volume_decides_the_node_and_is_not_given_twice(lab: Any) -> No
         _claim(lab, called)
     first = _pod(lab, "c1")
     decision = lab.decide(first)
-    assert (decision.node, [(one.claim, one.resource) for one in decision.volumes]) == ("n2", [("d/c1", "persistentvolumes")])
+    assert (decision.node, [(one.claim, one.resource) for one in decision.volumes]) == (
+        "n2",
+        [("d/c1", "persistentvolumes")],
+    )
     assert decision.volumes[0].body["metadata"]["name"] == "small"
     lab.engine.assume(first, "n2")
     second = _pod(lab, "c2")
     assert lab.decide(second).volumes[0].body["metadata"]["name"] == "big"
     lab.engine.assume(second, "n2")
-    assert lab.why(_pod(lab, "c3")) == "0/3 nodes are available: 3 node(s) didn't find available persistent volumes to bind."
+    assert (
+        lab.why(_pod(lab, "c3"))
+        == "0/3 nodes are available: 3 node(s) didn't find available persistent volumes to bind."
+    )
     lab.engine.forget(first)
     assert lab.decide(_pod(lab, "c3")).node == "n2"
 
@@ -70,7 +91,11 @@ def test_dynamic_provisioning_follows_allowed_topologies(lab: Any) -> None:
     _claim(lab, "c", "csi")
     decision = lab.decide(_pod(lab, "c"))
     (action,) = decision.volumes
-    assert (decision.node, action.resource, action.body["metadata"]["annotations"][SELECTED]) == ("n2", "persistentvolumeclaims", "n2")
+    assert (decision.node, action.resource, action.body["metadata"]["annotations"][SELECTED]) == (
+        "n2",
+        "persistentvolumeclaims",
+        "n2",
+    )
 
 
 def test_bound_volumes_tie_to_node_and_zone(lab: Any) -> None:

@@ -58,7 +58,12 @@ def test_cached_rows_equal_a_fresh_look(make_lab: Any) -> None:
     for i in range(12):
         lab.node(f"n{i}", labels={ZONE: f"z{i % 3}"}, cpu=str(2 + i % 4))
     constraint = [
-        {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": {"matchLabels": {"app": "a"}}}
+        {
+            "maxSkew": 1,
+            "topologyKey": ZONE,
+            "whenUnsatisfiable": "ScheduleAnyway",
+            "labelSelector": {"matchLabels": {"app": "a"}},
+        }
     ]
     placed = []
     for step in range(40):
@@ -88,7 +93,10 @@ def test_a_story_end_to_end() -> None:
     def entry(called: str, cpu: str, priority: str, place: str | None) -> dict[str, Any]:
         container = {"name": "c", "image": "i", "resources": {"requests": {"cpu": cpu}}}
         spec = {"containers": [container], "priorityClassName": priority, "terminationGracePeriodSeconds": 0}
-        return {"object": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": called}, "spec": spec}, "place": place}
+        return {
+            "object": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": called}, "spec": spec},
+            "place": place,
+        }
 
     classes = [
         {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": n}, "value": v}
@@ -103,10 +111,14 @@ def test_a_story_end_to_end() -> None:
     lines = run_scheduler_story({"objects": classes, "cluster": {"nodes": nodes}, "pods": pods})
     assert lines[1] == {"pod": "b", "node": "n2"}
     assert (lines[2]["nominated"], lines[2]["victims"]) == ("n1", ["a"])
-    assert lines[3]["message"].startswith("0/2 nodes are available: 2 Insufficient cpu. no new claims to deallocate, preemption: ")
+    assert lines[3]["message"].startswith(
+        "0/2 nodes are available: 2 Insufficient cpu. no new claims to deallocate, preemption: "
+    )
 
 
-@pytest.mark.parametrize("story", ["sched-preempt-basic", "sched-spread-policies", "sched-pv-wffc", "sched-random-interpod-02"])
+@pytest.mark.parametrize(
+    "story", ["sched-preempt-basic", "sched-spread-policies", "sched-pv-wffc", "sched-random-interpod-02"]
+)
 def test_recorded_stories(story: str) -> None:
     recorded = json.loads((ROOT / "fixtures" / "recordings" / f"{story}.json").read_text(encoding="utf-8"))
     for line, entry in zip(run_scheduler_story(recorded), recorded["pods"], strict=True):

@@ -38,20 +38,36 @@ UNAFFINE = "node(s) didn't match Pod's node affinity/selector."
             "node(s) were unschedulable.",
         ),
         ({"taints": [TAINT]}, {"tolerations": [{"operator": "Exists"}]}, {}, "node(s) had untolerated taint(s)."),
-        ({"taints": [TAINT]}, {"tolerations": [{"key": "k", "value": "v"}]}, {"tolerations": [{"key": "k", "value": "w"}]},
-         "node(s) had untolerated taint(s)."),
+        (
+            {"taints": [TAINT]},
+            {"tolerations": [{"key": "k", "value": "v"}]},
+            {"tolerations": [{"key": "k", "value": "w"}]},
+            "node(s) had untolerated taint(s).",
+        ),
         ({"labels": {"d": "7"}}, {"nodeSelector": {"d": "7"}}, {"nodeSelector": {"d": "8"}}, UNAFFINE),
-        ({"labels": {"d": "7"}}, {"affinity": _affinity(_expression("d", "Gt", "6"))}, {"affinity": _affinity(_expression("d", "Lt", "7"))},
-         UNAFFINE),
-        ({"labels": {"d": "7"}}, {"affinity": _affinity(_expression("x", "Exists"), _expression("d", "In", "7"))},
-         {"affinity": _affinity(_expression("d", "NotIn", "7"))}, UNAFFINE),
-        ({}, {"affinity": _affinity(_field("n1"))}, {"affinity": _affinity(_field("gone"))},
-         "node(s) didn't satisfy plugin(s) [NodeAffinity]."),
+        (
+            {"labels": {"d": "7"}},
+            {"affinity": _affinity(_expression("d", "Gt", "6"))},
+            {"affinity": _affinity(_expression("d", "Lt", "7"))},
+            UNAFFINE,
+        ),
+        (
+            {"labels": {"d": "7"}},
+            {"affinity": _affinity(_expression("x", "Exists"), _expression("d", "In", "7"))},
+            {"affinity": _affinity(_expression("d", "NotIn", "7"))},
+            UNAFFINE,
+        ),
+        (
+            {},
+            {"affinity": _affinity(_field("n1"))},
+            {"affinity": _affinity(_field("gone"))},
+            "node(s) didn't satisfy plugin(s) [NodeAffinity].",
+        ),
         ({}, {}, {"cpu": "5"}, "Insufficient cpu."),
         ({"allocatable": {"e/x": "2"}}, {}, {"cpu": "5", "memory": "9Gi"}, "Insufficient cpu, 1 Insufficient memory."),
         ({"pods": "0"}, None, {}, "Too many pods."),
     ],
-)  # fmt: skip
+)
 def test_filter(lab: Any, node: dict[str, Any], good: dict[str, Any] | None, bad: dict[str, Any], reason: str) -> None:
     lab.node("n1", **node)
     if good is not None:
@@ -75,7 +91,10 @@ def test_requests_of_init_containers_sidecars_overhead_and_pod_level() -> None:
     def container(cpu: str, **more: str) -> dict[str, Any]:
         return {"resources": {"requests": {"cpu": cpu}}, **more}
 
-    spec: dict[str, Any] = {"containers": [container("1")], "initContainers": [container("2", restartPolicy="Always"), container("3")]}
+    spec: dict[str, Any] = {
+        "containers": [container("1")],
+        "initContainers": [container("2", restartPolicy="Always"), container("3")],
+    }
     assert requests_of(spec, {}) == {"cpu": 5000}, "the plain init container runs beside the sidecar"
     assert requests_of({**spec, "overhead": {"cpu": "1", "memory": "1Ki"}}, {}) == {"cpu": 6000, "memory": 1024}
     assert requests_of({**spec, "resources": {"requests": {"cpu": "7"}}}, {}) == {"cpu": 7000}
@@ -105,7 +124,9 @@ def test_a_node_that_changes_is_looked_at_again(lab: Any) -> None:
     lab.node("n1")
     assert lab.decide(pod).node == "n1"
     old = lab.lists.of("nodes").items["n1"]
-    assert not lab.engine.changed("nodes", old, {**old, "status": {**old["status"], "conditions": []}}), "a heartbeat helps nobody"
+    assert not lab.engine.changed("nodes", old, {**old, "status": {**old["status"], "conditions": []}}), (
+        "a heartbeat helps nobody"
+    )
     lab.engine.changed("nodes", old, None)
     assert lab.decide(pod).message == "no nodes available to schedule pods"
 

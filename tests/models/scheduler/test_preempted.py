@@ -12,7 +12,9 @@ from kchaos.models.scheduler.preemption import Candidate, by_importance, pick, s
 
 def _pod(name: str, priority: int = 0, started: str = "2026-01-01T00:00:00Z", app: str = "web") -> Any:
     pod = {"metadata": {"name": name, "namespace": "shop"}}
-    return SimpleNamespace(name=name, pod=pod, priority=priority, started=started, labels={"app": app}, namespace="shop")
+    return SimpleNamespace(
+        name=name, pod=pod, priority=priority, started=started, labels={"app": app}, namespace="shop"
+    )
 
 
 def _names(pods: list[Any]) -> list[str]:
@@ -21,7 +23,13 @@ def _names(pods: list[Any]) -> list[str]:
 
 def test_the_more_important_come_first() -> None:
     """By priority, then the older; pods that have not started come last, in reverse."""
-    pods = [_pod("low", 1), _pod("young", 5, "2026-01-02T00:00:00Z"), _pod("old", 5), _pod("x", 5, LATE), _pod("y", 5, LATE)]
+    pods = [
+        _pod("low", 1),
+        _pod("young", 5, "2026-01-02T00:00:00Z"),
+        _pod("old", 5),
+        _pod("x", 5, LATE),
+        _pod("y", 5, LATE),
+    ]
     assert _names(by_importance(pods)) == ["old", "young", "y", "x", "low"]
 
 
@@ -56,4 +64,7 @@ def test_the_node_that_loses_least() -> None:
     assert _picked(_candidate("a", _pod("x", 5), _pod("y", 5)), _candidate("b", _pod("x", 5), _pod("y", 1))) == "b"
     assert _picked(_candidate("a", _pod("x", -5), _pod("y", -5)), _candidate("b", _pod("x", -5))) == "b"
     assert _picked(_candidate("a", _pod("x")), _candidate("b", _pod("x", started="2026-01-02T00:00:00Z"))) == "b"
-    assert {pick([_candidate(n, _pod("x")) for n in "ab"], random.Random(seed)).node.name for seed in range(20)} == {"a", "b"}
+    assert {pick([_candidate(n, _pod("x")) for n in "ab"], random.Random(seed)).node.name for seed in range(20)} == {
+        "a",
+        "b",
+    }

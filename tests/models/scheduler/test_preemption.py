@@ -42,7 +42,8 @@ def test_never_equal_and_not_helpful(lab: Any) -> None:
     assert never.message.endswith(tail + "not eligible due to preemptionPolicy=Never.")
     equal = lab.decide(lab.pod("2", priority=1))
     assert equal.message.endswith(
-        tail + "0/2 nodes are available: 1 No preemption victims found for incoming pod, 1 Preemption is not helpful for scheduling."
+        tail
+        + "0/2 nodes are available: 1 No preemption victims found for incoming pod, 1 Preemption is not helpful for scheduling."
     )
     assert (equal.nominated, equal.victims) == (None, ())
     wrong = lab.decide(lab.pod("2", priority=9, nodeSelector={"d": "x"}))
@@ -53,9 +54,14 @@ def test_disruption_budgets_are_spared(lab: Any) -> None:
     for node, app in (("n1", "kept"), ("n2", "free")):
         lab.node(node)
         lab.place(lab.pod("4", called=app, labels={"app": app}, priority=1 if app == "kept" else 2), node)
-    lab.put("poddisruptionbudgets", {
-        "metadata": {"name": "b", "namespace": "d"}, "spec": {"selector": {"matchLabels": {"app": "kept"}}}, "status": {"disruptionsAllowed": 0},
-    })  # fmt: skip
+    lab.put(
+        "poddisruptionbudgets",
+        {
+            "metadata": {"name": "b", "namespace": "d"},
+            "spec": {"selector": {"matchLabels": {"app": "kept"}}},
+            "status": {"disruptionsAllowed": 0},
+        },
+    )
     assert _names(lab.decide(lab.pod("2", priority=9))) == ["free"], "although it is the more important one"
 
 
@@ -79,7 +85,9 @@ def test_a_terminating_victim_is_waited_for(lab: Any) -> None:
     high = lab.pod("3", priority=9)
     lab.decide(high)
     condition = {"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}
-    lab.place({**low, "metadata": {**low["metadata"], "deletionTimestamp": "x"}, "status": {"conditions": [condition]}}, "n1")
+    lab.place(
+        {**low, "metadata": {**low["metadata"], "deletionTimestamp": "x"}, "status": {"conditions": [condition]}}, "n1"
+    )
     decision = lab.decide(high)
     assert decision.message.endswith("preemption: not eligible due to a terminating pod on the nominated node.")
     assert decision.victims == ()

@@ -15,7 +15,15 @@ def _zones(lab: Any, *zones: str, **more: Any) -> None:
 
 
 def _hard(**more: Any) -> list[dict[str, Any]]:
-    return [{"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {"matchLabels": WEB}, **more}]
+    return [
+        {
+            "maxSkew": 1,
+            "topologyKey": ZONE,
+            "whenUnsatisfiable": "DoNotSchedule",
+            "labelSelector": {"matchLabels": WEB},
+            **more,
+        }
+    ]
 
 
 def _anti(topology: str = HOST, side: str = "podAntiAffinity", **more: Any) -> dict[str, Any]:
@@ -31,11 +39,17 @@ def test_hard_spread_over_zones(lab: Any) -> None:
     assert lab.run(pod) == "n3"
     tight = lab.pod(labels=WEB, topologySpreadConstraints=_hard(), nodeSelector={ZONE: "b"})
     assert lab.decide(tight).node == "n3"
-    lab.engine.set_pod({**pod, "metadata": {**pod["metadata"], "deletionTimestamp": "x"}, "spec": {**pod["spec"], "nodeName": "n3"}})
+    lab.engine.set_pod(
+        {**pod, "metadata": {**pod["metadata"], "deletionTimestamp": "x"}, "spec": {**pod["spec"], "nodeName": "n3"}}
+    )
     refused = lab.pod(labels=WEB, topologySpreadConstraints=_hard(), cpu="9")
     assert lab.why(refused).endswith("4 Insufficient cpu."), "only what passes the earlier filters is asked"
-    refused = lab.pod(labels=WEB, topologySpreadConstraints=_hard(nodeAffinityPolicy="Ignore"), nodeSelector={ZONE: "a"})
-    assert lab.why(refused) == f"0/4 nodes are available: 2 node(s) didn't match Pod's node affinity/selector, 2 {SKEWED}."
+    refused = lab.pod(
+        labels=WEB, topologySpreadConstraints=_hard(nodeAffinityPolicy="Ignore"), nodeSelector={ZONE: "a"}
+    )
+    assert (
+        lab.why(refused) == f"0/4 nodes are available: 2 node(s) didn't match Pod's node affinity/selector, 2 {SKEWED}."
+    )
 
 
 def test_node_without_the_label_and_too_few_domains(lab: Any) -> None:
@@ -78,9 +92,15 @@ def test_anti_affinity_of_the_pod_and_of_those_there(lab: Any) -> None:
     assert lab.decide(lab.pod(labels=WEB, affinity=_anti())).node == "n2"
     assert lab.decide(lab.pod(labels={"app": "db"}, cpu="1", nodeSelector={ZONE: "a"})).node == "n1"
     lab.place(lab.pod(labels=WEB), "n2")
-    assert lab.why(lab.pod(labels=WEB, affinity=_anti())) == "0/2 nodes are available: 2 node(s) didn't match pod anti-affinity rules."
+    assert (
+        lab.why(lab.pod(labels=WEB, affinity=_anti()))
+        == "0/2 nodes are available: 2 node(s) didn't match pod anti-affinity rules."
+    )
     lab.place(lab.pod(labels={}, affinity=_anti(ZONE)), "n2")
-    assert lab.why(lab.pod(labels=WEB)) == "0/2 nodes are available: 2 node(s) didn't satisfy existing pods anti-affinity rules."
+    assert (
+        lab.why(lab.pod(labels=WEB))
+        == "0/2 nodes are available: 2 node(s) didn't satisfy existing pods anti-affinity rules."
+    )
 
 
 def test_affinity_first_pod_followers_and_namespaces(lab: Any) -> None:
@@ -103,9 +123,15 @@ def test_preferences_pull_and_push(lab: Any) -> None:
     lab.place(lab.pod(labels=WEB, cpu="2"), "n1")
     term = {"weight": 10, "podAffinityTerm": {"topologyKey": ZONE, "labelSelector": {"matchLabels": WEB}}}
     assert lab.decide(lab.pod()).node == "n2"
-    assert lab.decide(lab.pod(affinity={"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}})).node == "n1"
+    assert (
+        lab.decide(lab.pod(affinity={"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}})).node
+        == "n1"
+    )
     node = {"weight": 10, "preference": {"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["a"]}]}}
-    assert lab.decide(lab.pod(affinity={"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [node]}})).node == "n1"
+    assert (
+        lab.decide(lab.pod(affinity={"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [node]}})).node
+        == "n1"
+    )
 
 
 def test_soft_taints_push(lab: Any) -> None:

@@ -15,9 +15,11 @@ from kchaos.sim.world import World
 
 Obj = dict[str, Any]
 SAFE = {
-    "allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}, "runAsNonRoot": True,
+    "allowPrivilegeEscalation": False,
+    "capabilities": {"drop": ["ALL"]},
+    "runAsNonRoot": True,
     "seccompProfile": {"type": "RuntimeDefault"},
-}  # fmt: skip
+}
 
 
 class Server:
@@ -27,11 +29,24 @@ class Server:
         self.control = ControlPlane(World(0), masters=1, elect=False)
         for name in ("default", "kube-node-lease"):
             self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-        self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "labels": labels or {}}})
+        self.control.create(
+            {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "labels": labels or {}}}
+        )
 
-    def ask(self, verb: str, plural: str, name: str = "", body: Any = None, who: Identity = USER, space: str = "shop", **more: Any) -> Obj:
+    def ask(
+        self,
+        verb: str,
+        plural: str,
+        name: str = "",
+        body: Any = None,
+        who: Identity = USER,
+        space: str = "shop",
+        **more: Any,
+    ) -> Obj:
         """Send a request."""
-        return self.control.apis["master-0"].execute(Request(verb, plural, space, name, body=body, identity=who, **more))
+        return self.control.apis["master-0"].execute(
+            Request(verb, plural, space, name, body=body, identity=who, **more)
+        )
 
     def refused(self, *args: Any, **more: Any) -> str:
         """Return the message of a refusal."""
@@ -40,7 +55,9 @@ class Server:
         return caught.value.message
 
 
-def pod(name: str = "web", context: Obj | None = None, notes: Obj | None = None, resources: Obj | None = None, **spec: Any) -> Obj:
+def pod(
+    name: str = "web", context: Obj | None = None, notes: Obj | None = None, resources: Obj | None = None, **spec: Any
+) -> Obj:
     """Return a pod of one container."""
     container: Obj = {"name": "c", "image": "img"}
     if context is not None:
@@ -73,19 +90,28 @@ def test_restricted_pods() -> None:
 
 def test_baseline_pods() -> None:
     """Host namespaces, paths, capabilities and processes of other kinds are refused, in a version's sense."""
-    server = Server({"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/enforce-version": "v1.24"})
+    server = Server(
+        {"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/enforce-version": "v1.24"}
+    )
     server.ask("create", "pods", body=pod())
     start = 'pods "bad" is forbidden: violates PodSecurity "baseline:v1.24": '
     cases: list[tuple[Obj, str]] = [
         (pod("bad", hostNetwork=True), "host namespaces (hostNetwork=true)"),
         (pod("bad", volumes=[{"name": "v", "hostPath": {"path": "/x"}}]), 'hostPath volumes (volume "v")'),
         (pod("bad", {"privileged": True}), 'privileged (container "c" must not set securityContext.privileged=true)'),
-        (pod("bad", {"capabilities": {"add": ["NET_ADMIN", "CHOWN"]}}),
-         'non-default capabilities (container "c" must not include "NET_ADMIN" in securityContext.capabilities.add)'),
-        (pod("bad", securityContext={"sysctls": [{"name": "kernel.msgmax", "value": "1"}]}), "forbidden sysctls (kernel.msgmax)"),
-        (pod("bad", securityContext={"seLinuxOptions": {"type": "bad_t", "user": "u"}}),
-         'seLinuxOptions (pod set forbidden securityContext.seLinuxOptions: type "bad_t"; user may not be set)'),
-    ]  # fmt: skip
+        (
+            pod("bad", {"capabilities": {"add": ["NET_ADMIN", "CHOWN"]}}),
+            'non-default capabilities (container "c" must not include "NET_ADMIN" in securityContext.capabilities.add)',
+        ),
+        (
+            pod("bad", securityContext={"sysctls": [{"name": "kernel.msgmax", "value": "1"}]}),
+            "forbidden sysctls (kernel.msgmax)",
+        ),
+        (
+            pod("bad", securityContext={"seLinuxOptions": {"type": "bad_t", "user": "u"}}),
+            'seLinuxOptions (pod set forbidden securityContext.seLinuxOptions: type "bad_t"; user may not be set)',
+        ),
+    ]
     for body, why in cases:
         assert server.refused("create", "pods", body=body) == start + why
 
@@ -110,19 +136,29 @@ def test_limit_ranges() -> None:
     """Defaults are filled in and noted; minimum, maximum and ratio hold for containers and claims."""
     server = Server()
     limits = [
-        {"type": "Container", "default": {"cpu": "500m"}, "defaultRequest": {"cpu": "100m"}, "max": {"cpu": "2"}, "min": {"cpu": "50m"},
-         "maxLimitRequestRatio": {"cpu": "8"}},
+        {
+            "type": "Container",
+            "default": {"cpu": "500m"},
+            "defaultRequest": {"cpu": "100m"},
+            "max": {"cpu": "2"},
+            "min": {"cpu": "50m"},
+            "maxLimitRequestRatio": {"cpu": "8"},
+        },
         {"type": "PersistentVolumeClaim", "max": {"storage": "2Gi"}},
-    ]  # fmt: skip
+    ]
     server.ask(
-        "create", "limitranges", body={"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "l"}, "spec": {"limits": limits}}
+        "create",
+        "limitranges",
+        body={"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "l"}, "spec": {"limits": limits}},
     )
     made = server.ask("create", "pods", body=pod())
     assert made["spec"]["containers"][0]["resources"] == {"requests": {"cpu": "100m"}, "limits": {"cpu": "500m"}}
     assert made["metadata"]["annotations"]["kubernetes.io/limit-ranger"] == (
         "LimitRanger plugin set: cpu request for container c; cpu limit for container c"
     )
-    over = server.refused("create", "pods", body=pod("p3", resources={"requests": {"cpu": "1"}, "limits": {"cpu": "3"}}))
+    over = server.refused(
+        "create", "pods", body=pod("p3", resources={"requests": {"cpu": "1"}, "limits": {"cpu": "3"}})
+    )
     assert over == 'pods "p3" is forbidden: maximum cpu usage per Container is 2, but limit is 3'
     under = server.refused("create", "pods", body=pod("p4", resources={"requests": {"cpu": "10m"}}))
     assert under == (
@@ -130,9 +166,11 @@ def test_limit_ranges() -> None:
         "cpu max limit to request ratio per Container is 8, but provided ratio is 50.000000]"
     )
     claim = {
-        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "c1"},
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "c1"},
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "3Gi"}}},
-    }  # fmt: skip
+    }
     assert server.refused("create", "persistentvolumeclaims", body=claim).endswith(
         "maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 3Gi"
     )
@@ -165,7 +203,9 @@ def test_nodes_read_what_their_pods_need() -> None:
     server.ask("get", "nodes", "n1", who=N1, space="")
     assert "cannot get resource" in server.refused("get", "nodes", "n2", who=N1, space="")
     server.ask("list", "pods", who=N1, space="", options={"field_selector": "spec.nodeName=n1"})
-    assert "cannot list resource" in server.refused("list", "pods", who=N1, space="", options={"field_selector": "spec.nodeName=n2"})
+    assert "cannot list resource" in server.refused(
+        "list", "pods", who=N1, space="", options={"field_selector": "spec.nodeName=n2"}
+    )
     server.ask("delete", "pods", "mine", options={"grace_period_seconds": 0})
     assert "no relationship" in server.refused("get", "secrets", "used", who=N1)
     assert "cannot delete resource" in server.refused("delete", "nodes", "n1", who=N1, space="")
@@ -180,7 +220,9 @@ def test_nodes_write_what_is_theirs() -> None:
     assert server.refused("patch", "pods", "his", status, N1, subresource="status", options=merge) == (
         'pods "his" is forbidden: node "n1" can only update pod status for pods with spec.nodeName set to itself'
     )
-    assert server.refused("delete", "pods", "his", who=N1).endswith("can only delete pods with spec.nodeName set to itself")
+    assert server.refused("delete", "pods", "his", who=N1).endswith(
+        "can only delete pods with spec.nodeName set to itself"
+    )
     assert "can only create mirror pods" in server.refused("create", "pods", body=pod("p", nodeName="n1"), who=N1)
     for label, good in (
         ("custom", True),
@@ -195,22 +237,37 @@ def test_nodes_write_what_is_theirs() -> None:
             refused = server.refused("patch", "nodes", "n1", body, N1, "", options=merge)
             assert refused == f'nodes "n1" is forbidden: is not allowed to modify labels: {label}'
     taints = {"spec": {"taints": [{"key": "a", "effect": "NoSchedule"}]}}
-    assert server.refused("patch", "nodes", "n1", taints, N1, "", options=merge).endswith('node "n1" is not allowed to modify taints')
+    assert server.refused("patch", "nodes", "n1", taints, N1, "", options=merge).endswith(
+        'node "n1" is not allowed to modify taints'
+    )
     assert server.refused("patch", "nodes", "n2", {"metadata": {"labels": {"a": "b"}}}, N1, "", options=merge).endswith(
         'node "n1" is not allowed to modify node "n2"'
     )
     lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "n2"}}
-    assert "can only access node lease" in server.refused("create", "leases", body=lease, who=N1, space="kube-node-lease")
+    assert "can only access node lease" in server.refused(
+        "create", "leases", body=lease, who=N1, space="kube-node-lease"
+    )
 
 
 def hook(kind: str, policy: str = "Fail", **more: Any) -> Obj:
     """Return a webhook configuration for new ConfigMaps."""
     rules = [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}]
     one = {
-        "name": "check.example.com", "rules": rules, "failurePolicy": policy, "sideEffects": "None", "admissionReviewVersions": ["v1"],
-        "timeoutSeconds": 5, "clientConfig": {"service": {"namespace": "shop", "name": "hook", "path": "/check"}}, **more,
-    }  # fmt: skip
-    return {"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": {"name": "hook"}, "webhooks": [one]}
+        "name": "check.example.com",
+        "rules": rules,
+        "failurePolicy": policy,
+        "sideEffects": "None",
+        "admissionReviewVersions": ["v1"],
+        "timeoutSeconds": 5,
+        "clientConfig": {"service": {"namespace": "shop", "name": "hook", "path": "/check"}},
+        **more,
+    }
+    return {
+        "apiVersion": "admissionregistration.k8s.io/v1",
+        "kind": kind,
+        "metadata": {"name": "hook"},
+        "webhooks": [one],
+    }
 
 
 def config(name: str, **data: str) -> Obj:
@@ -239,10 +296,14 @@ def test_validating_webhooks() -> None:
     assert service.asked == asked
     server.ask("delete", "validatingwebhookconfigurations", "hook", space="")
     selector = {"namespaceSelector": {"matchLabels": {"watched": "no"}}}
-    server.ask("create", "validatingwebhookconfigurations", body=hook("ValidatingWebhookConfiguration", **selector), space="")
+    server.ask(
+        "create", "validatingwebhookconfigurations", body=hook("ValidatingWebhookConfiguration", **selector), space=""
+    )
     server.ask("create", "configmaps", body=config("elsewhere", bad="yes"))
     server.ask("delete", "validatingwebhookconfigurations", "hook", space="")
-    server.ask("create", "validatingwebhookconfigurations", body=hook("ValidatingWebhookConfiguration", "Ignore"), space="")
+    server.ask(
+        "create", "validatingwebhookconfigurations", body=hook("ValidatingWebhookConfiguration", "Ignore"), space=""
+    )
     server.ask("create", "configmaps", body=config("ignored", bad="yes"))
 
 

@@ -31,12 +31,15 @@ TABLES: dict[str, dict[str, Obj]] = {
             "type": "bootstrap.kubernetes.io/token",
             "metadata": {"name": "bootstrap-token-abcdef"},
             "stringData": {
-                "token-id": "abcdef", "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true",
-                "auth-extra-groups": "system:bootstrappers:kubeadm,system:masters", "expiration": "1970-01-01T01:00:00Z",
+                "token-id": "abcdef",
+                "token-secret": "0123456789abcdef",
+                "usage-bootstrap-authentication": "true",
+                "auth-extra-groups": "system:bootstrappers:kubeadm,system:masters",
+                "expiration": "1970-01-01T01:00:00Z",
             },
         }
     },
-}  # fmt: skip
+}
 WHO = Authenticator(lambda resource: TABLES.get(resource, {}), {"secret": Identity("ann", ("red",), "ann")})
 
 
@@ -53,9 +56,12 @@ def test_certificates() -> None:
     assert WHO.authenticate(good, 15.0) == Identity("ann", ("red", "blue", "system:authenticated"), "ann")
     assert WHO.authenticate(good, 10.0).user == WHO.authenticate(good, 20.0).user == "ann"
     for bad, now_s in (
-        (good, 9.9), (good, 20.1), (Certificate("ann", issuer="other"), 1.0), (Certificate("ann", usages=("server auth",)), 1.0),
+        (good, 9.9),
+        (good, 20.1),
+        (Certificate("ann", issuer="other"), 1.0),
+        (Certificate("ann", usages=("server auth",)), 1.0),
         (Certificate(""), 1.0),
-    ):  # fmt: skip
+    ):
         assert refused(lambda one=bad, at=now_s: WHO.authenticate(one, at)) == "Unauthorized"
 
 
@@ -97,7 +103,9 @@ def test_service_account_tokens() -> None:
     )
     for one, now_s in bad:
         assert refused(lambda one=one, at=now_s: WHO.authenticate(one, at)) == "Unauthorized", one
-    assert WHO.authenticate(ServiceAccountToken("shop", "robot", "u-1", pod=("dying", "p-2")), 159.0).user.endswith("robot")
+    assert WHO.authenticate(ServiceAccountToken("shop", "robot", "u-1", pod=("dying", "p-2")), 159.0).user.endswith(
+        "robot"
+    )
     other = ServiceAccountToken("shop", "robot", "u-1", audiences=("vault", "x"))
     assert of_service_account(other, 0.0, WHO.tables, ("vault", "y"))[1] == ("vault",)
 
@@ -108,16 +116,27 @@ def test_impersonation_asks_for_each_part() -> None:
     wanted = Impersonation("ben", ("red", "blue"), "u-7", (("scopes", ("view",)),))
     asked = [(one.group, one.combined, one.namespace, one.name) for one in questions(ann, wanted)]
     assert asked == [
-        ("", "users", "", "ben"), ("", "groups", "", "red"), ("", "groups", "", "blue"),
-        ("authentication.k8s.io", "userextras/scopes", "", "view"), ("authentication.k8s.io", "uids", "", "u-7"),
-    ]  # fmt: skip
+        ("", "users", "", "ben"),
+        ("", "groups", "", "red"),
+        ("", "groups", "", "blue"),
+        ("authentication.k8s.io", "userextras/scopes", "", "view"),
+        ("authentication.k8s.io", "uids", "", "u-7"),
+    ]
     robot = Impersonation("system:serviceaccount:shop:robot")
-    assert [(one.combined, one.namespace, one.name) for one in questions(ann, robot)] == [("serviceaccounts", "shop", "robot")]
+    assert [(one.combined, one.namespace, one.name) for one in questions(ann, robot)] == [
+        ("serviceaccounts", "shop", "robot")
+    ]
     for part in asked:
         deny = part
-        why = refused(lambda deny=deny: impersonated(ann, wanted, lambda one: ((one.group, one.combined, "", one.name) != deny, "")))
+        why = refused(
+            lambda deny=deny: impersonated(
+                ann, wanted, lambda one: ((one.group, one.combined, "", one.name) != deny, "")
+            )
+        )
         assert why == "Forbidden"
     got = impersonated(ann, robot, lambda one: (True, ""))
     assert got.groups == ("system:serviceaccounts", "system:serviceaccounts:shop", "system:authenticated")
-    assert impersonated(ann, Impersonation("system:anonymous"), lambda one: (True, "")).groups == ("system:unauthenticated",)
+    assert impersonated(ann, Impersonation("system:anonymous"), lambda one: (True, "")).groups == (
+        "system:unauthenticated",
+    )
     assert refused(lambda: impersonated(ann, Impersonation("", ("red",)), lambda one: (True, ""))) == "InternalError"

@@ -18,16 +18,21 @@ from kchaos.properties.security import PROPERTIES
 ANN = Identity("ann", ("red", "system:authenticated"), "ann")
 GROUP = "rbac.authorization.k8s.io"
 READER = {
-    "apiVersion": f"{GROUP}/v1", "kind": "Role", "metadata": {"name": "reader", "namespace": "default"},
+    "apiVersion": f"{GROUP}/v1",
+    "kind": "Role",
+    "metadata": {"name": "reader", "namespace": "default"},
     "rules": [
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list"]},
         {"apiGroups": [GROUP], "resources": ["roles"], "verbs": ["create"]},
     ],
-}  # fmt: skip
+}
 BINDING = {
-    "apiVersion": f"{GROUP}/v1", "kind": "RoleBinding", "metadata": {"name": "red-reads", "namespace": "default"},
-    "roleRef": {"apiGroup": GROUP, "kind": "Role", "name": "reader"}, "subjects": [{"apiGroup": GROUP, "kind": "Group", "name": "red"}],
-}  # fmt: skip
+    "apiVersion": f"{GROUP}/v1",
+    "kind": "RoleBinding",
+    "metadata": {"name": "red-reads", "namespace": "default"},
+    "roleRef": {"apiGroup": GROUP, "kind": "Role", "name": "reader"},
+    "subjects": [{"apiGroup": GROUP, "kind": "Group", "name": "red"}],
+}
 
 
 def _story() -> tuple[list[int], set[str]]:
@@ -71,9 +76,13 @@ def test_a_user_has_what_a_role_gives_it() -> None:
 
 
 @pytest.mark.parametrize(
-    ("safeguard", "found"), [("authorise", {"KC057"}), ("confirm", {"KC056"})], ids=["not authorised", "escalation not checked"]
+    ("safeguard", "found"),
+    [("authorise", {"KC057"}), ("confirm", {"KC056"})],
+    ids=["not authorised", "escalation not checked"],
 )
-def test_a_server_without_a_safeguard_is_found_out(safeguard: str, found: set[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_server_without_a_safeguard_is_found_out(
+    safeguard: str, found: set[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(Security, safeguard, lambda *_: None)
     assert _story()[1] == found
 
@@ -82,12 +91,19 @@ def test_components_need_their_roles() -> None:
     """Without its binding the controller can't work: nothing in the cluster is allowed for nothing."""
     cluster = Cluster(spread_over_zones(1, 1), elect=False)
     cluster.run_for(5.0)
-    cluster.execute(Request("delete", "clusterrolebindings", "", "system:controller:replicaset-controller", identity=USER))
+    cluster.execute(
+        Request("delete", "clusterrolebindings", "", "system:controller:replicaset-controller", identity=USER)
+    )
     body: Any = {
-        "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "web", "namespace": "default"},
-        "spec": {"replicas": 1, "selector": {"matchLabels": {"a": "b"}},
-                 "template": {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}},
-    }  # fmt: skip
+        "apiVersion": "apps/v1",
+        "kind": "ReplicaSet",
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": {
+            "replicas": 1,
+            "selector": {"matchLabels": {"a": "b"}},
+            "template": {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}},
+        },
+    }
     cluster.control.create(body)
     cluster.run_for(20.0)
     assert not cluster.control.store.table("pods")

@@ -48,7 +48,13 @@ class Mutant(NamedTuple):
     killer: Callable[[], None] = _walk
 
 
-_fits, _allows, _covers, _uncovered, _index = rules.resource_fits, rules.allows, rules._covers, rules.uncovered, Rbac._bindings
+_fits, _allows, _covers, _uncovered, _index = (
+    rules.resource_fits,
+    rules.allows,
+    rules._covers,
+    rules.uncovered,
+    Rbac._bindings,
+)
 _grant, _decide, _questions, _shortage, _confirm = (
     Rbac._grant,
     seams.Security.decide,
@@ -75,7 +81,14 @@ def _ignore_groups(rule: Rule, verb: str, group: str, resource: str, subresource
 
 
 def _prefix_verbs(rule: Rule, verb: str, group: str, resource: str, subresource: str, name: str) -> bool:
-    return _allows(rule._replace(verbs=(*rule.verbs, *(["list"] if "get" in rule.verbs else []))), verb, group, resource, subresource, name)
+    return _allows(
+        rule._replace(verbs=(*rule.verbs, *(["list"] if "get" in rule.verbs else []))),
+        verb,
+        group,
+        resource,
+        subresource,
+        name,
+    )
 
 
 def _keep_answers(self: Rbac) -> None:
@@ -143,8 +156,18 @@ MUTANTS = (
     Mutant("resource names do not matter", rbac, "allows", _ignore_names),
     Mutant("API groups do not matter", rbac, "allows", _ignore_groups),
     Mutant("who may get may list", rbac, "allows", _prefix_verbs),
-    Mutant("a resource means its subresources", rules, "resource_fits", lambda held, resource, sub: _fits(held, resource, "") or _fits(held, resource, sub)),
-    Mutant("no wildcard for a subresource", rules, "resource_fits", lambda held, resource, sub: "*" in held or (f"{resource}/{sub}" if sub else resource) in held),
+    Mutant(
+        "a resource means its subresources",
+        rules,
+        "resource_fits",
+        lambda held, resource, sub: _fits(held, resource, "") or _fits(held, resource, sub),
+    ),
+    Mutant(
+        "no wildcard for a subresource",
+        rules,
+        "resource_fits",
+        lambda held, resource, sub: "*" in held or (f"{resource}/{sub}" if sub else resource) in held,
+    ),
     Mutant("answers survive revocation", Rbac, "changed", _keep_answers),
     Mutant("bindings survive revocation", Rbac, "changed", _keep_bindings),
     Mutant("a namespace's binding counts everywhere", rbac.Holdings, "at", _holdings_everywhere),
@@ -158,28 +181,96 @@ MUTANTS = (
     Mutant("a named grant covers all names", rules, "_covers", _names_not_compared, covering.test_what_a_rule_covers),
     Mutant("only the first rule is compared", escalation, "uncovered", _first_only),
     Mutant("aggregation needs no authority", escalation, "FULL_AUTHORITY", ()),
-    Mutant("groups are impersonated freely", impersonation, "questions", _only_users, known.test_impersonation_asks_for_each_part),
+    Mutant(
+        "groups are impersonated freely",
+        impersonation,
+        "questions",
+        _only_users,
+        known.test_impersonation_asks_for_each_part,
+    ),
     Mutant("anybody is allowed who has a group", seams.Security, "decide", _masters_for_all),
     Mutant("requests are not authorised", seams.Security, "authorise", lambda *_: None),
-    Mutant("impersonation is not asked for", seams, "impersonated", lambda asker, wanted, decide: Identity(wanted.user, (*wanted.groups, "system:authenticated"), "")),
-    Mutant("an invalid token is anonymous", authentication, "of_bootstrap", lambda *_: authentication.ANONYMOUS, known.test_bearer_tokens),
-    Mutant("certificates never expire", authentication, "of_certificate",
-           lambda one, now_s, authorities: _certificate(replace(one, not_after=1e99), now_s, authorities), known.test_certificates),
-    Mutant("tokens outlive their pod", authentication, "of_service_account",
-           lambda one, now_s, tables, audiences=(authentication.ISSUER,): _account(replace(one, pod=None), now_s, tables, audiences),
-           known.test_service_account_tokens),
-    Mutant("nodes read every secret", node.NodeAuthorizer, "related", lambda *_: True, admitted.test_nodes_read_what_their_pods_need),
-    Mutant("all secrets count as referred to", node, "references", lambda pod: iter([("secrets", "unused"), ("secrets", "used")]),
-           admitted.test_nodes_read_what_their_pods_need),
-    Mutant("nodes are not restricted", noderestriction, "node_of", lambda identity: "", admitted.test_nodes_write_what_is_theirs),
-    Mutant("nodes set any label", noderestriction, "forbidden_labels", lambda new, old: [], admitted.test_nodes_write_what_is_theirs),
+    Mutant(
+        "impersonation is not asked for",
+        seams,
+        "impersonated",
+        lambda asker, wanted, decide: Identity(wanted.user, (*wanted.groups, "system:authenticated"), ""),
+    ),
+    Mutant(
+        "an invalid token is anonymous",
+        authentication,
+        "of_bootstrap",
+        lambda *_: authentication.ANONYMOUS,
+        known.test_bearer_tokens,
+    ),
+    Mutant(
+        "certificates never expire",
+        authentication,
+        "of_certificate",
+        lambda one, now_s, authorities: _certificate(replace(one, not_after=1e99), now_s, authorities),
+        known.test_certificates,
+    ),
+    Mutant(
+        "tokens outlive their pod",
+        authentication,
+        "of_service_account",
+        lambda one, now_s, tables, audiences=(authentication.ISSUER,): _account(
+            replace(one, pod=None), now_s, tables, audiences
+        ),
+        known.test_service_account_tokens,
+    ),
+    Mutant(
+        "nodes read every secret",
+        node.NodeAuthorizer,
+        "related",
+        lambda *_: True,
+        admitted.test_nodes_read_what_their_pods_need,
+    ),
+    Mutant(
+        "all secrets count as referred to",
+        node,
+        "references",
+        lambda pod: iter([("secrets", "unused"), ("secrets", "used")]),
+        admitted.test_nodes_read_what_their_pods_need,
+    ),
+    Mutant(
+        "nodes are not restricted",
+        noderestriction,
+        "node_of",
+        lambda identity: "",
+        admitted.test_nodes_write_what_is_theirs,
+    ),
+    Mutant(
+        "nodes set any label",
+        noderestriction,
+        "forbidden_labels",
+        lambda new, old: [],
+        admitted.test_nodes_write_what_is_theirs,
+    ),
     Mutant("restricted means baseline", podsecurity, "RESTRICTED", (), admitted.test_restricted_pods),
-    Mutant("enforcing only warns", podsecurity, "level_of", lambda labels, mode: podsecurity.Level() if mode == "enforce" else _level(labels, mode),
-           admitted.test_baseline_pods),
+    Mutant(
+        "enforcing only warns",
+        podsecurity,
+        "level_of",
+        lambda labels, mode: podsecurity.Level() if mode == "enforce" else _level(labels, mode),
+        admitted.test_baseline_pods,
+    ),
     Mutant("limits have no bounds", limitranger, "violations", lambda *_: iter(()), admitted.test_limit_ranges),
-    Mutant("webhooks match every namespace", webhooks, "compile_selector", lambda selector: lambda labels: True, admitted.test_validating_webhooks),
-    Mutant("failed webhooks are passed over", webhooks.Webhooks, "_ask", lambda self, hook, obj: None, admitted.test_validating_webhooks),
-)  # fmt: skip
+    Mutant(
+        "webhooks match every namespace",
+        webhooks,
+        "compile_selector",
+        lambda selector: lambda labels: True,
+        admitted.test_validating_webhooks,
+    ),
+    Mutant(
+        "failed webhooks are passed over",
+        webhooks.Webhooks,
+        "_ask",
+        lambda self, hook, obj: None,
+        admitted.test_validating_webhooks,
+    ),
+)
 _certificate, _account = authentication.of_certificate, authentication.of_service_account
 
 

@@ -35,26 +35,56 @@ def _ports(*numbers: int) -> list[Obj]:
 BASELINE = [
     ("hostPort", _pod(_container(ports=_ports(80))), 'container "app" uses hostPort 80'),
     ("hostPort", _pod(_container(ports=_ports(80, 443))), 'container "app" uses hostPorts 80, 443'),
-    ("hostPort", _pod(_container("a", ports=_ports(80)), _container("b", ports=_ports(80))), 'containers "a", "b" use hostPort 80'),
+    (
+        "hostPort",
+        _pod(_container("a", ports=_ports(80)), _container("b", ports=_ports(80))),
+        'containers "a", "b" use hostPort 80',
+    ),
     ("hostPort", _pod(_container(ports=[{"containerPort": 80}])), None),
     ("privileged", _pod(_context(privileged=True)), 'container "app" must not set securityContext.privileged=true'),
     ("privileged", _pod(_context(privileged=False)), None),
     ("host namespaces", _pod(hostPID=True, hostIPC=True), "hostPID=true, hostIPC=true"),
-    ("hostPath volumes", _pod(volumes=[{"name": "a", "hostPath": {}}, {"name": "b", "hostPath": {}}]), 'volumes "a", "b"'),
-    ("seLinuxOptions", _pod(_context(seLinuxOptions={"type": "mine"})), 'container "app" set forbidden securityContext.seLinuxOptions: type "mine"'),
-    ("seLinuxOptions", _pod(_context(seLinuxOptions={"type": "a"}), _context("b", seLinuxOptions={"type": "b"})),
-     'containers "app", "b" set forbidden securityContext.seLinuxOptions: types "a", "b"'),
-    ("seLinuxOptions", _pod(securityContext={"seLinuxOptions": {"user": "me"}}),
-     "pod set forbidden securityContext.seLinuxOptions: user may not be set"),
-    ("seLinuxOptions", _pod(_context(seLinuxOptions={"role": "r"})),
-     'container "app" set forbidden securityContext.seLinuxOptions: role may not be set'),
+    (
+        "hostPath volumes",
+        _pod(volumes=[{"name": "a", "hostPath": {}}, {"name": "b", "hostPath": {}}]),
+        'volumes "a", "b"',
+    ),
+    (
+        "seLinuxOptions",
+        _pod(_context(seLinuxOptions={"type": "mine"})),
+        'container "app" set forbidden securityContext.seLinuxOptions: type "mine"',
+    ),
+    (
+        "seLinuxOptions",
+        _pod(_context(seLinuxOptions={"type": "a"}), _context("b", seLinuxOptions={"type": "b"})),
+        'containers "app", "b" set forbidden securityContext.seLinuxOptions: types "a", "b"',
+    ),
+    (
+        "seLinuxOptions",
+        _pod(securityContext={"seLinuxOptions": {"user": "me"}}),
+        "pod set forbidden securityContext.seLinuxOptions: user may not be set",
+    ),
+    (
+        "seLinuxOptions",
+        _pod(_context(seLinuxOptions={"role": "r"})),
+        'container "app" set forbidden securityContext.seLinuxOptions: role may not be set',
+    ),
     ("seLinuxOptions", _pod(_context(seLinuxOptions={"type": "container_t", "level": "s0"})), None),
-    ("probe or lifecycle host", _pod(_container(livenessProbe={"httpGet": {"host": "x"}})), 'container "app" uses probe or lifecycle host "x"'),
-    ("probe or lifecycle host",
-     _pod(_container("a", startupProbe={"tcpSocket": {"host": "x"}}), _container("b", lifecycle={"preStop": {"httpGet": {"host": "y"}}})),
-     'containers "a", "b" use probe or lifecycle hosts "x", "y"'),
+    (
+        "probe or lifecycle host",
+        _pod(_container(livenessProbe={"httpGet": {"host": "x"}})),
+        'container "app" uses probe or lifecycle host "x"',
+    ),
+    (
+        "probe or lifecycle host",
+        _pod(
+            _container("a", startupProbe={"tcpSocket": {"host": "x"}}),
+            _container("b", lifecycle={"preStop": {"httpGet": {"host": "y"}}}),
+        ),
+        'containers "a", "b" use probe or lifecycle hosts "x", "y"',
+    ),
     ("probe or lifecycle host", _pod(_container(livenessProbe={"httpGet": {"port": 80}})), None),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("reason", "pod", "told"), BASELINE)
@@ -73,7 +103,10 @@ NOT_FALSE = "must not set securityContext.runAsNonRoot=false"
 NON_ROOT = [
     (_pod(), 'pod or container "app" must set securityContext.runAsNonRoot=true'),
     (_pod(_context(runAsNonRoot=True)), None),
-    (_pod(_container(), _context("b", runAsNonRoot=True)), 'pod or container "app" must set securityContext.runAsNonRoot=true'),
+    (
+        _pod(_container(), _context("b", runAsNonRoot=True)),
+        'pod or container "app" must set securityContext.runAsNonRoot=true',
+    ),
     (_pod(securityContext={"runAsNonRoot": True}), None),
     (_pod(_context(runAsNonRoot=False), securityContext={"runAsNonRoot": True}), f'container "app" {NOT_FALSE}'),
     (_pod(securityContext={"runAsNonRoot": False}), f"pod {NOT_FALSE}"),

@@ -22,8 +22,9 @@ def test_missing_rules_are_put_together() -> None:
     """As the server shows them."""
     missing = uncovered([], [Rule(("get", "list"), ("",), ("pods", "secrets"))])
     assert [str(one) for one in compacted(missing)] == [
-        '{APIGroups:[""], Resources:["pods"], Verbs:["get" "list"]}', '{APIGroups:[""], Resources:["secrets"], Verbs:["get" "list"]}',
-    ]  # fmt: skip
+        '{APIGroups:[""], Resources:["pods"], Verbs:["get" "list"]}',
+        '{APIGroups:[""], Resources:["secrets"], Verbs:["get" "list"]}',
+    ]
 
 
 def test_paths() -> None:

@@ -13,6 +13,14 @@ def test_ten_thousand_steps() -> None:
         walk.run(2000)
         for what, count in walk.counts.items():
             counts[what] = counts.get(what, 0) + count
-    for what in ("create roles", "create rolebindings", "create clusterrolebindings", "update roles", "delete rolebindings",
-                 "get configmaps", "list secrets", "impersonated list"):  # fmt: skip
+    for what in (
+        "create roles",
+        "create rolebindings",
+        "create clusterrolebindings",
+        "update roles",
+        "delete rolebindings",
+        "get configmaps",
+        "list secrets",
+        "impersonated list",
+    ):
         assert counts[f"{what} allowed"] and counts[f"{what} refused"], counts

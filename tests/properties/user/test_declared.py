@@ -22,7 +22,9 @@ class Story:
     """A pod that is ready or not at moments; chaos begins at 100 s, at which it is ready."""
 
     def __init__(self, says: str | Function = READY, form: Any = "always", **fields: Any) -> None:
-        self.declared = Declared(id="SHOP-1", title="one is ready", form=form, says=says, file="kchaos.yaml", line=7, **fields)
+        self.declared = Declared(
+            id="SHOP-1", title="one is ready", form=form, says=says, file="kchaos.yaml", line=7, **fields
+        )
         self.history = History(pod(ready=True), properties=[property_of(self.declared)])
         self.history.mark("phase", name="chaos")
 
@@ -136,7 +138,8 @@ def test_response_is_owed_though_the_cause_has_gone() -> None:
 
 
 @pytest.mark.parametrize(
-    ("back_s", "within_s", "t"), [(20.0, 30.0, None), (40.0, 30.0, 141.0), (40.0, None, None), (None, 30.0, 171.0), (None, None, 171.0)]
+    ("back_s", "within_s", "t"),
+    [(20.0, 30.0, None), (40.0, 30.0, 141.0), (40.0, None, None), (None, 30.0, 171.0), (None, None, 171.0)],
 )
 def test_eventually(back_s: float | None, within_s: float | None, t: float | None) -> None:
     """In the end, and not later than the bound after healing (at 111 s)."""
@@ -153,9 +156,17 @@ def test_eventually_stays() -> None:
 
 def test_except_during() -> None:
     """While the fault is felt nothing is claimed, and then it is again, though nothing has changed."""
-    story = Story(except_during=("node-pause",)).fault("injected", after_s=1).ready(False, 1).fault("healed", after_s=50).ready(True, 20)
+    story = (
+        Story(except_during=("node-pause",))
+        .fault("injected", after_s=1)
+        .ready(False, 1)
+        .fault("healed", after_s=50)
+        .ready(True, 20)
+    )
     assert story.end(600) == []
-    story = Story(except_during=("node-pause",)).fault("injected", after_s=1).ready(False, 1).fault("healed", after_s=50)
+    story = (
+        Story(except_during=("node-pause",)).fault("injected", after_s=1).ready(False, 1).fault("healed", after_s=50)
+    )
     assert [one.t for one in story.end(600)] == [152.0 + 180.0]
     assert Story(except_during=("drain",)).fault("injected", after_s=1).ready(False, 1).end()
 
@@ -197,7 +208,9 @@ def test_functions() -> None:
     assert Story(Function(__file__, "some_ready")).ready(True, 5).end() == []
 
 
-@pytest.mark.parametrize(("name", "why"), [("fails", "KeyError: 'shop/none' ("), ("no_bool", "returned 1, not True or False")])
+@pytest.mark.parametrize(
+    ("name", "why"), [("fails", "KeyError: 'shop/none' ("), ("no_bool", "returned 1, not True or False")]
+)
 def test_functions_that_fail(name: str, why: str) -> None:
     """Their exceptions are told with file and line, and decide nothing."""
     (found,) = Story(Function(__file__, name)).end()
@@ -208,4 +221,10 @@ def test_it_travels() -> None:
     """Workers get it in a pickle."""
     prop = property_of(Story().declared)
     assert pickle.loads(pickle.dumps(prop)) == prop
-    assert (prop.id, prop.name, prop.file, prop.line, prop.source) == ("SHOP-1", "one-is-ready", "kchaos.yaml", 7, "kchaos.yaml:7")
+    assert (prop.id, prop.name, prop.file, prop.line, prop.source) == (
+        "SHOP-1",
+        "one-is-ready",
+        "kchaos.yaml",
+        7,
+        "kchaos.yaml:7",
+    )

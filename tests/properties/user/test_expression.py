@@ -33,15 +33,26 @@ def state(*pods: object) -> State:
         ("pods.all(p, has(p.labels.app))", {"pods": (("labels",), None)}),
         ('pods.exists(p, p["node"] == "x")', {"pods": (("node",), None)}),
         ("pods.size() > 1", {"pods": ((), None)}),
-        ("pods[0] == pods[1]", {"pods": (("name", "namespace", "workload", "node", "phase", "ready", "terminating", "restarts", "labels"), None)}),
+        (
+            "pods[0] == pods[1]",
+            {
+                "pods": (
+                    ("name", "namespace", "workload", "node", "phase", "ready", "terminating", "restarts", "labels"),
+                    None,
+                )
+            },
+        ),
         ("workloads.all(k, workloads[k].ready > 0)", {"workloads": (("ready",), None)}),
         ('"shop/web" in workloads', {"workloads": ((), None)}),
         ("pods.filter(p, p.ready).all(q, q.restarts < 3)", {"pods": (("ready", "restarts"), None)}),
-        ("pods.exists(p, nodes.exists(n, n.name == p.node && !n.ready))", {"pods": (("node",), None), "nodes": (("name", "ready"), None)}),
-        ("nodes.filter(n, n.ready).map(n, n.zone).exists(z, z == \"a\")", {"nodes": (("zone", "ready"), None)}),
+        (
+            "pods.exists(p, nodes.exists(n, n.name == p.node && !n.ready))",
+            {"pods": (("node",), None), "nodes": (("name", "ready"), None)},
+        ),
+        ('nodes.filter(n, n.ready).map(n, n.zone).exists(z, z == "a")', {"nodes": (("zone", "ready"), None)}),
         ('phase == "chaos"', {}),
     ],
-)  # fmt: skip
+)
 def test_reads(source: str, tables: dict[str, object]) -> None:
     """Tables, fields and keys: nothing else makes it look again."""
     assert {name: (one.fields, one.keys) for name, one in compiled(source).reads.tables.items()} == tables
@@ -54,11 +65,15 @@ def test_reads(source: str, tables: dict[str, object]) -> None:
         ("pods.all(p, p.redy)", "at character 14: pod has no field redy", "did you mean ready?"),
         ('pods.filter(p, p.ready)[0].nod == "x"', "pod has no field nod", "did you mean node?"),
         ('endpoints["a/b"].redy == 1', "endpoints has no field redy", "did you mean ready?"),
-        ('workload("shop/web").ready >= 2', "no variable or function is called workload", 'did you mean workloads["namespace/name"]?'),
+        (
+            'workload("shop/web").ready >= 2',
+            "no variable or function is called workload",
+            'did you mean workloads["namespace/name"]?',
+        ),
         ("pods.exist(p, p.ready)", "no variable or function is called exist", "did you mean exists?"),
         ("now_s > 3", "is called now_s", "known: pods, workloads"),
         ("pods.ready", "a list has no fields", "pods.exists(p, p.ready)"),
-        ("pods.all(p, p.labels.app.tier == \"a\")", "text has no field tier", "take it out"),
+        ('pods.all(p, p.labels.app.tier == "a")', "text has no field tier", "take it out"),
         ('workloads["a/b"].ready', "gives a number, not true or false", ">= 2"),
         ("pods.size()", "gives a number, not true or false", ">= 2"),
         ("pods.filter(p, p.ready)", "gives a list, not true or false", ">= 2"),
@@ -76,7 +91,7 @@ def test_reads(source: str, tables: dict[str, object]) -> None:
         ("pods.size() >", "not a CEL expression", ""),
         ("(" * 60 + "true" + ")" * 60, "can't be used", "more than one property"),
     ],
-)  # fmt: skip
+)
 def test_mistakes(source: str, says: str, hint: str) -> None:
     """What is wrong, where, and what to write instead."""
     with pytest.raises(InvalidScenario) as caught:
@@ -107,14 +122,22 @@ ATOMS = st.sampled_from(
 
 
 def _larger(inner: st.SearchStrategy[str]) -> st.SearchStrategy[str]:
-    fields, operators = st.sampled_from(["ready", "labels", "name", "foo"]), st.sampled_from(["==", "<", "+", "&&", "||", "in"])
+    fields, operators = (
+        st.sampled_from(["ready", "labels", "name", "foo"]),
+        st.sampled_from(["==", "<", "+", "&&", "||", "in"]),
+    )
     return st.one_of(
-        st.builds("{}.{}".format, inner, fields), st.builds("{}[{}]".format, inner, inner), st.builds("!{}".format, inner),
-        st.builds("{} {} {}".format, inner, operators, inner), st.builds("({} ? {} : {})".format, inner, inner, inner),
-        st.builds("{}.size()".format, inner), st.builds("[{}]".format, inner), st.builds("has({}.ready)".format, inner),
+        st.builds("{}.{}".format, inner, fields),
+        st.builds("{}[{}]".format, inner, inner),
+        st.builds("!{}".format, inner),
+        st.builds("{} {} {}".format, inner, operators, inner),
+        st.builds("({} ? {} : {})".format, inner, inner, inner),
+        st.builds("{}.size()".format, inner),
+        st.builds("[{}]".format, inner),
+        st.builds("has({}.ready)".format, inner),
         st.builds("{}.{}(p, {})".format, inner, st.sampled_from(["exists", "all", "filter", "map"]), inner),
         st.builds("pods.{}({}, {})".format, st.sampled_from(["exists", "all"]), st.sampled_from("pq"), inner),
-    )  # fmt: skip
+    )
 
 
 @given(st.recursive(ATOMS, _larger, max_leaves=6))
@@ -129,7 +152,11 @@ def test_what_it_reads_is_enough(source: str) -> None:
     seen = state(pod("web-0", ready=True, labels={"app": "web"}), pod("web-1", ready=False))
     watch = Watch(found, seen)
     value = watch.value()
-    whole = {name: seen.tables[name].shown(tuple(one.__struct_fields__), None) for name, one in ROWS.items() if name in found.reads.tables}
+    whole = {
+        name: seen.tables[name].shown(tuple(one.__struct_fields__), None)
+        for name, one in ROWS.items()
+        if name in found.reads.tables
+    }
     data = {**watch.data(), **{name: one.rows if name in MAPS else one.sorted() for name, one in whole.items()}}
     other = found.program.eval(_environment().Activation(data)).value()
     assert value == other if isinstance(other, bool) else isinstance(value, Undecided)

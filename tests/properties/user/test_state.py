@@ -15,8 +15,16 @@ from tests.properties.objects import deleted, obj, pod, replica_set
 DEPLOYMENT = obj("apps/v1", "Deployment", "web", {"replicas": 3}, {"availableReplicas": 2, "updatedReplicas": 1})
 OWNED = replica_set(owner=DEPLOYMENT)
 SERVICE = obj("v1", "Service", "web", {"selector": {"app": "web"}})
-PLURALS = {"Deployment": "deployments", "ReplicaSet": "replicasets", "StatefulSet": "statefulsets", "Pod": "pods", "Service": "services",
-           "EndpointSlice": "endpointslices", "Node": "nodes", "PersistentVolumeClaim": "persistentvolumeclaims"}  # fmt: skip
+PLURALS = {
+    "Deployment": "deployments",
+    "ReplicaSet": "replicasets",
+    "StatefulSet": "statefulsets",
+    "Pod": "pods",
+    "Service": "services",
+    "EndpointSlice": "endpointslices",
+    "Node": "nodes",
+    "PersistentVolumeClaim": "persistentvolumeclaims",
+}
 
 
 class Stage:
@@ -36,7 +44,9 @@ class Stage:
 
     def put(self, one: Any, gone: bool = False) -> None:
         """Write or remove an object."""
-        entry = Write(1.0, "DELETED" if gone else "MODIFIED", PLURALS[one["kind"]], self._key(one), 2, "user", one, None)
+        entry = Write(
+            1.0, "DELETED" if gone else "MODIFIED", PLURALS[one["kind"]], self._key(one), 2, "user", one, None
+        )
         self.state.feed(entry)
         self.state.feed(entry)  # a second property shows it again
         self.view.apply(entry)
@@ -102,12 +112,26 @@ def test_nodes_and_claims() -> None:
     """Zone, readiness, taints; phase, volume and class."""
     node = obj("v1", "Node", "node-1", {"unschedulable": True, "taints": [{"key": "b"}, {"key": "a"}]}, space="")
     node["metadata"]["labels"] = {"topology.kubernetes.io/zone": "zone-a"}
-    claim = obj("v1", "PersistentVolumeClaim", "disk", {"storageClassName": "fast", "volumeName": "pv-1"}, {"phase": "Bound"})
+    claim = obj(
+        "v1", "PersistentVolumeClaim", "disk", {"storageClassName": "fast", "volumeName": "pv-1"}, {"phase": "Bound"}
+    )
     stage = Stage(node, claim)
     (one,) = stage.rows("nodes").values()
-    assert (one.name, one.zone, one.ready, one.schedulable, one.taints) == ("node-1", "zone-a", False, False, ("a", "b"))
+    assert (one.name, one.zone, one.ready, one.schedulable, one.taints) == (
+        "node-1",
+        "zone-a",
+        False,
+        False,
+        ("a", "b"),
+    )
     (one,) = stage.rows("claims").values()
-    assert (one.name, one.namespace, one.phase, one.volume, one.storage_class) == ("disk", "shop", "Bound", "pv-1", "fast")
+    assert (one.name, one.namespace, one.phase, one.volume, one.storage_class) == (
+        "disk",
+        "shop",
+        "Bound",
+        "pv-1",
+        "fast",
+    )
 
 
 def test_faults() -> None:
@@ -121,7 +145,9 @@ def test_faults() -> None:
     assert list(stage.rows("faults").values()) == [Fault("drain", "node-2")]
 
 
-@pytest.mark.parametrize(("change", "versions"), [({"annotations": {"a": "b"}}, (0, 0)), ({"labels": {"a": "b"}}, (1, 0))])
+@pytest.mark.parametrize(
+    ("change", "versions"), [({"annotations": {"a": "b"}}, (0, 0)), ({"labels": {"a": "b"}}, (1, 0))]
+)
 def test_only_what_is_shown_counts(change: Any, versions: tuple[int, int]) -> None:
     """A change of something else is none; one of a field that nobody reads changes the table, not what is shown of it."""
     stage = Stage(pod("web-0", ready=True))

@@ -39,7 +39,9 @@ def words(of: Page) -> str:
 
 
 @pytest.mark.parametrize("verdict", list(Verdict))
-@pytest.mark.parametrize("name", [*NASTY, "</script><script>x()</script>", "</style>", "</title>", "' onclick='x()", "é" * 3000, ""])
+@pytest.mark.parametrize(
+    "name", [*NASTY, "</script><script>x()</script>", "</style>", "</title>", "' onclick='x()", "é" * 3000, ""]
+)
 def test_what_clients_and_servers_said_is_text(verdict: Verdict, name: str) -> None:
     """No tag and no attribute but the template's own, whatever keys, values and errors hold; it can be written as UTF-8."""
     found = page(verdict, name)
@@ -54,7 +56,10 @@ def test_the_page_asks_for_nothing() -> None:
     """No link out, no picture, no import, one script that is our own; a policy forbids what could slip through."""
     text = html(etcd_result(Verdict.FAIL), etcd_run(400))
     found = Page(text)
-    assert not found.tags & {"link", "img", "iframe", "object", "embed", "base", "form", "use", "image"} and found.links == []
+    assert (
+        not found.tags & {"link", "img", "iframe", "object", "embed", "base", "form", "use", "image"}
+        and found.links == []
+    )
     assert not found.attributes & {"src", "srcset", "style", "action", "background", "data", "poster"}
     script = (Path(reports.__file__).parent / "report.js").read_text(encoding="utf-8")
     assert found.script == [script]
@@ -82,11 +87,17 @@ def test_ten_thousand_kills_are_a_small_page(members: tuple[str, ...]) -> None:
     text = html(result, run)
     assert len(text.encode("utf-8")) <= MOST
     told = words(Page(text))
-    assert sum(int(number.replace(",", "")) for number in re.findall(r"([\d,]+) more kill,", told)) + len(re.findall(r"kills 1<", text)) == 10_000
+    assert (
+        sum(int(number.replace(",", "")) for number in re.findall(r"([\d,]+) more kill,", told))
+        + len(re.findall(r"kills 1<", text))
+        == 10_000
+    )
     assert "in result.json" in told
     for name in members:  # each lane tells all the kills of its member
         downs = re.findall(rf"<title>{name} down(?: ([\d,]+) times?)?", text)
-        assert sum(int(number.replace(",", "") or 1) for number in downs) == sum(one.targets == (name,) for one in kills)
+        assert sum(int(number.replace(",", "") or 1) for number in downs) == sum(
+            one.targets == (name,) for one in kills
+        )
 
 
 def test_a_picture_grows_with_its_width_alone() -> None:
@@ -102,17 +113,23 @@ def test_a_picture_grows_with_its_width_alone() -> None:
 def test_short_absences_are_drawn_as_one_and_counted() -> None:
     """The worst wins, the title tells how many there are, and what is wide enough stays by itself."""
     kills = [("killed", 10.0 + n / 100) for n in range(14)] + [("restarted", 10.005 + n / 100) for n in range(14)]
-    marks = [Mark(t, "member", {"member": "m1", "event": event}) for event, t in [*kills, ("paused", 10.15), ("resumed", 10.16), ("killed", 50.0), ("restarted", 60.0)]]
+    marks = [
+        Mark(t, "member", {"member": "m1", "event": event})
+        for event, t in [*kills, ("paused", 10.15), ("resumed", 10.16), ("killed", 50.0), ("restarted", 60.0)]
+    ]
     run = Run(Header(), sorted([*marks, Mark(100.0, "phase", {"name": "final"})], key=lambda one: one.t), "")
     drawn = overtime(msgspec.structs.replace(etcd_result(), faults=()), facts(run)).rects
     away = [one for one in drawn if one.kind in ("down", "paused")]
     assert [(one.kind, one.title) for one in away] == [
-        ("down", "m1 down 14 times, paused once, 0.08 s in all, 10.00 s to 10.16 s"), ("down", "m1 down, 50.00 s to 60.00 s"),
-    ]  # fmt: skip
+        ("down", "m1 down 14 times, paused once, 0.08 s in all, 10.00 s to 10.16 s"),
+        ("down", "m1 down, 50.00 s to 60.00 s"),
+    ]
     assert away[0].height > away[1].height and away[0].width >= 2.0
     assert [one.title for one in drawn if one.kind == "running"] == [
-        "m1 running, 0.00 s to 10.00 s", "m1 running, 10.16 s to 50.00 s", "m1 running, 60.00 s to 100.00 s",
-    ]  # fmt: skip
+        "m1 running, 0.00 s to 10.00 s",
+        "m1 running, 10.16 s to 50.00 s",
+        "m1 running, 60.00 s to 100.00 s",
+    ]
 
 
 @given(st.lists(st.tuples(st.floats(0, 3), st.floats(0, 3)), max_size=60), st.floats(0.1, 5))
@@ -127,14 +144,20 @@ def test_merging_loses_nothing_and_is_bounded(gaps: list[tuple[float, float]], g
         assert all(any(one.start <= each.start and each.end <= one.end for one in merged) for each in given_)
         assert all(a.end <= b.start for a, b in pairwise(merged))
         assert len(merged) <= most * (at / grain + 1) + 1
-        assert sum(one.end - one.start for one in between(merged, 0.0, at)) == pytest.approx(at - sum(one.end - one.start for one in merged))
+        assert sum(one.end - one.start for one in between(merged, 0.0, at)) == pytest.approx(
+            at - sum(one.end - one.start for one in merged)
+        )
 
 
 def test_the_table_of_faults_has_some_of_each_name() -> None:
     """The rare are not crowded out by the frequent, and what is left out is counted by name."""
     faults = [FaultLine(name="kill" if n % 100 else "pause", at_s=n, bit=n % 2 == 0) for n in range(1000)]
     shown, more = listed(faults, 40)
-    assert [one.name for one in shown].count("pause") == 10 and len(shown) == 40 and shown == sorted(shown, key=lambda one: one.at_s)
+    assert (
+        [one.name for one in shown].count("pause") == 10
+        and len(shown) == 40
+        and shown == sorted(shown, key=lambda one: one.at_s)
+    )
     assert more == ["960 more kill, 475 of them bit"] and listed(faults, 1000) == (faults, [])
 
 
@@ -146,7 +169,11 @@ def test_reasons_are_told_by_their_number() -> None:
 def test_a_failure_is_told_at_once() -> None:
     """The verdict names what broke, and its witnesses; the finding shows them as a picture and as rows."""
     text = words(page())
-    assert text.index("FAIL: acknowledged-writes-last does not hold: k7 = 42 was acknowledged") < text.index("process 6 read k7") < text.index("Findings")
+    assert (
+        text.index("FAIL: acknowledged-writes-last does not hold: k7 = 42 was acknowledged")
+        < text.index("process 6 read k7")
+        < text.index("Findings")
+    )
     assert "2 and 4: sees revision 812, though 815 was acknowledged before" in text
     assert "10.101200" in text and "13.400200" in text and "given up" in text and "contradicts" in text
     assert "Faults around it: pause m2 4.5 s" not in text and "kill m1 10.5 s to 12.5 s (bit)" in text
@@ -167,7 +194,11 @@ def test_an_empty_run_has_a_page() -> None:
     """A cluster that never began leaves next to nothing: the page says that nothing was tested."""
     empty = Page(html(etcd_result(Verdict.UNKNOWN, operations=0), Run(Header(), [], "")))
     text = words(empty)
-    assert empty.open == [] and "No operation returned: nothing was tested." in text and "nothing is known of watches" in text
+    assert (
+        empty.open == []
+        and "No operation returned: nothing was tested." in text
+        and "nothing is known of watches" in text
+    )
 
 
 def test_a_saved_run_gives_the_same_page(tmp_path: Path) -> None:
@@ -175,7 +206,11 @@ def test_a_saved_run_gives_the_same_page(tmp_path: Path) -> None:
     run = etcd_run(300)
     run.save(tmp_path / "etcd.run.jsonl")
     result = etcd_result(Verdict.FAIL)
-    rounded = Run(run.header, [Mark(round(one.t, 6), one.what, one.data) for one in run.entries if isinstance(one, Mark)], run.digest)
+    rounded = Run(
+        run.header,
+        [Mark(round(one.t, 6), one.what, one.data) for one in run.entries if isinstance(one, Mark)],
+        run.digest,
+    )
     assert html(result, load(tmp_path / "etcd.run.jsonl")) == html(result, rounded)
 
 
@@ -185,7 +220,10 @@ def test_a_saved_run_gives_the_same_page(tmp_path: Path) -> None:
 def test_operations_are_counted_by_the_second_in_which_they_returned() -> None:
     """By outcome; latency is of those that are ok, and a second without one has none."""
     asked = [(0.1, 0.2, Outcome.OK), (0.1, 1.1, Outcome.OK), (0.5, 1.9, Outcome.UNKNOWN), (2.0, 2.1, Outcome.FAILED)]
-    marks = [Mark(b, "op", mark_data(Operation(0, "m1", "put", a, b, outcome, error="" if outcome == "ok" else "why"))) for a, b, outcome in asked]
+    marks = [
+        Mark(b, "op", mark_data(Operation(0, "m1", "put", a, b, outcome, error="" if outcome == "ok" else "why")))
+        for a, b, outcome in asked
+    ]
     found = facts(Run(Header(), list(marks), ""))
     assert [(one.ok, one.failed, one.unknown) for one in found.load] == [(1, 0, 0), (1, 0, 1), (0, 1, 0)]
     assert [one.p50 for one in found.load] == [pytest.approx(0.1), pytest.approx(1.0), None]
@@ -204,14 +242,26 @@ def test_members_are_followed_through_their_run() -> None:
     told = [("started", 0.0), ("killed", 2.0), ("restarted", 4.0), ("paused", 6.0), ("resumed", 7.0)]
     marks = [Mark(t, "member", {"member": "m1", "event": event}) for event, t in told]
     status = {"member": "m1", "revision": 1, "raft_term": 2, "raft_index": 5, "leader": "m1", "db_size": 1}
-    marks += [Mark(1.0, "status", {**status, "raft_applied_index": 5}), Mark(2.5, "status", {"member": "m1", "error": "unavailable"})]
-    marks += [Mark(5.0, "status", {**status, "raft_applied_index": 9, "raft_term": 3, "leader": "m2"}), Mark(10.0, "phase", {"name": "final"})]
+    marks += [
+        Mark(1.0, "status", {**status, "raft_applied_index": 5}),
+        Mark(2.5, "status", {"member": "m1", "error": "unavailable"}),
+    ]
+    marks += [
+        Mark(5.0, "status", {**status, "raft_applied_index": 9, "raft_term": 3, "leader": "m2"}),
+        Mark(10.0, "phase", {"name": "final"}),
+    ]
     found = facts(Run(Header(), sorted(marks, key=lambda one: one.t), ""))
     (lane,) = found.lanes
     assert [(one.start, one.end, one.what) for one in lane.states] == [
-        (0.0, 2.0, "running"), (2.0, 4.0, "down"), (4.0, 6.0, "running"), (6.0, 7.0, "paused"), (7.0, 10.0, "running"),
-    ]  # fmt: skip
-    assert [(one.start, one.end) for one in lane.leads] == [(1.0, 2.0)] and [(one.start, one.end) for one in lane.silent] == [(2.5, 5.0)]
+        (0.0, 2.0, "running"),
+        (2.0, 4.0, "down"),
+        (4.0, 6.0, "running"),
+        (6.0, 7.0, "paused"),
+        (7.0, 10.0, "running"),
+    ]
+    assert [(one.start, one.end) for one in lane.leads] == [(1.0, 2.0)] and [
+        (one.start, one.end) for one in lane.silent
+    ] == [(2.5, 5.0)]
     assert lane.applied == (((1.0, 5),), ((5.0, 9),))
     assert [(one.term, one.leader) for one in found.terms] == [(2, "m1"), (3, "m2")]
     (row,) = found.members
@@ -221,8 +271,14 @@ def test_members_are_followed_through_their_run() -> None:
 def test_a_leader_is_called_by_its_name() -> None:
     """Before the names of all are known, a status has the leader's number."""
     said = [(1.0, 2, "d4cf1af1"), (1.2, 2, "m1"), (2.0, 3, ""), (2.2, 3, "m2"), (2.4, 3, "m1"), (2.5, 2, "m1")]
-    marks = [Mark(t, "status", {"member": f"m{1 + n % 2}", "raft_term": term, "leader": leader}) for n, (t, term, leader) in enumerate(said)]
-    assert [(one.t, one.term, one.leader) for one in facts(Run(Header(), list(marks), "")).terms] == [(1.0, 2, "m1"), (2.0, 3, "m2")]
+    marks = [
+        Mark(t, "status", {"member": f"m{1 + n % 2}", "raft_term": term, "leader": leader})
+        for n, (t, term, leader) in enumerate(said)
+    ]
+    assert [(one.t, one.term, one.leader) for one in facts(Run(Header(), list(marks), "")).terms] == [
+        (1.0, 2, "m1"),
+        (2.0, 3, "m2"),
+    ]
 
 
 def test_watchers_tell_events_and_resumes() -> None:
@@ -242,22 +298,33 @@ def test_curves_are_short_however_long_the_run() -> None:
 
 
 def put(call_s: float, return_s: float, revision: int, key: str = "a", **more: object) -> Operation:
-    return Operation(1, "m1", "put", call_s, return_s, Outcome.OK, writes=((key, "v"),), revision=revision)._replace(**more)
+    return Operation(1, "m1", "put", call_s, return_s, Outcome.OK, writes=((key, "v"),), revision=revision)._replace(
+        **more
+    )
 
 
 def get(call_s: float, return_s: float, revision: int, mod: int, key: str = "a", **more: object) -> Operation:
     seen = (Seen(key, "v" if mod else None, mod),)
-    return Operation(2, "m2", "get", call_s, return_s, Outcome.OK, reads=(key,), revision=revision, seen=seen)._replace(**more)
+    return Operation(2, "m2", "get", call_s, return_s, Outcome.OK, reads=(key,), revision=revision, seen=seen)._replace(
+        **more
+    )
 
 
-@pytest.mark.parametrize(("first", "then", "says"), [
-    (put(1, 2, 5), put(1, 3, 5), "both took revision 5"),
-    (put(1, 2, 5), get(3, 4, 7, 3), "sees revision 3, though 5 was acknowledged before"),
-    (put(1, 2, 5), get(3, 4, 7, 0), "sees no such key, though 5 was acknowledged before"),
-    (put(1, 2, 5), get(3, 4, 4, 9, "b"), "later, yet at revision 4, not after 5"),
-    (get(1, 2, 5, 5), put(3, 4, 5), "later, yet at revision 5, not after 5"),
-    (get(1, 2, 5, 5, kind="serializable-get"), put(3, 4, 5), "revision 5 was answered before revision 5 was asked for"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("first", "then", "says"),
+    [
+        (put(1, 2, 5), put(1, 3, 5), "both took revision 5"),
+        (put(1, 2, 5), get(3, 4, 7, 3), "sees revision 3, though 5 was acknowledged before"),
+        (put(1, 2, 5), get(3, 4, 7, 0), "sees no such key, though 5 was acknowledged before"),
+        (put(1, 2, 5), get(3, 4, 4, 9, "b"), "later, yet at revision 4, not after 5"),
+        (get(1, 2, 5, 5), put(3, 4, 5), "later, yet at revision 5, not after 5"),
+        (
+            get(1, 2, 5, 5, kind="serializable-get"),
+            put(3, 4, 5),
+            "revision 5 was answered before revision 5 was asked for",
+        ),
+    ],
+)
 def test_what_contradicts_is_marked(first: Operation, then: Operation, says: str) -> None:
     shown = [Shown(1, first, False), Shown(2, then, True)]
     assert [(one.first, one.then, one.says) for one in clashes(shown)] == [(1, 2, says)]
@@ -265,18 +332,21 @@ def test_what_contradicts_is_marked(first: Operation, then: Operation, says: str
     assert picture is not None and "wrong" in {kind for _, kind in picture.arrows}
 
 
-@pytest.mark.parametrize(("first", "then"), [
-    (put(1, 2, 5), put(3, 4, 6)),
-    (put(1, 2, 5), get(3, 4, 5, 5)),
-    (put(1, 2, 5), get(1.5, 4, 4, 4)),  # at the same time: either may come first
-    (put(1, 2, 5), get(3, 4, 4, 3, kind="serializable-get")),  # it may be old
-    (put(1, 2, 5), get(3, 4, 7, 3, "b")),
-    (get(1, 2, 5, 5, kind="serializable-get"), put(3, 4, 6)),
-    (get(1, 2, 5, 5, kind="serializable-get"), get(3, 4, 4, 4)),
-    (put(1, 2, 5, writes=(("a", None),), deleted=1), get(3, 4, 7, 0)),
-    (put(1, 2, 5, outcome=Outcome.UNKNOWN), get(3, 4, 7, 3)),
-    (put(1, 2, 5, succeeded=False), put(1, 3, 5)),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("first", "then"),
+    [
+        (put(1, 2, 5), put(3, 4, 6)),
+        (put(1, 2, 5), get(3, 4, 5, 5)),
+        (put(1, 2, 5), get(1.5, 4, 4, 4)),  # at the same time: either may come first
+        (put(1, 2, 5), get(3, 4, 4, 3, kind="serializable-get")),  # it may be old
+        (put(1, 2, 5), get(3, 4, 7, 3, "b")),
+        (get(1, 2, 5, 5, kind="serializable-get"), put(3, 4, 6)),
+        (get(1, 2, 5, 5, kind="serializable-get"), get(3, 4, 4, 4)),
+        (put(1, 2, 5, writes=(("a", None),), deleted=1), get(3, 4, 7, 0)),
+        (put(1, 2, 5, outcome=Outcome.UNKNOWN), get(3, 4, 7, 3)),
+        (put(1, 2, 5, succeeded=False), put(1, 3, 5)),
+    ],
+)
 def test_what_may_be_is_not_marked(first: Operation, then: Operation) -> None:
     assert clashes([Shown(1, first, False), Shown(2, then, True)]) == []
 
@@ -285,7 +355,12 @@ def test_a_witness_is_drawn_in_the_order_of_time() -> None:
     """Bars begin and end left of what comes later; an unknown call is open to the right; a kill in between stands there."""
     finding = lost_write()
     shown = witnesses(finding)
-    assert [one.number for one in shown] == [1, 2, 3, 4] and [one.accused for one in shown] == [False, False, False, True]
+    assert [one.number for one in shown] == [1, 2, 3, 4] and [one.accused for one in shown] == [
+        False,
+        False,
+        False,
+        True,
+    ]
     picture = drawn(shown, facts(etcd_run(400)))
     assert picture is not None
     bars = [one for one in picture.rects if one.kind.startswith("call")]
@@ -297,7 +372,9 @@ def test_a_witness_is_drawn_in_the_order_of_time() -> None:
 
 def test_a_witness_without_operations_is_told_in_words() -> None:
     """What watches and members' histories say has no call and no answer: it is listed."""
-    finding = msgspec.structs.replace(lost_write(), proof=({"words": "the history of m1"},), witness=("the history of m1", "the history of m2"))
+    finding = msgspec.structs.replace(
+        lost_write(), proof=({"words": "the history of m1"},), witness=("the history of m1", "the history of m2")
+    )
     result = etcd_result(Verdict.FAIL)
     found = Page(html(msgspec.structs.replace(result, findings=(finding,)), etcd_run(50)))
     assert words(found).count("the history of m1") == 2 and "Witness in real time" not in words(found)
@@ -314,7 +391,9 @@ def test_numbers_of_witnesses_are_the_same_everywhere() -> None:
 def test_what_the_end_shows_names_what_was_killed_since() -> None:
     """A member's history contradicts an acknowledged write: what was done to processes after the write is what matters."""
     finding = lost_write()
-    late = msgspec.structs.replace(finding, proof=(finding.proof[1], {"words": "the history of m1 holds nothing at revision 815"}))
+    late = msgspec.structs.replace(
+        finding, proof=(finding.proof[1], {"words": "the history of m1 holds nothing at revision 815"})
+    )
     text = words(Page(html(msgspec.structs.replace(etcd_result(Verdict.FAIL), findings=(late,)), etcd_run(50))))
     assert "After the first of them: m1 killed" in text and "Witness in real time" in text
     assert "the history of m1 holds nothing at revision 815" in text

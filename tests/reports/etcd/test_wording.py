@@ -56,7 +56,16 @@ def a_panic(story: Story) -> None:
     story.more.append((1.5, "panic", {"member": "m2", "line": "panic: tocommit(11) is out of range"}))
 
 
-PLANTS = [stale_read, lost_write, missed_event, histories_differ, another_write_in_the_log, nobody_answers, nobody_leads, a_panic]
+PLANTS = [
+    stale_read,
+    lost_write,
+    missed_event,
+    histories_differ,
+    another_write_in_the_log,
+    nobody_answers,
+    nobody_leads,
+    a_panic,
+]
 
 
 @pytest.mark.parametrize("plant", PLANTS)
@@ -72,7 +81,9 @@ def test_a_planted_bug_is_told(plant: Callable[[Story], None]) -> None:
     out = io.StringIO()
     show(result, Console(file=out, width=400))
     for finding in result.findings:
-        assert 2 <= len(finding.witness) <= 4 and all(f"  {number}. {told}" in out.getvalue() for number, told in enumerate(finding.witness, start=1))
+        assert 2 <= len(finding.witness) <= 4 and all(
+            f"  {number}. {told}" in out.getvalue() for number, told in enumerate(finding.witness, start=1)
+        )
         assert finding.property in words and finding.summary in words and finding.summary in out.getvalue()
         for one in finding.proof:
             if "operation" in one:
