@@ -62,7 +62,7 @@ def check_steps(steps: Sequence[Step], system: System) -> None:
     for index, step in enumerate(steps):
         _step(f"steps[{index}]", step, scope)
         if step.do == "apply":  # what one step applies, a later one may name
-            made = _id(_applied(f"steps[{index}]", step))
+            made = object_id(_applied(f"steps[{index}]", step), "default")
             scope = {**scope, "workload": [*scope["workload"], made]}
 
 
