@@ -1,1 +1,4 @@
-"""From files to objects with file and line."""
+"""Parses YAML and JSON into Kubernetes objects, each with its file and line.
+
+It reads no files itself. Within the models, it imports only `api` and `autoscalers`.
+"""

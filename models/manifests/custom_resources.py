@@ -1,6 +1,6 @@
-"""Custom resources: of which an operator makes pods, and which only name other files to deploy. All others make none.
+"""The custom resources whose operator creates pods, and those that deploy other files. All others create none.
 
-A row holds an API group, kinds (``*``: all of the group) and, as the source, the repository on GitHub where the operator defines and documents them.
+Each row has an API group, kinds (``*`` for all) and its source: the GitHub repository that defines them.
 """
 
 from __future__ import annotations
@@ -12,125 +12,148 @@ from kchaos.models.api.resources import RESOURCES
 from kchaos.models.api.tree import Obj, get
 
 _MAKERS = """
-kafka.strimzi.io              Kafka KafkaNodePool KafkaConnect KafkaConnectS2I KafkaMirrorMaker KafkaMirrorMaker2 KafkaBridge  strimzi/strimzi-kafka-operator
-core.strimzi.io               StrimziPodSet                                                     strimzi/strimzi-kafka-operator
-kafka.banzaicloud.io          KafkaCluster                                                      banzaicloud/koperator
-cluster.redpanda.com          Redpanda Console                                                  redpanda-data/redpanda-operator
-rabbitmq.com                  RabbitmqCluster                                                   rabbitmq/cluster-operator
-apps.emqx.io                  EMQX EmqxBroker EmqxEnterprise                                    emqx/emqx-operator
-acid.zalan.do                 postgresql                                                        zalando/postgres-operator
-postgresql.cnpg.io            Cluster Pooler                                                    cloudnative-pg/cloudnative-pg
-postgresql.k8s.enterprisedb.io  Cluster Pooler                                                  cloudnative-pg/cloudnative-pg
-postgres-operator.crunchydata.com  PostgresCluster PGAdmin PGUpgrade                            CrunchyData/postgres-operator
-pgv2.percona.com              PerconaPGCluster                                                  percona/percona-postgresql-operator
-pxc.percona.com               PerconaXtraDBCluster                                              percona/percona-xtradb-cluster-operator
-psmdb.percona.com             PerconaServerMongoDB                                              percona/percona-server-mongodb-operator
-mongodbcommunity.mongodb.com  MongoDBCommunity                                                  mongodb/mongodb-kubernetes-operator
-mongodb.com                   MongoDB MongoDBMultiCluster MongoDBOpsManager                     mongodb/mongodb-enterprise-kubernetes
-mysql.oracle.com              InnoDBCluster                                                     mysql/mysql-operator
-mysql.presslabs.org           MysqlCluster                                                      bitpoke/mysql-operator
-k8s.mariadb.com               MariaDB MaxScale SqlJob                                           mariadb-operator/mariadb-operator
-planetscale.com               VitessCluster VitessCell VitessKeyspace VitessShard EtcdLockserver  planetscale/vitess-operator
-pingcap.com                   TidbCluster TidbMonitor TidbDashboard TidbInitializer TidbNGMonitoring DMCluster  pingcap/tidb-operator
-crdb.cockroachlabs.com        CrdbCluster                                                       cockroachdb/cockroach-operator
-databases.spotahome.com       RedisFailover                                                     spotahome/redis-operator
-redis.redis.opstreelabs.in    Redis RedisCluster RedisReplication RedisSentinel                 OT-CONTAINER-KIT/redis-operator
-dragonflydb.io                Dragonfly                                                         dragonflydb/dragonfly-operator
-clickhouse.altinity.com       ClickHouseInstallation                                            Altinity/clickhouse-operator
-clickhouse-keeper.altinity.com  ClickHouseKeeperInstallation                                    Altinity/clickhouse-operator
-scylla.scylladb.com           ScyllaCluster ScyllaDBCluster ScyllaDBDatacenter                  scylladb/scylla-operator
-k8ssandra.io                  K8ssandraCluster                                                  k8ssandra/k8ssandra-operator
-cassandra.datastax.com        CassandraDatacenter                                               k8ssandra/cass-operator
-asdb.aerospike.com            AerospikeCluster                                                  aerospike/aerospike-kubernetes-operator
-database.arangodb.com         ArangoDeployment                                                  arangodb/kube-arangodb
-couchbase.com                 CouchbaseCluster                                                  couchbase-partners/helm-charts
-kubedb.com                    *                                                                 kubedb/installer
-apps.kubeblocks.io            Cluster                                                           apecloud/kubeblocks
-hazelcast.com                 Hazelcast ManagementCenter                                        hazelcast/hazelcast-platform-operator
-infinispan.org                Infinispan                                                        infinispan/infinispan-operator
-operator.etcd.io              EtcdCluster                                                       etcd-io/etcd-operator
-zookeeper.pravega.io          ZookeeperCluster                                                  pravega/zookeeper-operator
-solr.apache.org               SolrCloud SolrPrometheusExporter                                  apache/solr-operator
-druid.apache.org              Druid                                                             datainfrahq/druid-operator
-nifi.konpyutaika.com          NifiCluster                                                       konpyutaika/nifikop
-elasticsearch.k8s.elastic.co  Elasticsearch                                                     elastic/cloud-on-k8s
-kibana.k8s.elastic.co         Kibana                                                            elastic/cloud-on-k8s
-agent.k8s.elastic.co          Agent                                                             elastic/cloud-on-k8s
-apm.k8s.elastic.co            ApmServer                                                         elastic/cloud-on-k8s
-beat.k8s.elastic.co           Beat                                                              elastic/cloud-on-k8s
-logstash.k8s.elastic.co       Logstash                                                          elastic/cloud-on-k8s
-enterprisesearch.k8s.elastic.co  EnterpriseSearch                                               elastic/cloud-on-k8s
-maps.k8s.elastic.co           ElasticMapsServer                                                 elastic/cloud-on-k8s
-opensearch.opster.io          OpenSearchCluster                                                 opensearch-project/opensearch-k8s-operator
-minio.min.io                  Tenant                                                            minio/operator
-ceph.rook.io                  CephCluster CephFilesystem CephObjectStore CephNFS CephRBDMirror CephFilesystemMirror  rook/rook
-monitoring.coreos.com         Prometheus PrometheusAgent Alertmanager ThanosRuler               prometheus-operator/prometheus-operator
-operator.victoriametrics.com  VMSingle VMCluster VMAgent VMAlert VMAlertmanager VMAuth VMAnomaly VLSingle VLCluster VLogs  VictoriaMetrics/operator
-grafana.integreatly.org       Grafana                                                           grafana/grafana-operator
-loki.grafana.com              LokiStack                                                         grafana/loki
-tempo.grafana.com             TempoStack TempoMonolithic                                        grafana/tempo-operator
-k6.io                         TestRun K6 PrivateLoadZone                                        grafana/k6-operator
-jaegertracing.io              Jaeger                                                            jaegertracing/jaeger-operator
-opentelemetry.io              OpenTelemetryCollector TargetAllocator OpAMPBridge                open-telemetry/opentelemetry-operator
-logging.banzaicloud.io        Logging FluentbitAgent                                            kube-logging/logging-operator
-datadoghq.com                 DatadogAgent                                                      DataDog/datadog-operator
-dynatrace.com                 DynaKube EdgeConnect                                              Dynatrace/dynatrace-operator
-argoproj.io                   Rollout                                                           argoproj/argo-rollouts
-argoproj.io                   Workflow CronWorkflow                                             argoproj/argo-workflows
-argoproj.io                   EventBus EventSource Sensor                                       argoproj/argo-events
-argoproj.io                   ArgoCD                                                            argoproj-labs/argocd-operator
-tekton.dev                    PipelineRun TaskRun                                               tektoncd/pipeline
-triggers.tekton.dev           EventListener                                                     tektoncd/triggers
-actions.github.com            AutoscalingRunnerSet EphemeralRunnerSet EphemeralRunner           actions/actions-runner-controller
-actions.summerwind.dev        Runner RunnerDeployment RunnerReplicaSet RunnerSet                actions/actions-runner-controller
-jenkins.io                    Jenkins                                                           jenkinsci/kubernetes-operator
-serving.knative.dev           Service Configuration                                             knative/serving
-sources.knative.dev           ApiServerSource ContainerSource                                   knative/eventing
-serving.kserve.io             InferenceService InferenceGraph LLMInferenceService               kserve/kserve
-machinelearning.seldon.io     SeldonDeployment                                                  SeldonIO/seldon-core
-kubeflow.org                  PyTorchJob TFJob MPIJob XGBoostJob PaddleJob JAXJob MXJob         kubeflow/training-operator
-kubeflow.org                  Notebook                                                          kubeflow/notebooks
-trainer.kubeflow.org          TrainJob                                                          kubeflow/training-operator
-ray.io                        RayCluster RayJob RayService RayCronJob                           ray-project/kuberay
-sparkoperator.k8s.io          SparkApplication ScheduledSparkApplication SparkConnect           kubeflow/spark-operator
-flink.apache.org              FlinkDeployment FlinkBlueGreenDeployment                          apache/flink-kubernetes-operator
-kubernetes.dask.org           DaskCluster DaskJob DaskWorkerGroup                               dask/dask-kubernetes
-batch.volcano.sh              Job CronJob                                                       volcano-sh/volcano
-jobset.x-k8s.io               JobSet                                                            kubernetes-sigs/jobset
-leaderworkerset.x-k8s.io      LeaderWorkerSet                                                   kubernetes-sigs/lws
-apps.kruise.io                CloneSet StatefulSet DaemonSet UnitedDeployment BroadcastJob AdvancedCronJob  openkruise/kruise
-keda.sh                       ScaledJob                                                         kedacore/keda
-agones.dev                    Fleet GameServerSet GameServer                                    googleforgames/agones
-kubevirt.io                   VirtualMachine VirtualMachineInstance VirtualMachineInstanceReplicaSet  kubevirt/kubevirt
-core.spinkube.dev             SpinApp                                                           spinframework/spin-operator
-camel.apache.org              Integration Pipe KameletBinding                                   apache/camel-k
-temporal.io                   TemporalCluster                                                   alexandrevilain/temporal-operator
-vault.banzaicloud.com         Vault                                                             bank-vaults/vault-operator
-k8s.keycloak.org              Keycloak                                                          keycloak/keycloak
-zalando.org                   StackSet Stack                                                    zalando-incubator/stackset-controller
-apps.openshift.io             DeploymentConfig                                                  openshift/api
-operators.coreos.com          Subscription ClusterServiceVersion CatalogSource                  operator-framework/api
-operator.tigera.io            Installation APIServer                                            tigera/operator
-nvidia.com                    ClusterPolicy NVIDIADriver                                        NVIDIA/gpu-operator
-sailoperator.io               Istio IstioCNI ZTunnel                                            istio-ecosystem/sail-operator
-fluxcd.controlplane.io        FluxInstance                                                      controlplaneio-fluxcd/flux-operator
-pkg.crossplane.io             Provider Function                                                 crossplane/crossplane
+kafka.strimzi.io                   Kafka KafkaNodePool KafkaConnect         strimzi/strimzi-kafka-operator
+kafka.strimzi.io                   KafkaConnectS2I KafkaMirrorMaker         strimzi/strimzi-kafka-operator
+kafka.strimzi.io                   KafkaMirrorMaker2 KafkaBridge            strimzi/strimzi-kafka-operator
+core.strimzi.io                    StrimziPodSet                            strimzi/strimzi-kafka-operator
+kafka.banzaicloud.io               KafkaCluster                             banzaicloud/koperator
+cluster.redpanda.com               Redpanda Console                         redpanda-data/redpanda-operator
+rabbitmq.com                       RabbitmqCluster                          rabbitmq/cluster-operator
+apps.emqx.io                       EMQX EmqxBroker EmqxEnterprise           emqx/emqx-operator
+acid.zalan.do                      postgresql                               zalando/postgres-operator
+postgresql.cnpg.io                 Cluster Pooler                           cloudnative-pg/cloudnative-pg
+postgresql.k8s.enterprisedb.io     Cluster Pooler                           cloudnative-pg/cloudnative-pg
+postgres-operator.crunchydata.com  PostgresCluster PGAdmin PGUpgrade        CrunchyData/postgres-operator
+pgv2.percona.com                   PerconaPGCluster                         percona/percona-postgresql-operator
+pxc.percona.com                    PerconaXtraDBCluster                     percona/percona-xtradb-cluster-operator
+psmdb.percona.com                  PerconaServerMongoDB                     percona/percona-server-mongodb-operator
+mongodbcommunity.mongodb.com       MongoDBCommunity                         mongodb/mongodb-kubernetes-operator
+mongodb.com                        MongoDB MongoDBMultiCluster              mongodb/mongodb-enterprise-kubernetes
+mongodb.com                        MongoDBOpsManager                        mongodb/mongodb-enterprise-kubernetes
+mysql.oracle.com                   InnoDBCluster                            mysql/mysql-operator
+mysql.presslabs.org                MysqlCluster                             bitpoke/mysql-operator
+k8s.mariadb.com                    MariaDB MaxScale SqlJob                  mariadb-operator/mariadb-operator
+planetscale.com                    VitessCluster VitessCell VitessKeyspace  planetscale/vitess-operator
+planetscale.com                    VitessShard EtcdLockserver               planetscale/vitess-operator
+pingcap.com                        TidbCluster TidbMonitor TidbDashboard    pingcap/tidb-operator
+pingcap.com                        TidbInitializer TidbNGMonitoring         pingcap/tidb-operator
+pingcap.com                        DMCluster                                pingcap/tidb-operator
+crdb.cockroachlabs.com             CrdbCluster                              cockroachdb/cockroach-operator
+databases.spotahome.com            RedisFailover                            spotahome/redis-operator
+redis.redis.opstreelabs.in         Redis RedisCluster RedisReplication      OT-CONTAINER-KIT/redis-operator
+redis.redis.opstreelabs.in         RedisSentinel                            OT-CONTAINER-KIT/redis-operator
+dragonflydb.io                     Dragonfly                                dragonflydb/dragonfly-operator
+clickhouse.altinity.com            ClickHouseInstallation                   Altinity/clickhouse-operator
+clickhouse-keeper.altinity.com     ClickHouseKeeperInstallation             Altinity/clickhouse-operator
+scylla.scylladb.com                ScyllaCluster ScyllaDBCluster            scylladb/scylla-operator
+scylla.scylladb.com                ScyllaDBDatacenter                       scylladb/scylla-operator
+k8ssandra.io                       K8ssandraCluster                         k8ssandra/k8ssandra-operator
+cassandra.datastax.com             CassandraDatacenter                      k8ssandra/cass-operator
+asdb.aerospike.com                 AerospikeCluster                         aerospike/aerospike-kubernetes-operator
+database.arangodb.com              ArangoDeployment                         arangodb/kube-arangodb
+couchbase.com                      CouchbaseCluster                         couchbase-partners/helm-charts
+kubedb.com                         *                                        kubedb/installer
+apps.kubeblocks.io                 Cluster                                  apecloud/kubeblocks
+hazelcast.com                      Hazelcast ManagementCenter               hazelcast/hazelcast-platform-operator
+infinispan.org                     Infinispan                               infinispan/infinispan-operator
+operator.etcd.io                   EtcdCluster                              etcd-io/etcd-operator
+zookeeper.pravega.io               ZookeeperCluster                         pravega/zookeeper-operator
+solr.apache.org                    SolrCloud SolrPrometheusExporter         apache/solr-operator
+druid.apache.org                   Druid                                    datainfrahq/druid-operator
+nifi.konpyutaika.com               NifiCluster                              konpyutaika/nifikop
+elasticsearch.k8s.elastic.co       Elasticsearch                            elastic/cloud-on-k8s
+kibana.k8s.elastic.co              Kibana                                   elastic/cloud-on-k8s
+agent.k8s.elastic.co               Agent                                    elastic/cloud-on-k8s
+apm.k8s.elastic.co                 ApmServer                                elastic/cloud-on-k8s
+beat.k8s.elastic.co                Beat                                     elastic/cloud-on-k8s
+logstash.k8s.elastic.co            Logstash                                 elastic/cloud-on-k8s
+enterprisesearch.k8s.elastic.co    EnterpriseSearch                         elastic/cloud-on-k8s
+maps.k8s.elastic.co                ElasticMapsServer                        elastic/cloud-on-k8s
+opensearch.opster.io               OpenSearchCluster                        opensearch-project/opensearch-k8s-operator
+minio.min.io                       Tenant                                   minio/operator
+ceph.rook.io                       CephCluster CephFilesystem               rook/rook
+ceph.rook.io                       CephObjectStore CephNFS CephRBDMirror    rook/rook
+ceph.rook.io                       CephFilesystemMirror                     rook/rook
+monitoring.coreos.com              Prometheus PrometheusAgent Alertmanager  prometheus-operator/prometheus-operator
+monitoring.coreos.com              ThanosRuler                              prometheus-operator/prometheus-operator
+operator.victoriametrics.com       VMSingle VMCluster VMAgent VMAlert       VictoriaMetrics/operator
+operator.victoriametrics.com       VMAlertmanager VMAuth VMAnomaly VLSingle VictoriaMetrics/operator
+operator.victoriametrics.com       VLCluster VLogs                          VictoriaMetrics/operator
+grafana.integreatly.org            Grafana                                  grafana/grafana-operator
+loki.grafana.com                   LokiStack                                grafana/loki
+tempo.grafana.com                  TempoStack TempoMonolithic               grafana/tempo-operator
+k6.io                              TestRun K6 PrivateLoadZone               grafana/k6-operator
+jaegertracing.io                   Jaeger                                   jaegertracing/jaeger-operator
+opentelemetry.io                   OpenTelemetryCollector TargetAllocator   open-telemetry/opentelemetry-operator
+opentelemetry.io                   OpAMPBridge                              open-telemetry/opentelemetry-operator
+logging.banzaicloud.io             Logging FluentbitAgent                   kube-logging/logging-operator
+datadoghq.com                      DatadogAgent                             DataDog/datadog-operator
+dynatrace.com                      DynaKube EdgeConnect                     Dynatrace/dynatrace-operator
+argoproj.io                        Rollout                                  argoproj/argo-rollouts
+argoproj.io                        Workflow CronWorkflow                    argoproj/argo-workflows
+argoproj.io                        EventBus EventSource Sensor              argoproj/argo-events
+argoproj.io                        ArgoCD                                   argoproj-labs/argocd-operator
+tekton.dev                         PipelineRun TaskRun                      tektoncd/pipeline
+triggers.tekton.dev                EventListener                            tektoncd/triggers
+actions.github.com                 AutoscalingRunnerSet EphemeralRunnerSet  actions/actions-runner-controller
+actions.github.com                 EphemeralRunner                          actions/actions-runner-controller
+actions.summerwind.dev             Runner RunnerDeployment RunnerReplicaSet actions/actions-runner-controller
+actions.summerwind.dev             RunnerSet                                actions/actions-runner-controller
+jenkins.io                         Jenkins                                  jenkinsci/kubernetes-operator
+serving.knative.dev                Service Configuration                    knative/serving
+sources.knative.dev                ApiServerSource ContainerSource          knative/eventing
+serving.kserve.io                  InferenceService InferenceGraph          kserve/kserve
+serving.kserve.io                  LLMInferenceService                      kserve/kserve
+machinelearning.seldon.io          SeldonDeployment                         SeldonIO/seldon-core
+kubeflow.org                       PyTorchJob TFJob MPIJob XGBoostJob       kubeflow/training-operator
+kubeflow.org                       PaddleJob JAXJob MXJob                   kubeflow/training-operator
+kubeflow.org                       Notebook                                 kubeflow/notebooks
+trainer.kubeflow.org               TrainJob                                 kubeflow/training-operator
+ray.io                             RayCluster RayJob RayService RayCronJob  ray-project/kuberay
+sparkoperator.k8s.io               SparkApplication                         kubeflow/spark-operator
+sparkoperator.k8s.io               ScheduledSparkApplication SparkConnect   kubeflow/spark-operator
+flink.apache.org                   FlinkDeployment FlinkBlueGreenDeployment apache/flink-kubernetes-operator
+kubernetes.dask.org                DaskCluster DaskJob DaskWorkerGroup      dask/dask-kubernetes
+batch.volcano.sh                   Job CronJob                              volcano-sh/volcano
+jobset.x-k8s.io                    JobSet                                   kubernetes-sigs/jobset
+leaderworkerset.x-k8s.io           LeaderWorkerSet                          kubernetes-sigs/lws
+apps.kruise.io                     CloneSet StatefulSet DaemonSet           openkruise/kruise
+apps.kruise.io                     UnitedDeployment BroadcastJob            openkruise/kruise
+apps.kruise.io                     AdvancedCronJob                          openkruise/kruise
+keda.sh                            ScaledJob                                kedacore/keda
+agones.dev                         Fleet GameServerSet GameServer           googleforgames/agones
+kubevirt.io                        VirtualMachine VirtualMachineInstance    kubevirt/kubevirt
+kubevirt.io                        VirtualMachineInstanceReplicaSet         kubevirt/kubevirt
+core.spinkube.dev                  SpinApp                                  spinframework/spin-operator
+camel.apache.org                   Integration Pipe KameletBinding          apache/camel-k
+temporal.io                        TemporalCluster                          alexandrevilain/temporal-operator
+vault.banzaicloud.com              Vault                                    bank-vaults/vault-operator
+k8s.keycloak.org                   Keycloak                                 keycloak/keycloak
+zalando.org                        StackSet Stack                           zalando-incubator/stackset-controller
+apps.openshift.io                  DeploymentConfig                         openshift/api
+operators.coreos.com               Subscription ClusterServiceVersion       operator-framework/api
+operators.coreos.com               CatalogSource                            operator-framework/api
+operator.tigera.io                 Installation APIServer                   tigera/operator
+nvidia.com                         ClusterPolicy NVIDIADriver               NVIDIA/gpu-operator
+sailoperator.io                    Istio IstioCNI ZTunnel                   istio-ecosystem/sail-operator
+fluxcd.controlplane.io             FluxInstance                             controlplaneio-fluxcd/flux-operator
+pkg.crossplane.io                  Provider Function                        crossplane/crossplane
 """
 _DEPLOYERS = """
-helm.toolkit.fluxcd.io        HelmRelease                                                       fluxcd/helm-controller
-kustomize.toolkit.fluxcd.io   Kustomization                                                     fluxcd/kustomize-controller
-fluxcd.controlplane.io        ResourceSet                                                       controlplaneio-fluxcd/flux-operator
-argoproj.io                   Application ApplicationSet                                        argoproj/argo-cd
-helm.cattle.io                HelmChart                                                         k3s-io/helm-controller
-fleet.cattle.io               GitRepo Bundle HelmOp                                             rancher/fleet
-kappctrl.k14s.io              App                                                               carvel-dev/kapp-controller
-packaging.carvel.dev          PackageInstall                                                    carvel-dev/kapp-controller
-core.oam.dev                  Application                                                       kubevela/kubevela
+helm.toolkit.fluxcd.io             HelmRelease                              fluxcd/helm-controller
+kustomize.toolkit.fluxcd.io        Kustomization                            fluxcd/kustomize-controller
+fluxcd.controlplane.io             ResourceSet                              controlplaneio-fluxcd/flux-operator
+argoproj.io                        Application ApplicationSet               argoproj/argo-cd
+helm.cattle.io                     HelmChart                                k3s-io/helm-controller
+fleet.cattle.io                    GitRepo Bundle HelmOp                    rancher/fleet
+kappctrl.k14s.io                   App                                      carvel-dev/kapp-controller
+packaging.carvel.dev               PackageInstall                           carvel-dev/kapp-controller
+core.oam.dev                       Application                              kubevela/kubevela
 """
 
 
 class Maker(NamedTuple):
-    """A kind of which pods come. ``deploys``: it names a chart or folder whose objects are applied."""
+    """A custom kind that leads to pods. ``deploys``: it names a chart or folder whose objects are applied."""
 
     source: str
     deploys: bool = False
@@ -146,7 +169,7 @@ def _table() -> dict[str, Maker]:
 
 
 MAKERS: Mapping[str, Maker] = _table()
-"""``group/Kind`` (or ``group/*``) of which pods come."""
+"""The kinds that lead to pods, by ``group/Kind`` or ``group/*``."""
 BUILT_IN = frozenset(one.group for one in RESOURCES)
 
 
@@ -156,17 +179,17 @@ def group_of(api_version: str) -> str:
 
 
 def maker(api_version: str, kind: str) -> Maker | None:
-    """Return how pods come of a custom resource; None if none do."""
+    """Return the table entry of a custom kind, or None if it creates no pods."""
     group = group_of(api_version)
     return MAKERS.get(f"{group}/{kind}") or MAKERS.get(f"{group}/*")
 
 
 def harmless(api_version: str, kind: str) -> bool:
-    """Tell whether objects of this kind make no pods."""
+    """Return whether objects of this kind create no pods."""
     return maker(api_version, kind) is None
 
 
-_WITHOUT = (
+_GROUPS_WITHOUT_PODS = (
     "cert-manager.io",
     "acme.cert-manager.io",
     "external-secrets.io",
@@ -200,23 +223,23 @@ _WITHOUT = (
     "crossplane.io",
     "policy.linkerd.io",
 )
-"""Groups, and all below them, of which no pods come but by the kinds of the table."""
+"""Groups, with their subgroups, in which only the kinds in the table create pods."""
 
 
 def may_make(api_version: str, kind: str) -> bool:
-    """Tell whether an operator may make pods of a kind: the table says so, or nobody knows its group."""
+    """Return whether an operator may create pods for a kind: it is in the table, or its group is unknown."""
     group = group_of(api_version)
     known = any(one.partition("/")[0] == group for one in MAKERS) or any(
-        f".{group}".endswith(f".{one}") for one in _WITHOUT
+        f".{group}".endswith(f".{one}") for one in _GROUPS_WITHOUT_PODS
     )
     return maker(api_version, kind) is not None or not known
 
 
 def is_custom(api_version: str, kind: str = "") -> bool:
-    """Tell whether a kind may be a custom one: its group has a dot and is not built in.
+    """Return whether a kind may be custom: its group has a dot and is not built in.
 
-    Groups under k8s.io may be anybody's in the project (``externaldns.k8s.io``); a built-in kind in one of them is a slip, as in
-    ``apps.k8s.io`` Deployment.
+    Any Kubernetes subproject can have a group under k8s.io (``externaldns.k8s.io``). A built-in kind in such a group is
+    a typo, as in ``apps.k8s.io`` Deployment.
     """
     group = group_of(api_version)
     return (
@@ -227,7 +250,7 @@ def is_custom(api_version: str, kind: str = "") -> bool:
 
 
 def folders(obj: Obj) -> Iterator[str]:
-    """Yield the folders of a repository that a resource of Flux, Argo CD or Fleet deploys, without a leading ``./``."""
+    """Yield the repository folders that a Flux, Argo CD or Fleet resource deploys, without a leading ``./``."""
     spec = get(obj, "spec", default={})
     sources: list[Any] = [spec, get(spec, "source"), get(spec, "template", "spec", "source")]
     for several in (get(spec, "sources"), get(spec, "template", "spec", "sources")):
@@ -248,15 +271,15 @@ def _generated(tree: Any) -> list[Any]:
         return [path for one in tree for path in _generated(one)]
     if not isinstance(tree, dict):
         return []
-    own = [get(one, "path") for one in get(tree, "git", "directories", default=()) or () if not get(one, "exclude")]
-    return [path.partition("*")[0] for path in own if isinstance(path, str)] + [
+    direct = [get(one, "path") for one in get(tree, "git", "directories", default=()) or () if not get(one, "exclude")]
+    return [path.partition("*")[0] for path in direct if isinstance(path, str)] + [
         path for one in tree.values() for path in _generated(one)
     ]
 
 
 def among(paths: Iterable[str], files: Iterable[str]) -> bool:
-    """Tell whether each folder has a file among those that were read."""
-    names = [f"/{name}/" for name in files]  # a folder, where its objects were rendered
+    """Return whether each folder contains one of the files that were read."""
+    names = [f"/{name}/" for name in files]  # rendered output is named after its folder
     wanted = list(paths)
     return bool(wanted) and all(
         any(f"/{path}/" in name for name in names) if path else len(names) > 1 for path in wanted

@@ -1,7 +1,7 @@
-"""Encrypted files as they lie in repositories: what can be taken as it is, and what nobody can read without the key.
+"""Recognise encrypted files, and use as much of them as is readable without the key.
 
-SOPS encrypts values in their places and adds ``sops:`` (https://getsops.io/docs/); Flux, plug-ins of Argo CD and helm-secrets decrypt them before
-they are applied. Others encrypt the whole file.
+SOPS encrypts values in place and adds ``sops:`` (https://getsops.io/docs/). Flux, Argo CD plugins and helm-secrets
+decrypt them before they are applied. Other tools encrypt the whole file.
 """
 
 from __future__ import annotations
@@ -23,43 +23,43 @@ _WHOLE = (
 )
 
 
-def tool_of(data: bytes) -> tuple[str, str]:
-    """Return what encrypted a whole file, and the command that decrypts it; empty if nothing did."""
+def encryption_tool(data: bytes) -> tuple[str, str]:
+    """Return the tool that encrypted a whole file and its decryption command, or empty strings."""
     head = data[:64].lstrip()
     return next(((tool, command) for mark, tool, command in _WHOLE if head.startswith(mark)), ("", ""))
 
 
-def is_sealed(value: Any) -> bool:
-    """Tell whether SOPS encrypted a value."""
+def is_encrypted(value: Any) -> bool:
+    """Return whether SOPS encrypted a value."""
     return isinstance(value, str) and value.startswith("ENC[") and _VALUE.match(value) is not None
 
 
-def is_closed(obj: Obj) -> bool:
-    """Tell whether nobody can tell what an object is: its kind or its name is encrypted, or it is no object but encrypted data."""
+def is_opaque(obj: Obj) -> bool:
+    """Return whether an object cannot be identified, because its kind, its name or all of it is encrypted."""
     meta = obj.get("metadata")
     name = meta.get("name") if isinstance(meta, dict) else meta
-    if any(is_sealed(one) for one in (obj.get("apiVersion"), obj.get("kind"), name)):
+    if any(is_encrypted(one) for one in (obj.get("apiVersion"), obj.get("kind"), name)):
         return True
     return isinstance(obj.get(SOPS), dict) and set(obj) == {SOPS, "data"}  # encrypted as bytes
 
 
-def taken(obj: Obj) -> Obj:
-    """Return an object as it is after decryption, as far as that can be told: without ``sops``, and with values of the type that they had."""
+def as_decrypted(obj: Obj) -> Obj:
+    """Approximate the decrypted object: without ``sops``, and with values of valid types."""
     plain: Obj = _plain({key: value for key, value in obj.items() if key != SOPS})
     if plain.get("kind") == "Secret" and isinstance(plain.get("data"), dict):
         plain["data"] = {
-            key: base64.b64encode(one.encode()).decode() if is_sealed(one) else one
+            key: base64.b64encode(one.encode()).decode() if is_encrypted(one) else one
             for key, one in plain["data"].items()
         }
     return plain
 
 
 def _plain(tree: Any) -> Any:
-    """Return a tree without encrypted values that are no text: nobody knows them, and their defaults come nearest."""
+    """Drop encrypted numbers and booleans: they are unknown, so their defaults are the best guess."""
     if isinstance(tree, dict):
-        return {key: _plain(one) for key, one in tree.items() if not _no_text(one)}
-    return [_plain(one) for one in tree if not _no_text(one)] if isinstance(tree, list) else tree
+        return {key: _plain(one) for key, one in tree.items() if not _encrypted_non_string(one)}
+    return [_plain(one) for one in tree if not _encrypted_non_string(one)] if isinstance(tree, list) else tree
 
 
-def _no_text(value: Any) -> bool:
-    return is_sealed(value) and (_VALUE.match(value) or [""])[1] in ("int", "float", "bool")
+def _encrypted_non_string(value: Any) -> bool:
+    return is_encrypted(value) and (_VALUE.match(value) or [""])[1] in ("int", "float", "bool")

@@ -1,4 +1,4 @@
-"""What the loader has to say about the user's files: rules with stable ids, and notes that point to file and line."""
+"""The rules for the user's input, with stable ids, and the notes that report them with file and line."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ DOCS = "https://kubernetes.io/docs/"
 
 
 class Rule(NamedTuple):
-    """One rule of the loader: stable id, name, what it claims, where that is written."""
+    """An input rule: its stable id, its name, what it requires, and where that is documented."""
 
     id: str
     name: str
@@ -39,7 +39,7 @@ RULES: tuple[Rule, ...] = (
     Rule(
         "KC305",
         "right-types",
-        "Every field has the type that the API asks for.",
+        "Every field has the type that the API requires.",
         DOCS + "reference/using-api/api-concepts/#field-validation",
     ),
     Rule(
@@ -51,7 +51,7 @@ RULES: tuple[Rule, ...] = (
     Rule(
         "KC307",
         "keys-once",
-        "No key stands twice in a mapping: the last one silently wins.",
+        "No key appears twice in a mapping: the last one silently wins.",
         "https://yaml.org/spec/1.2.2/#3213-node-comparison",
     ),
     Rule("KC308", "rendered", "Templates are rendered.", "https://helm.sh/docs/helm/helm_template/"),
@@ -68,17 +68,17 @@ RULES: tuple[Rule, ...] = (
         "The pods of every custom resource are known from these files.",
         DOCS + "concepts/extend-kubernetes/operator/",
     ),
-    Rule("KC312", "not-modelled", "Everything in the files that can change the answer is modelled.", "docs/status.md"),
+    Rule("KC312", "not-modelled", "Everything in the files that can change the verdict is modelled.", "docs/status.md"),
     Rule(
         "KC314",
         "class-exists",
-        "The classes and volumes that objects name exist: those of a topology file, else all.",
+        "The classes and volumes that objects name exist. Without a topology file, this is assumed.",
         DOCS + "concepts/storage/storage-classes/",
     ),
     Rule(
         "KC315",
         "known-workload",
-        "Every workload and object that kchaos.yaml names is in the input, and can be what it says.",
+        "Every workload and object that kchaos.yaml names is in the input, and its settings fit it.",
         "docs/kchaos-yaml.md",
     ),
     Rule(
@@ -102,13 +102,13 @@ RULES: tuple[Rule, ...] = (
     Rule(
         "KC319",
         "references-exist",
-        "The ConfigMaps, Secrets, service accounts and claims that pods need are there.",
+        "The ConfigMaps, Secrets, service accounts and claims that pods need exist.",
         DOCS + "tasks/configure-pod-container/configure-pod-configmap/#restrictions",
     ),
     Rule(
         "KC320",
         "governing-service",
-        "The Service that a StatefulSet names is there.",
+        "The Service that a StatefulSet names exists.",
         DOCS + "concepts/workloads/controllers/statefulset/#stable-network-id",
     ),
     Rule(
@@ -126,25 +126,25 @@ RULES: tuple[Rule, ...] = (
     Rule(
         "KC323",
         "makes-pods",
-        "What is given makes pods: it is not paused, not scaled to zero, and not deleted at once.",
+        "Every workload creates pods: it is not paused, not scaled to zero, and not deleted at once.",
         DOCS + "concepts/architecture/garbage-collection/#owners-dependents",
     ),
     Rule(
         "KC324",
         "roles-grant",
-        "Bindings lead from service accounts to roles that are there, and each rule grants something.",
+        "Bindings refer to service accounts and roles that exist, and each rule grants something.",
         DOCS + "reference/access-authn-authz/rbac/",
     ),
     Rule(
         "KC330",
         "policies-let-through",
-        "NetworkPolicies let some client in to every Service, and pods out to the Services that they name.",
+        "NetworkPolicies allow some client to reach every Service, and pods to reach the Services that they name.",
         DOCS + "concepts/services-networking/network-policies/",
     ),
     Rule(
         "KC331",
         "exercised",
-        "Every property that users declare is put to the test: it is judged in at least one example, and its `when` comes about.",
+        "Every user property is exercised: it is checked in at least one example, and its `when` becomes true.",
         "docs/property.md",
     ),
     Rule(
@@ -155,7 +155,11 @@ BY_ID = {rule.id: rule for rule in RULES}
 
 
 class Note(NamedTuple):
-    """One remark. ``level``: error, warning, info, or unknown (the answer may depend on what is not known)."""
+    """A remark on the input. ``level`` is error, warning, info, or unknown (missing facts may affect the verdict).
+
+    A note above info becomes a finding. If it has no ``object``, its fingerprint is made from its file and message, so
+    rewording that message breaks the baselines and ``accept`` entries of users.
+    """
 
     rule: str
     level: str

@@ -1,7 +1,7 @@
-"""Variables that Flux puts into what it deploys (``spec.postBuild`` of its Kustomizations): ``${NAME}``, ``${NAME:=default}``.
+"""Substitute ``${NAME}`` and ``${NAME:=default}`` as ``spec.postBuild`` of a Flux Kustomization does.
 
-https://fluxcd.io/flux/components/kustomize/kustomizations/#post-build-variable-substitution. Values come from the Kustomization itself and from
-ConfigMaps of the files; what a Secret holds is not known, and the variable's name stands for it.
+Values come from the Kustomization and from ConfigMaps in the input. A value from a Secret is unknown, so the variable's
+name is used instead. See https://fluxcd.io/flux/components/kustomize/kustomizations/#post-build-variable-substitution.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ class PostBuild(NamedTuple):
     values: Mapping[str, str]
 
     def covers(self, name: str) -> bool:
-        """Tell whether a file is deployed so."""
+        """Return whether this Kustomization deploys a file."""
         return any(among([path], [name]) for path in self.paths if path)
 
     def fill(self, text: str) -> str:
-        """Return a text with its variables filled in; lines stay what they are."""
+        """Substitute the variables in a text, keeping its line numbers."""
         return _VARIABLE.sub(lambda found: self._value(found[1], found[2]), text)
 
     def _value(self, name: str, default: str | None) -> str:
@@ -39,7 +39,7 @@ class PostBuild(NamedTuple):
 
 
 def post_builds(texts: Iterable[tuple[str, bytes]]) -> list[PostBuild]:
-    """Return those of all Kustomizations in some files, (name, data)."""
+    """Return the substitutions of all Kustomizations in the given (name, data) files."""
     texts = list(texts)
     found = [one for _, data in texts if b"postBuild" in data for one in _documents(data) if _deploys(one)]
     if not found:
@@ -73,10 +73,10 @@ def _sources(tree: dict[str, Any]) -> list[Any]:
 
 
 def _values(tree: dict[str, Any], maps: Mapping[str, Any]) -> dict[str, str]:
-    """Return the values of variables: those of the Kustomization itself count most, then the last source."""
+    """Return the values of variables. Inline values win, then the last source."""
     out: dict[str, str] = {}
     for one in _sources(tree):
         if get(one, "kind") == "ConfigMap":
             out.update({str(key): str(value) for key, value in maps.get(str(get(one, "name")), {}).items()})
-    own = _map(get(tree, "spec", "postBuild", "substitute"))
-    return {**out, **{str(key): str(value) for key, value in own.items()}}
+    inline = _map(get(tree, "spec", "postBuild", "substitute"))
+    return {**out, **{str(key): str(value) for key, value in inline.items()}}

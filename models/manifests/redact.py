@@ -1,7 +1,7 @@
-"""Secret values never enter a run: they are replaced by hashes as soon as they are read.
+"""Replace secret values with hashes as soon as they are read, so that they never enter a run.
 
-Replaced: ``data`` and ``stringData`` of Secrets, ``value`` of environment variables, kubectl's last-applied annotation; and what looks
-like a secret where none belongs: values of ConfigMap keys and of options in commands whose name says password, token, secret or key.
+This covers ``data`` and ``stringData`` of Secrets, ``value`` of environment variables, and kubectl's last-applied
+annotation. It also covers ConfigMap keys and command options whose name suggests a password, token, secret or key.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _OPTION = re.compile(
     r"(?i)((?:[\w.-]*(?:passw\w*|passphrase|secret|token|credentials?|api[-_.]?key|private[-_.]?key)[\w.-]*\s*[=:]\s*"
     r"|authorization:\s*(?:basic|bearer)?\s*))([^\s'\",;@$][^\s'\",;@]*)"
 )
-"""An option's or header's name, then its value; ``$(VARIABLE)`` is no secret."""
+"""The name of an option or header, then its value. ``$(VARIABLE)`` is not a secret."""
 
 
 _URL = re.compile(r"(://[^\s:/@]+:)([^\s/@$]+)(?=@)")
@@ -56,7 +56,7 @@ def redact(obj: Obj) -> Obj:
 
 
 def _encoded(value: Any) -> Any:
-    """Return valid base64 for valid base64: what the API server refuses must stay refused."""
+    """Hash a value, as valid base64 only if it was valid: the API server must still reject invalid data."""
     if not isinstance(value, str):
         return value
     try:
@@ -67,7 +67,7 @@ def _encoded(value: Any) -> Any:
 
 
 def _command(words: list[Any]) -> list[Any]:
-    """Return a command line without the values of options that name a secret: ``--password=x`` and ``--password x``."""
+    """Hash the values of secret options in a command line: ``--password=x`` and ``--password x``."""
     out: list[Any] = []
     for word in words:
         before = out[-1] if out else None
@@ -111,3 +111,13 @@ def _env(tree: Any) -> Any:
         if new is not value:
             out = {**out, key: new}
     return out
+
+
+def redact_hint(path: str, kind: str, hint: str) -> str:
+    """Return a hint without the value if that may be a secret."""
+    secret = (
+        path.startswith(("data", "stringData"))
+        if kind == "Secret"
+        else re.search(r"\.env\[\d+\]\.value$", path) is not None
+    )
+    return hint.partition(": ")[0] if secret else hint

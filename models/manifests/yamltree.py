@@ -1,8 +1,11 @@
-"""YAML and JSON text to trees as kubectl reads them, with the line of every field.
+"""Parse YAML and JSON as kubectl does, keeping the line of every field.
 
-kubectl's scalar rules (sigs.k8s.io/yaml, which resolves YAML 1.1 as go-yaml v2 does): no dates, no base-60 numbers, ``=`` is a string, unknown
-tags on scalars are strings, keys become strings, the last of two equal keys wins, and a merge key overrides what stands before it.
-Texts of problems never repeat a value, which may be a secret; messages name no line, as fingerprints are made of them (hints may).
+kubectl uses sigs.k8s.io/yaml, which resolves YAML 1.1 as go-yaml v2 does: no dates, no base-60 numbers, ``=`` is a
+string, scalars with unknown tags are strings, keys become strings, the last duplicate key wins, and a merge key
+overrides earlier keys.
+
+Problems never quote a value, which may be a secret. Messages are part of fingerprints, so they contain no line number
+and must not be reworded. Hints can change.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ MAX_NODES = 2_000_000
 MAX_DEPTH = 250
 """A document nested deeper than this is refused (libyaml's composer recurses without a limit of its own)."""
 MAX_BROKEN = 100
-"""After so many broken documents the rest of a text is left: it is no YAML."""
+"""After this many broken documents, the rest of a text is skipped: it is not YAML."""
 _LOADER: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TRUE = frozenset(["y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"])
 _FALSE = frozenset(["n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF"])
@@ -42,7 +45,7 @@ _KNOWN = frozenset(_STANDARD + one for one in ("null", "bool", "int", "float", "
 
 
 class Problem(NamedTuple):
-    """What is wrong with the text: 1-based line, words, what to write instead; ``fatal``: reading ended here."""
+    """An error in the text, with a 1-based line and a hint. ``fatal``: the document could not be read."""
 
     line: int
     message: str
@@ -62,7 +65,11 @@ _DEEP = Problem(0, f"nested more than {MAX_DEPTH} levels deep", "flatten it: no 
 
 
 class _Refused(Exception):
-    """``key``: it stands where a key is expected, as an unrendered template does. ``place``: an index in its document, if none was read yet."""
+    """A document that cannot be built.
+
+    ``key``: the error is in a key, as with an unrendered template. ``place``: an index within the document, if no
+    document was read yet.
+    """
 
     def __init__(self, line: int, message: str, hint: str = "", key: bool = False, place: int = 0) -> None:
         super().__init__(message)
@@ -72,7 +79,7 @@ class _Refused(Exception):
 
 
 def parse(text: str) -> Iterator[Document | Problem]:
-    """Yield documents, and problems as they are met; a fatal one costs its own document, and what follows it is read."""
+    """Yield documents and problems in order. A fatal problem skips only its own document."""
     try:
         text = _plain_json(text)
     except RecursionError:
@@ -95,7 +102,7 @@ def parse(text: str) -> Iterator[Document | Problem]:
 
 
 class _Broken(NamedTuple):
-    """Why reading ended. ``place``: an index into the text within the broken document; 0: it is the one after what was read."""
+    """Why parsing stopped. ``place`` is an index within the broken document, or 0 for the next unread document."""
 
     problem: Problem
     place: int = 0
@@ -107,7 +114,7 @@ def _without(text: str, read: int, place: int) -> str:
     begin = behind = read
     while marks and (
         marks[0][0] <= place or (not place and _NO_CONTENT.fullmatch(text, behind, marks[0][0]))
-    ):  # the document's own
+    ):  # the broken document's own markers
         begin = marks[0][0] if place else read
         behind = marks.pop(0)[1]
     end = marks[0][0] if marks else len(text)
@@ -138,8 +145,8 @@ def _read(text: str) -> Iterator[Document | Problem | _Broken]:
         place = (
             max(0, text.find(chr(error.character))) if isinstance(error.character, int) else 0
         )  # its position counts bytes
-        says = "a control character", "remove it, or write it as an escape between double quotes"
-        yield _Broken(Problem(text.count("\n", 0, place) + 1, *says), place)
+        summary = "a control character", "remove it, or write it as an escape between double quotes"
+        yield _Broken(Problem(text.count("\n", 0, place) + 1, *summary), place)
     except yaml.YAMLError as error:
         yield _Broken(_explain(error, text))
     except RecursionError:
@@ -150,7 +157,7 @@ def _read(text: str) -> Iterator[Document | Problem | _Broken]:
 
 
 def _plain_json(text: str) -> str:
-    """Return JSON as YAML reads it: surrogate pairs as characters, objects that follow each other as documents; other text as it is."""
+    """Adapt JSON for the YAML parser: decode surrogate pairs, and split concatenated objects into documents."""
     if not text.lstrip().startswith("{"):
         return text
     if "\\ud" in text.lower():
@@ -209,7 +216,7 @@ def line_of(node: Any, path: str) -> int:
 
 
 def text_of(node: Any, path: str) -> str:
-    """Return what a file has at a field, before anything was replaced in it; empty if no text is there."""
+    """Return the original text of a field, before redaction, or "" if it is not a scalar."""
     found = _field(node, path)[1]
     return found.value if isinstance(found, yaml.ScalarNode) else ""
 
@@ -320,8 +327,8 @@ class _Builder:
     def _override(self, out: dict[str, Any], merged: dict[str, Any], line: int) -> None:
         for key in merged:
             if key in out and out[key] != merged[key]:
-                says = f"`<<` overrides {key!r}, which stands before it: kubectl takes the last one"
-                self._warnings.append(Problem(line, says, "put `<<` first", False))
+                summary = f"`<<` overrides {key!r}, which stands before it: kubectl takes the last one"
+                self._warnings.append(Problem(line, summary, "put `<<` first", False))
 
 
 def _key(node: Any) -> str:
@@ -370,11 +377,11 @@ def plain(text: str) -> Any:
 
 
 def _integer(text: str) -> int | float | str:
-    sign = -1 if text[0] == "-" else 1
+    lookalike = -1 if text[0] == "-" else 1
     digits = text.lstrip("+-")
     octal = digits.startswith("0") and len(digits) > 1 and digits[1] not in "xXbBoO"
     try:
-        value = sign * int(digits, 8 if octal else 0)
+        value = lookalike * int(digits, 8 if octal else 0)
     except ValueError:
         return text
     if -(2**63) <= value < 2**64:
@@ -383,7 +390,7 @@ def _integer(text: str) -> int | float | str:
 
 
 def _template(text: str, line: int) -> Problem | None:
-    """Return the problem if a row holds a placeholder of a template; of its text only what can't be a secret."""
+    """Return a problem if a line has a template placeholder. Quoted parts may be secret and are not shown."""
     rows = text.splitlines()
     row = rows[line - 1] if 0 < line <= len(rows) else ""
     found = re.search(r"\{\{[^\"'`}]*(\}\}|.)?|\{%[^\"'`}]*", row)
@@ -398,7 +405,7 @@ def _template(text: str, line: int) -> Problem | None:
 
 
 def _unclosed(text: str) -> tuple[str, int]:
-    """Return the last bracket of a text that is open at its end, and its line."""
+    """Return the last unclosed bracket of a text, and its line."""
     opened: list[int] = []
     for found in re.finditer(r"""[\[{}\]]|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'""", text):
         if found[0] in "[{":
@@ -409,15 +416,15 @@ def _unclosed(text: str) -> tuple[str, int]:
 
 
 def _key_in(row: str) -> str:
-    """Return the key of a row, in words; never its value."""
+    """Describe the key of a line for a message, never its value."""
     found = re.match(r"\s*(?:- +)*([A-Za-z0-9_./-]{1,60})\s*:", row)
     return f" (at `{found[1]}:`)" if found else ""
 
 
 def _explain(error: yaml.YAMLError, text: str) -> Problem:
-    """Return the problem in words for people."""
+    """Reword a YAML error for users."""
     mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
-    said = str(getattr(error, "problem", None) or getattr(error, "reason", None) or "unreadable").strip()
+    detail = str(getattr(error, "problem", None) or getattr(error, "reason", None) or "unreadable").strip()
     line = mark.line + 1 if mark is not None else 0
     rows = text.splitlines()
     line = min(line, max(1, len(rows)))  # the end of a text counts as one more line
@@ -425,16 +432,16 @@ def _explain(error: yaml.YAMLError, text: str) -> Problem:
     found = _template(text, line)
     if found is not None:
         return found
-    sign = culprit(rows, line)
-    if sign is not None:
-        return Problem(sign[0], *sign[1])
+    lookalike = culprit(rows, line)
+    if lookalike is not None:
+        return Problem(lookalike[0], *lookalike[1])
     indent = row[: len(row) - len(row.lstrip(" \t-"))]
     at = _key_in(row)
     opened = getattr(error, "context_mark", None)
     context = str(getattr(error, "context", None) or "")
     if "\t" in indent:
         return Problem(line, "a tab in the indentation", "YAML is indented with spaces")
-    if opened is not None and "flow" in context and ("',' or" in said or "node content" in said):
+    if opened is not None and "flow" in context and ("',' or" in detail or "node content" in detail):
         what, begin = _unclosed(text[: mark.index]) if mark is not None else ("", 0)
         if not what:
             return Problem(line, "a ] or } where none is open", "remove it, or write what opens it")
@@ -447,22 +454,22 @@ def _explain(error: yaml.YAMLError, text: str) -> Problem:
     if opened is not None and "quoted scalar" in context:
         return Problem(
             opened.line + 1,
-            "a quote that is never closed" if "end of" in said or "document" in said else f"in quotes: {said}",
+            "a quote that is never closed" if "end of" in detail or "document" in detail else f"in quotes: {detail}",
             "check the quotes",
         )
-    if "undefined alias" in said:
+    if "undefined alias" in detail:
         return Problem(line, f"`*` begins an alias, and nothing has that name before it{at}", "put the value in quotes")
-    if "cannot start any token" in said:
+    if "cannot start any token" in detail:
         return Problem(
             line,
             f"a value begins with a character that it can't begin with, such as @, ` or %{at}",
             "put the value in quotes",
         )
-    if "expected whitespace or line break" in said:
+    if "expected whitespace or line break" in detail:
         return Problem(line, f"`!` begins a tag, which is not what is meant{at}", "put the value in quotes")
-    if "mapping values are not allowed" in said:
+    if "mapping values are not allowed" in detail:
         return Problem(line, f"a `:` where none may stand{at}", "check the indentation, or put the value in quotes")
-    if "did not find expected key" in said or "did not find expected '-' indicator" in said or "block" in said:
+    if "did not find expected key" in detail or "did not find expected '-' indicator" in detail or "block" in detail:
         return Problem(line, f"the indentation does not fit{at}", "align it with the lines above it")
     if "{{" in text:
         near = next(
@@ -470,4 +477,4 @@ def _explain(error: yaml.YAMLError, text: str) -> Problem:
             line,
         )
         return _template(text, near) or Problem(near, "unrendered {{ … }} in the file", "render it first with helm")
-    return Problem(line, f"not YAML: {said}{at}", "check this line and the one before it")
+    return Problem(line, f"not YAML: {detail}{at}", "check this line and the one before it")

@@ -1,4 +1,4 @@
-"""One API call that an application's pods make, as kchaos.yaml says it: data, and what it means for a pod of some namespace."""
+"""An API call that an application's pods make, as specified in kchaos.yaml."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from kchaos.models.api.resources import BY_PLURAL
 Verb = Literal["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"]
 VERBS: tuple[str, ...] = get_args(Verb)
 NAMED = ("get", "update", "patch", "delete")
-"""Verbs that ask for one object."""
+"""Verbs that apply to one named object."""
 READS = ("get", "list", "watch")
 ALL = "*"
-"""As a namespace: all of them."""
+"""The namespace value that means all namespaces."""
 
 
 class ApiCall(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -30,9 +30,9 @@ class ApiCall(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     """Empty: the pod's own; ``*``: all."""
     name: str = ""
     every_s: Annotated[float, msgspec.Meta(ge=1)] = 10.0
-    """How often; a watch stays open."""
+    """The time between calls. A watch stays open instead."""
     needed: bool = False
-    """Without an answer the pod does not serve."""
+    """Whether the pod stops serving without a successful response."""
 
     @property
     def group(self) -> str:
@@ -40,9 +40,9 @@ class ApiCall(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         known = BY_PLURAL.get(self.resource)
         return self.apiGroup if self.apiGroup is not None else known.group if known is not None else ""
 
-    def space(self, own: str) -> str:
-        """Return the namespace that a pod in ``own`` asks about, empty for all and for what is in none."""
+    def space(self, pod_namespace: str) -> str:
+        """Return the namespace of the request, or "" for all namespaces and for cluster-scoped resources."""
         known = BY_PLURAL.get(self.resource)
         if self.namespace == ALL or (known is not None and not known.namespaced):
             return ""
-        return self.namespace or own
+        return self.namespace or pod_namespace

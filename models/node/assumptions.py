@@ -1,4 +1,4 @@
-"""What YAML does not tell of an application: documented defaults, each of which the user can set in kchaos.yaml."""
+"""Defaults for application behaviour that manifests do not show. Each can be set in kchaos.yaml."""
 
 from __future__ import annotations
 
@@ -14,11 +14,10 @@ from kchaos.models.node.apicall import ApiCall
 
 
 class Assumptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """How the containers of one workload behave. Seconds throughout."""
+    """How the containers of a workload behave. All times are in seconds."""
 
     start_s: float = 5.0
-    """From container start until it really serves. Probes fail until then; a pod *without* readiness probe counts as ready at once,
-    as Kubernetes sees it, and loses what it is sent before."""
+    """From container start until it serves. Probes fail, and requests are lost, until then."""
     image_pull_s: float = 1.0
     """The first pull of an image on a node."""
     accepts_after_sigterm_s: float = 0.0
@@ -26,48 +25,46 @@ class Assumptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     exit_after_s: float = 1.0
     """From SIGTERM to the end of the process; longer than the grace period means SIGKILL."""
     prestop_s: float = 1.0
-    """Length of a preStop hook whose command does not say (`sleep N` and `sleep: {seconds: N}` do)."""
+    """The duration of a preStop hook, unless the hook shows it (`sleep N`, `sleep: {seconds: N}`)."""
     run_s: float = 5.0
-    """How long a container of a Job, or an init container, runs before it exits with 0 (init containers: a fifth of it)."""
+    """How long a Job's container runs before it exits with 0. Init containers take a fifth of it."""
     requests_per_s: float = 10.0
     """Requests that users send to each Service that selects the workload."""
     keeps_connections: bool = False
-    """Clients keep their TCP connections (pools, gRPC) instead of making one for each request: one whose other side falls silent hangs for
-    15 minutes; a clean end is noticed at once."""
+    """Clients reuse TCP connections (pools, gRPC). A silent peer hangs one for 15 minutes; a clean close does not."""
     resolver_cache_s: float | None = None
-    """How long clients keep the answer to a look-up of the workload's headless Service (a cache on the node, a runtime's own); None: no
-    requests are sent to headless Services."""
+    """How long a node or runtime caches a lookup of the headless Service. None: such Services get no requests."""
     memory: str | None = None
-    """What each container of the workload uses, as a quantity; more than its limit: it is OOM-killed once it has started up."""
+    """The quantity that each container uses. Above its limit, it is OOM-killed once it has started."""
     quorum: int | None = None
     """How many members of a StatefulSet must serve; None: more than half of its replicas."""
     outage_s: float = 0.0
-    """How long nobody may answer before it is reported, for a planned operation."""
+    """How long no pod may serve requests during a planned operation before it is reported."""
     leader_labels: dict[str, str] = {}
-    """Labels that the application gives the one pod that leads (``role: master``), as a Service may select them."""
+    """Labels that the application sets on its leader pod (``role: master``). A Service can select them."""
     follower_labels: dict[str, str] = {}
-    """Labels that it gives all others."""
+    """Labels that it sets on all other pods."""
     takeover_s: float = 10.0
-    """From the moment in which the leader ceases to serve until another pod leads."""
+    """From when the leader stops serving until another pod leads."""
     quorum_with: tuple[str, ...] = ()
     """Other workloads (namespace/name) whose pods are members of the same group: ``quorum`` counts them all."""
     manual_start: bool = False
-    """A container that starts anew serves only once a person has done something (unsealed a vault); nobody comes before a fault is healed."""
+    """A restarted container serves only after a manual step (unsealing a vault), done once the fault is healed."""
     calls: tuple[ApiCall, ...] = ()
-    """What its pods ask of the API server while they run."""
+    """The requests that its running pods send to the API server."""
 
 
 DEFAULTS = Assumptions()
 _SLEEP = re.compile(r"\bsleep\s+(\d+(?:\.\d+)?)([smh]?)\b")
 
 
-def assume(base: Assumptions, own: Mapping[str, Any]) -> Assumptions:
-    """Return ``base`` with what a user wrote about a workload. Raises msgspec.ValidationError."""
-    return msgspec.convert({**msgspec.to_builtins(base), **own}, Assumptions)
+def assume(base: Assumptions, overrides: Mapping[str, Any]) -> Assumptions:
+    """Return ``base`` with the user's overrides applied. Raises msgspec.ValidationError."""
+    return msgspec.convert({**msgspec.to_builtins(base), **overrides}, Assumptions)
 
 
 def uses_too_much(container: Obj, assumptions: Assumptions) -> bool:
-    """Tell whether a container uses more memory than its limit."""
+    """Return whether a container uses more memory than its limit."""
     limit = ((container.get("resources") or {}).get("limits") or {}).get("memory")
     return bool(assumptions.memory and limit and exact(assumptions.memory) > exact(limit))
 
@@ -87,10 +84,10 @@ def prestop_s(container: Obj, assumptions: Assumptions) -> float:
 
 
 def probe_times(probe: Obj, begin_s: float, serves_from_s: float) -> tuple[float | None, float | None]:
-    """Return (when the success threshold is reached, when the failure threshold is) for a container begun at ``begin_s``.
+    """Return when a probe reaches its (success, failure) threshold. One of the two is None.
 
-    Probes fire at begin + initialDelaySeconds + k * periodSeconds and fail until ``serves_from_s``. One of the two is None. (The real
-    kubelet spreads first probes by a random part of the period, which is not modelled.)
+    Probes fire at ``begin_s`` + initialDelaySeconds + k * periodSeconds and fail until ``serves_from_s``. The real
+    kubelet delays the first probe by a random part of the period, which is not modelled.
     """
     first = begin_s + float(probe.get("initialDelaySeconds") or 0)
     period = float(probe.get("periodSeconds") or 10)

@@ -1,7 +1,7 @@
-"""Planted races: realistic bugs of controllers, each of which shows only if something goes wrong at the right moment.
+"""Planted races: realistic controller bugs that show only if a fault happens at the right moment.
 
-A race is planted by replacing functions of the models from outside, so that the models know nothing of it. ``operation`` is what a user
-does meanwhile, ``caught_by`` the property that must fail.
+Each is planted by patching the models from outside, so that they contain no test code. ``operation`` is what a user
+does meanwhile, and ``caught_by`` is the property that must fail.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Race(NamedTuple):
     text: str
     operation: tuple[Step, ...]
     faults: tuple[str, ...]
-    """Kinds that find it, fired at an event; a test that has no time for all kinds looks no further."""
+    """The faults that expose it when triggered by an event. Quick tests try only these."""
     caught_by: str
 
     def system(self) -> System:
@@ -55,19 +55,19 @@ class Race(NamedTuple):
 async def _every_error_is_a_timeout(
     rt: Runtime, api: Session, requests: Sequence[Request], each: Callable[[int, podcontrol.Answer], None]
 ) -> tuple[int, ApiError | None]:
-    def told(index: int, answer: podcontrol.Answer) -> None:
+    def on_response(index: int, answer: podcontrol.Answer) -> None:
         each(index, answer if answer[1] is None else (None, ApiError("Timeout", answer[1].message)))
 
-    return await podcontrol.slow_start(rt, api, requests, told)
+    return await podcontrol.slow_start(rt, api, requests, on_response)
 
 
 def replicaset_waits_for_what_failed(patch: Patch) -> None:
-    """A creation that was refused stays expected, as if it could still be seen: no more pods are made."""
+    """The controller keeps expecting a pod whose creation was refused, and creates no more pods."""
     patch.setattr(replicaset, "slow_start", _every_error_is_a_timeout)
 
 
 def daemonset_waits_for_what_failed(patch: Patch) -> None:
-    """The same of a DaemonSet."""
+    """The DaemonSet controller keeps expecting a pod whose creation was refused."""
     patch.setattr(daemonset, "slow_start", _every_error_is_a_timeout)
 
 
@@ -75,7 +75,7 @@ def daemonset_waits_for_what_failed(patch: Patch) -> None:
 
 
 def scheduler_forgets_what_is_bound(patch: Patch) -> None:
-    """After a time-out it takes its assumption back, although the informer has long shown that the pod was bound."""
+    """After a timeout, the scheduler forgets a pod although its informer already shows it as bound."""
 
     def unassume(self: Scheduler, pod: Obj) -> None:
         self._assumed.pop(uid(pod), None)
@@ -95,15 +95,15 @@ def scheduler_drops_what_it_could_not_bind(patch: Patch) -> None:
 
 
 def informer_keeps_what_vanished(patch: Patch) -> None:
-    """After 410 it lists anew and takes over what is there, but does not notice what is not there any more."""
+    """After a 410, the informer lists again but keeps the objects that were deleted."""
     original = Informer._listed
 
     def listed(self: Informer, answer: Obj | None, error: ApiError | None) -> None:
         if answer is not None:
-            there = {key_of(obj) for obj in answer["items"]}
+            current = {key_of(obj) for obj in answer["items"]}
             answer = {
                 **answer,
-                "items": [*answer["items"], *(obj for key, obj in self.items.items() if key not in there)],
+                "items": [*answer["items"], *(obj for key, obj in self.items.items() if key not in current)],
             }
         original(self, answer, error)
 
@@ -111,7 +111,7 @@ def informer_keeps_what_vanished(patch: Patch) -> None:
 
 
 def informer_resumes_at_the_newest(patch: Patch) -> None:
-    """A watch that was closed is opened again at the newest version instead of the last one seen: what lies between is missed."""
+    """A closed watch resumes at the newest version instead of the last one seen, and misses events."""
     original = Informer._ended
 
     def ended(self: Informer, status: Obj | None) -> None:
@@ -133,11 +133,12 @@ def informer_resumes_at_the_newest(patch: Patch) -> None:
     patch.setattr(Informer, "_ended", ended)
 
 
-# -- Deployment, EndpointSlice, disruption budgets -----------------------------------------------------------------------
+# -- Deployment, EndpointSlice, disruption budgets
+# -----------------------------------------------------------------------
 
 
 def deployment_takes_its_own_set_for_a_collision(patch: Patch) -> None:
-    """The name of the new ReplicaSet is taken: at first it does not look whether by its own, and makes one of another name."""
+    """The controller mistakes its own new ReplicaSet for a name collision, and creates a second one."""
     original = DeploymentController._collision
 
     async def collision(self: DeploymentController, deployment: Obj, body: Obj, error: ApiError) -> Obj:
@@ -150,7 +151,7 @@ def deployment_takes_its_own_set_for_a_collision(patch: Patch) -> None:
 
 
 def endpoints_swallow_a_conflict(patch: Patch) -> None:
-    """A write of a slice that was refused is not tried again."""
+    """A refused EndpointSlice write is not retried."""
     original = EndpointSliceController._tolerant
 
     async def tolerant(self: EndpointSliceController, verb: str, body: Obj) -> None:
@@ -163,7 +164,7 @@ def endpoints_swallow_a_conflict(patch: Patch) -> None:
 
 
 def budget_forgets_what_was_granted(patch: Patch) -> None:
-    """A pod whose eviction was granted, and which is not yet seen to go, counts as healthy again."""
+    """An evicted pod counts as healthy again until its deletion is observed."""
     patch.setattr(disruption, "_pending", lambda pod, disrupted, wall_s: False)
 
 
@@ -171,7 +172,7 @@ def budget_forgets_what_was_granted(patch: Patch) -> None:
 
 
 def binder_writes_over_others(patch: Patch) -> None:
-    """It believes its informer rather than what it wrote itself, and reserves a volume without saying which version it means."""
+    """The binder trusts its informer over its own writes, and reserves a volume without a resourceVersion."""
     original = PersistentVolumeBinder._write
 
     async def write(self: PersistentVolumeBinder, volume: Obj, subresource: str = "") -> Obj:
@@ -182,7 +183,7 @@ def binder_writes_over_others(patch: Patch) -> None:
 
 
 def attacher_gives_up(patch: Patch) -> None:
-    """It takes for attached what it has asked for, whatever the answer."""
+    """The controller treats a volume as attached even if the request failed."""
     original = AttachDetachController._attach
 
     async def attach(self: AttachDetachController, volume: Obj, node: str) -> None:

@@ -1,7 +1,7 @@
-"""Each planted race is found by ``kchaos run --sweep triggers`` itself: an error, with a small replay.
+"""``kchaos run --sweep triggers`` finds each planted race as an error with a small replay.
 
-Here the command is told which operation and which faults to try, so that it takes seconds, and some races stand for all: each is found by its fault
-in test_races.py. The soak asks for all of them, also without being told, for a minute each.
+To take only seconds, the quick test covers a few races and names the operation and faults; test_races.py covers them
+all. The soak tests run the command on every race, also without these hints, for a minute each.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ races = pytest.mark.parametrize("race", RACES, ids=[race.name for race in RACES]
 some = [pytest.param(race, id=race.name, marks=() if race.name in SOME else pytest.mark.soak) for race in RACES]
 
 
-def asked(race: Race, folder: Path, patch: pytest.MonkeyPatch, faults: str | None, budget: str) -> Answer:
-    """Plant a race and ask the command's question of its application."""
+def run_with_race(race: Race, folder: Path, patch: pytest.MonkeyPatch, faults: str | None, budget: str) -> Answer:
+    """Plant a race and run the command on its application."""
     race.plant(patch)
     file = folder / "app.yaml"
     file.write_text(race.text, encoding="utf-8")
     return ask([file], faults=faults, triggers=True, budget=budget, nodes=6, zones=3)
 
 
-def small(answer: Answer) -> None:
+def assert_small_failure(answer: Answer) -> None:
     """Assert that the verdict is fail, and that an error shrank to at most eight steps and two faults."""
     assert answer.result.verdict == "fail", answer.result.reasons
     kinds = catalog()
@@ -42,15 +42,15 @@ def small(answer: Answer) -> None:
 
 @pytest.mark.parametrize("race", some)
 def test_the_command_finds_it(race: Race, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Told the operation and the faults."""
+    """The operation and the faults are specified."""
     names = dict.fromkeys([*(step.do for step in race.operation), *race.faults])
-    answer = asked(race, tmp_path, monkeypatch, ",".join(names), EXAMPLES)
-    small(answer)
+    answer = run_with_race(race, tmp_path, monkeypatch, ",".join(names), EXAMPLES)
+    assert_small_failure(answer)
     assert any(one.id == race.caught_by for one in answer.result.findings)
 
 
 @pytest.mark.soak
 @races
-def test_the_command_finds_it_unasked(race: Race, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """With nothing but the file, in a minute."""
-    small(asked(race, tmp_path, monkeypatch, None, "60s"))
+def test_the_command_finds_it_without_hints(race: Race, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It gets only the file, and one minute."""
+    assert_small_failure(run_with_race(race, tmp_path, monkeypatch, None, "60s"))

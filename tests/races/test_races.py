@@ -1,4 +1,4 @@
-"""Each planted race is found by a fault that fires at an event, shrinks to a few steps, and is not found by the plain sweep."""
+"""Each planted race is found by an event-triggered fault but not by the plain sweep, and shrinks to a few steps."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ races = pytest.mark.parametrize("race", RACES, ids=[race.name for race in RACES]
 
 
 def caught(race: Race, outcome: Outcome) -> bool:
-    """Tell whether the property that must notice the race does."""
+    """Return whether the expected property caught the race."""
     return any(prop.id == race.caught_by for prop, _ in outcome.violations)
 
 
@@ -35,7 +35,7 @@ def without(race: Race, system: System, scenario: Scenario) -> Outcome:
 
 
 def find(race: Race, patch: pytest.MonkeyPatch, faults: Iterable[str] | None) -> tuple[System, Boot, Scenario]:
-    """Plant a race and return the first scenario that shows it, but nothing when it is not planted."""
+    """Plant a race and return the first scenario that fails with it and passes without it."""
     system = race.system()
     with pytest.MonkeyPatch.context() as planted:
         race.plant(planted)
@@ -59,7 +59,7 @@ def find(race: Race, patch: pytest.MonkeyPatch, faults: Iterable[str] | None) ->
 
 @races
 def test_a_triggered_fault_shows_it(race: Race, monkeypatch: pytest.MonkeyPatch) -> None:
-    """One that fires at an event does; it shrinks to at most eight steps and two faults, and its story names the fault."""
+    """The scenario shrinks to at most eight steps and two faults, and its story names the fault."""
     system, booted, scenario = find(race, monkeypatch, race.faults)
     small = shrink(scenario, lambda one: Answer(caught(race, run(system, booted, one))), tries=TRIES).scenario
     kinds = catalog()
@@ -68,15 +68,15 @@ def test_a_triggered_fault_shows_it(race: Race, monkeypatch: pytest.MonkeyPatch)
     assert 1 <= len(faults) <= 2
     outcome = run(system, booted, small)
     assert caught(race, outcome)
-    told = story(outcome.run, next(v.object for prop, v in outcome.violations if prop.id == race.caught_by))
-    assert 3 <= len(told) <= 30
-    assert any(f"{fault} of " in line for fault in faults for line in told)
+    lines = story(outcome.run, next(v.object for prop, v in outcome.violations if prop.id == race.caught_by))
+    assert 3 <= len(lines) <= 30
+    assert any(f"{fault} of " in line for fault in faults for line in lines)
 
 
 @pytest.mark.soak
 @races
 def test_the_trigger_sweep_finds_it(race: Race, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without being told which fault to try, in less than a minute of this process."""
+    """It tries all faults, and needs less than a minute of CPU time."""
     began = time.process_time()
     find(race, monkeypatch, None)
     assert time.process_time() - began < PATIENCE_S
@@ -85,7 +85,7 @@ def test_the_trigger_sweep_finds_it(race: Race, monkeypatch: pytest.MonkeyPatch)
 @pytest.mark.soak
 @races
 def test_the_plain_sweep_does_not_find_it(race: Race, monkeypatch: pytest.MonkeyPatch) -> None:
-    """No single fault of level 1 at a time of its own, nor forty pairs of them, show what is planted any more often than without it."""
+    """Single timed level 1 faults, and forty pairs of them, give the same failures with and without the race."""
     system = race.system()
     clean = plain(race, system, boot(system))
     race.plant(monkeypatch)

@@ -45,7 +45,7 @@ spec:
           resources: {requests: {cpu: "40", memory: 64Mi}}
           readinessProbe: {exec: {command: ["true"]}, periodSeconds: 2}
 """
-"""One pod fills a node, so one node too many in a scheduler's head is an over-commitment."""
+"""One pod fills a node, so a scheduler that wrongly sees a node as free overcommits it."""
 
 PAIR = """
 apiVersion: apps/v1
@@ -149,4 +149,4 @@ volumeBindingMode: Immediate
         *(_volume(index) for index in range(6)),
     ]
 )
-"""Volumes that an administrator made beforehand: each claim takes one of them."""
+"""Statically provisioned volumes. Each claim binds one of them."""

@@ -1,4 +1,4 @@
 """Works out the cluster around the application: its nodes, classes and volumes, given or assumed.
 
-Of the engine it may import `inputs` and `support`.
+Within the engine, it may import `inputs` and `support`.
 """

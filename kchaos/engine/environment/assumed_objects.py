@@ -1,6 +1,7 @@
-"""What objects name and nobody gives because it belongs to the cluster: it is taken to exist, so that faults are tried on the pods.
+"""Objects that the manifests refer to but that belong to the cluster. They are assumed to exist, so that pods run.
 
-Pure. Storage and priority classes, volumes made by hand, and the claims of other applications. What a topology file shows of a kind is all there is.
+These are storage and priority classes, static volumes, and the claims of other applications. Nothing is assumed for a
+kind that a topology file lists. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -30,26 +31,26 @@ DEFAULT_CLASS: Obj = {
     "reclaimPolicy": "Delete",
     "volumeBindingMode": "WaitForFirstConsumer",
 }
-"""The class of claims that name none: a zonal disk, made where its first pod goes. Stated among the assumptions."""
+"""The class for claims that name none: a zonal disk in the zone of its first pod. Listed among the assumptions."""
 ASSUMED = "taken to exist"
-"""Description of a priority class that nobody gives."""
+"""The description of an assumed PriorityClass. It is stored in the object, so rewording it changes digests."""
 
 
 def assumed(objects: Sequence[Obj], context: Sequence[Obj]) -> list[Obj]:
-    """Return what is taken to exist beside ``objects`` and ``context``: classes first, then what needs them."""
+    """Return the objects assumed to exist besides ``objects`` and ``context``, classes first."""
     everything = [*context, *objects]
     return [*_storage_classes(everything), *_priority_classes(everything), *handmade(everything), *_claims(everything)]
 
 
-# -- storage classes -----------------------------------------------------------------------------------------------------
+# -- storage classes ---------------------------------------------------------------------------------------------------
 
 
 def _storage_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
     if shows(everything, "StorageClass"):
         return
-    there = [one for one in everything if one["kind"] == "StorageClass"]
-    names = {one["metadata"].get("name") for one in there}
-    if newest_default_class(there) is None:
+    existing = [one for one in everything if one["kind"] == "StorageClass"]
+    names = {one["metadata"].get("name") for one in existing}
+    if newest_default_class(existing) is None:
         yield DEFAULT_CLASS
         names.add("standard")
     names |= {
@@ -63,11 +64,11 @@ def _storage_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
     yield from (assumed_class(name) for name in dict.fromkeys(wanted) if name and name not in names)
 
 
-# -- priority classes ----------------------------------------------------------------------------------------------------
+# -- priority classes --------------------------------------------------------------------------------------------------
 
 
 def _priority_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
-    """Yield the classes that pods name, with the priority of pods without a class: how they compare is not known."""
+    """Yield the missing classes that pods name. Their real values are unknown, so all get the default priority."""
     if shows(everything, "PriorityClass"):
         return
     names = {one["metadata"].get("name") for one in everything if one["kind"] == "PriorityClass"} | set(
@@ -85,30 +86,30 @@ def _priority_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
             }
 
 
-# -- claims of others ----------------------------------------------------------------------------------------------------
+# -- claims of other applications --------------------------------------------------------------------------------------
 
 
 def _claims(everything: Sequence[Obj]) -> Iterator[Obj]:
-    """Yield the claims that pods mount and nothing here makes; one whose name nearly fits another's is taken for a mistake."""
-    there: dict[str, list[str]] = {}
+    """Yield the claims that pods mount and the input does not create, unless the name looks like a typo."""
+    existing: dict[str, list[str]] = {}
     for one in everything:
         if one["kind"] == "PersistentVolumeClaim":
-            there.setdefault(one["metadata"].get("namespace", "default"), []).append(
+            existing.setdefault(one["metadata"].get("namespace", "default"), []).append(
                 str(one["metadata"].get("name", ""))
             )
-    made = made_claims(everything)
+    generated = made_claims(everything)
     users: dict[tuple[str, str], int] = {}
     for one in everything:
         space, (_, spec) = one["metadata"].get("namespace", "default"), pod_spec(one)
-        own = [get(claim, "metadata", "name") for claim in get(one, "spec", "volumeClaimTemplates", default=())]
+        templates = [get(claim, "metadata", "name") for claim in get(one, "spec", "volumeClaimTemplates", default=())]
         for volume in get(spec, "volumes", default=()):
             name = get(volume, "persistentVolumeClaim", "claimName")
-            if isinstance(name, str) and name and get(volume, "name") not in own:
+            if isinstance(name, str) and name and get(volume, "name") not in templates:
                 count = get(one, "spec", "replicas", default=1)
                 users[space, name] = users.get((space, name), 0) + (count if isinstance(count, int) else 1)
     for (space, name), count in users.items():
-        others = there.get(space, [])
-        if name in others or made.fullmatch(f"{space}/{name}") or near_claim(name, others):
+        others = existing.get(space, [])
+        if name in others or generated.fullmatch(f"{space}/{name}") or near_claim(name, others):
             continue
         mode = "ReadWriteMany" if count > 1 else "ReadWriteOnce"
         yield {

@@ -1,7 +1,7 @@
-"""Nodes that workloads select by labels of their cluster's own: they are taken to exist, as storage classes are.
+"""Node pools that workloads select by custom labels. Like storage classes, they are assumed to exist.
 
-Which pools of nodes there are, belongs to the cluster and stands in no manifest. What a kubelet says of itself (system, architecture) does not:
-who selects a value that no node has made a mistake, or needs ``--topology``.
+Pools belong to the cluster and appear in no manifest. Labels that the kubelet sets (OS, architecture) are not assumed:
+selecting a value that no node has is a mistake, or needs ``--topology``.
 """
 
 from __future__ import annotations
@@ -17,28 +17,28 @@ from kchaos.models.scheduler.nodefilters import node_terms
 from kchaos.models.topology import NodeSpec, default_labels, zone_name
 
 REGION = "topology.kubernetes.io/region"
-OF_KUBELETS = ("kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch")
-FEWEST = 3
-"""Nodes of a pool: while two are drained there is one left, as nobody knows how small it really is."""
+KUBELET_LABELS = ("kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch")
+MIN_NODES = 3
+"""The real size of a pool is unknown. With three nodes, one is left while two are drained."""
 
 
 class Pool(NamedTuple):
-    """Nodes with labels that somebody selects. ``by``: who, in words; ``objects``: all who select them."""
+    """Nodes with the given labels. ``objects`` are all that select them; ``by`` names the first, for messages."""
 
     labels: dict[str, str]
     by: str
     objects: list[Obj]
 
 
-def selected(objects: Sequence[Obj], nodes: Sequence[NodeSpec]) -> list[Pool]:
-    """Return the pools of nodes that pods (and local volumes) select and ``nodes`` do not have, in the order of the files."""
+def missing_pools(objects: Sequence[Obj], nodes: Sequence[NodeSpec]) -> list[Pool]:
+    """Return the pools that pods and local volumes select and that ``nodes`` lacks, in input order."""
     have = [(default_labels(node), node.name) for node in nodes]
     found: list[Pool] = []
     for obj in objects:
         wanted, terms = _selection(obj)
-        if not _readable(terms):
+        if not _valid(terms):
             continue
-        labels = wanted | _of_term(terms[0]) if terms else wanted
+        labels = wanted | _labels_for(terms[0]) if terms else wanted
         if not labels or any(_matches(wanted, terms, one) for one in have):
             continue
         fits = next((pool for pool in found if _matches(wanted, terms, _node(pool.labels))), None)
@@ -46,7 +46,7 @@ def selected(objects: Sequence[Obj], nodes: Sequence[NodeSpec]) -> list[Pool]:
             fits.objects.append(obj)
         elif dns_subdomain(labels.get(HOSTNAME, "node")):
             continue  # no node can have this name
-        elif not any(key in labels for key in OF_KUBELETS) and _matches(wanted, terms, _node(labels)):
+        elif not any(key in labels for key in KUBELET_LABELS) and _matches(wanted, terms, _node(labels)):
             found.append(Pool(labels, f"{obj['kind']} {obj['metadata'].get('name', '')}", [obj]))
     return found
 
@@ -54,11 +54,12 @@ def selected(objects: Sequence[Obj], nodes: Sequence[NodeSpec]) -> list[Pool]:
 def nodes_of(
     pool: Pool, first: int, zones: int, like: NodeSpec, needed: Callable[[Sequence[Obj]], int]
 ) -> tuple[NodeSpec, ...]:
-    """Return a pool's nodes, enough for whoever selects them, and one or more a zone; one if it is selected by name, as large as it takes.
+    """Return enough nodes for a pool's workloads, at least one per zone.
 
-    ``like``: a usual node, with whole CPUs and GiB.
+    A pool selected by hostname is a single node, as large as needed. ``like`` is a regular node, with whole CPUs and
+    GiB.
     """
-    own = {key: value for key, value in pool.labels.items() if key not in (HOSTNAME, ZONE, REGION)}
+    custom = {key: value for key, value in pool.labels.items() if key not in (HOSTNAME, ZONE, REGION)}
     region = pool.labels.get(REGION, like.region)
     if HOSTNAME in pool.labels:
         zone, size = pool.labels.get(ZONE, like.zone), needed(pool.objects)
@@ -71,10 +72,10 @@ def nodes_of(
                 cpu=cpu,
                 memory=memory,
                 pods=like.pods * size,
-                labels=own,
+                labels=custom,
             ),
         )
-    count = max(FEWEST, 0 if ZONE in pool.labels else zones, needed(pool.objects))
+    count = max(MIN_NODES, 0 if ZONE in pool.labels else zones, needed(pool.objects))
     return tuple(
         NodeSpec(
             name=f"node-{first + index}",
@@ -82,20 +83,20 @@ def nodes_of(
             region=region,
             cpu=like.cpu,
             memory=like.memory,
-            labels=own,
+            labels=custom,
         )
         for index in range(count)
     )
 
 
-def in_words(pool: Pool, count: int) -> str:
-    """Return a pool in words: how many nodes, what they are selected by, and who does."""
+def describe_pool(pool: Pool, count: int) -> str:
+    """Describe a pool: its size, its labels and the object that selects it."""
     labels = " and ".join(f"{key}={value}" for key, value in pool.labels.items())
     return f"{count} with {labels} (for {pool.by})"
 
 
 def _selection(obj: Obj) -> tuple[dict[str, str], list[Obj]]:
-    """Return (nodeSelector, terms of which one must hold) of what an object needs of its node."""
+    """Return an object's nodeSelector and its required node affinity terms, of which one must match."""
     if obj["kind"] == "PersistentVolume":
         return {}, get(obj, "spec", "nodeAffinity", "required", "nodeSelectorTerms", default=[])
     spec = pod_spec(obj)[1]
@@ -110,18 +111,18 @@ def _selection(obj: Obj) -> tuple[dict[str, str], list[Obj]]:
     return {key: str(value) for key, value in (spec.get("nodeSelector") or {}).items()}, terms
 
 
-def _readable(terms: list[Obj]) -> bool:
-    """Tell whether terms mean anything; the API server refuses the others, and its words are shown."""
+def _valid(terms: list[Obj]) -> bool:
+    """Return whether the terms are valid. The API server rejects invalid ones with its own message."""
     try:
         return not terms or node_terms(terms) is not None
     except (KeyError, ValueError):
         return False
 
 
-def _of_term(term: Obj) -> dict[str, str]:
-    """Return labels that would fulfil a term; what they must not be is left to the test afterwards."""
-    asked = [one for one in term.get("matchExpressions") or () if one["operator"] in ("In", "Exists")]
-    return {one["key"]: (one.get("values") or ["true"])[0] for one in asked}
+def _labels_for(term: Obj) -> dict[str, str]:
+    """Return labels that satisfy a term's In and Exists expressions. The caller checks the other operators."""
+    required = [one for one in term.get("matchExpressions") or () if one["operator"] in ("In", "Exists")]
+    return {one["key"]: (one.get("values") or ["true"])[0] for one in required}
 
 
 def _node(labels: dict[str, str]) -> tuple[dict[str, str], str]:

@@ -1,4 +1,4 @@
-"""Which machines a run has: from a topology file, from kubectl's own output, from two numbers, or sized by what the pods ask for."""
+"""The nodes of a run: from a topology file, from kubectl output, from counts, or sized by the pods' requests."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from kchaos.engine.environment.anti_affinity import apart
-from kchaos.engine.environment.node_pools import REGION, in_words, nodes_of, selected
+from kchaos.engine.environment.anti_affinity import separate_nodes_needed
+from kchaos.engine.environment.node_pools import REGION, describe_pool, missing_pools, nodes_of
 from kchaos.engine.environment.volume_claims import SHOWN
 from kchaos.engine.inputs.size_limit import NODES
 from kchaos.errors import InvalidScenario, Location
@@ -28,8 +28,8 @@ from kchaos.models.topology import NodeSpec, Topology, spread_over_zones
 
 ZONES = 3
 SIZES = ((8, 32), (16, 64), (32, 128), (64, 256))
-"""Machines to choose from: CPUs and GiB; the smallest that holds the largest pod."""
-_OWN = (
+"""Node sizes as (CPUs, GiB). The smallest one that fits the largest pod is used."""
+_STANDARD_LABELS = (
     "beta.kubernetes.io/arch",
     "beta.kubernetes.io/os",
     "kubernetes.io/arch",
@@ -41,7 +41,7 @@ _OWN = (
 
 
 class Machines(NamedTuple):
-    """The topology, objects that come with it (classes, quotas), and in words where it is from."""
+    """A topology, the objects that come with it (classes, quotas), and a description for reports."""
 
     topology: Topology
     objects: tuple[Obj, ...]
@@ -49,7 +49,7 @@ class Machines(NamedTuple):
 
 
 class TopologyFile(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """kchaos' own form: ``nodes: 6`` and ``zones: 3``, or nodes one by one; ``masters``: 1 or 3 API servers."""
+    """The native topology format: ``nodes: 6`` and ``zones: 3``, or a list of nodes. ``masters`` is 1 or 3."""
 
     nodes: int | tuple[NodeSpec, ...]
     zones: int = ZONES
@@ -59,16 +59,20 @@ class TopologyFile(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
 
 
 def of_numbers(nodes: int | None, zones: int | None, objects: Sequence[Obj]) -> Machines:
-    """Return machines for ``--nodes`` and ``--zones``, or by default three zones and nodes enough for the requests, two or more a zone."""
+    """Return the nodes for ``--nodes`` and ``--zones``.
+
+    The default is three zones and enough nodes for the pods' requests, at least two per zone.
+    """
     if any(one is not None and one < 1 for one in (nodes, zones)):
-        raise InvalidScenario(f"{nodes} nodes in {zones} zones make no cluster", hint="write 1 or more of each")
+        raise InvalidScenario(f"{nodes} nodes in {zones} zones are not a valid cluster", hint="write 1 or more of each")
     cpu, memory = _size(objects)
     zone_count = zones or (min(ZONES, nodes) if nodes else ZONES)
     count = nodes or max(2 * zone_count, zone_count * math.ceil(_needed(objects, cpu, memory) / zone_count))
     if count > NODES:
         raise InvalidScenario(
-            f"the pods request {count:,} nodes of {cpu} CPU and {memory} GiB, more than kchaos simulates (limit {NODES:,})",
-            hint="lower replicas or requests, or say with --nodes how many there are",
+            f"the pods request {count:,} nodes of {cpu} CPU and {memory} GiB, "
+            f"more than kchaos simulates (limit {NODES:,})",
+            hint="lower replicas or requests, or set the number of nodes with --nodes",
         )
     if zones and nodes and zones > nodes:
         raise InvalidScenario(f"{zones} zones need at least {zones} nodes, not {nodes}", hint=f"write --nodes {zones}")
@@ -80,31 +84,31 @@ def of_numbers(nodes: int | None, zones: int | None, objects: Sequence[Obj]) -> 
         shape += (
             f" and {len(masters)} control-plane node{'s' if len(masters) > 1 else ''} (because {wants} selects them)"
         )
-    taken, scalers = [], [one for one in objects if one["kind"] == "HorizontalPodAutoscaler"]
-    for pool in selected(objects, topology.nodes):
+    assumed, scalers = [], [one for one in objects if one["kind"] == "HorizontalPodAutoscaler"]
+    for pool in missing_pools(objects, topology.nodes):
         more = nodes_of(
             pool,
             len(topology.nodes) + 1,
             zone_count,
             topology.nodes[0],
-            lambda of: _needed([*of, *scalers], cpu, memory),
+            lambda workloads: _needed([*workloads, *scalers], cpu, memory),
         )
         topology = msgspec.structs.replace(topology, nodes=_joined(topology.nodes, more))
-        taken.append(in_words(pool, len(more)))
-    if taken:
-        shape += f", and nodes taken to exist: {'; '.join(taken)}"
+        assumed.append(describe_pool(pool, len(more)))
+    if assumed:
+        shape += f", and nodes assumed to exist: {'; '.join(assumed)}"
     why = "" if nodes else ", sized by what the pods request (--nodes, --zones or --topology change it)"
     return Machines(topology, (), shape + why)
 
 
 def _joined(nodes: Sequence[NodeSpec], more: Sequence[NodeSpec]) -> tuple[NodeSpec, ...]:
-    """Return nodes with more of them; one that is there already, as several workloads select it by name, gets the labels of both and the larger size."""
+    """Add nodes. A node that several workloads select by name gets all their labels and the largest size."""
     found = {node.name: node for node in nodes}
     for node in more:
-        there = found.get(node.name, node)
-        large = max(there, node, key=lambda one: int(one.cpu))
+        existing = found.get(node.name, node)
+        large = max(existing, node, key=lambda one: int(one.cpu))
         found[node.name] = msgspec.structs.replace(
-            there, cpu=large.cpu, memory=large.memory, pods=large.pods, labels={**there.labels, **node.labels}
+            existing, cpu=large.cpu, memory=large.memory, pods=large.pods, labels={**existing.labels, **node.labels}
         )
     return tuple(found.values())
 
@@ -113,7 +117,7 @@ MASTER = "node-role.kubernetes.io/control-plane"
 
 
 def _selects_masters(objects: Sequence[Obj]) -> str:
-    """Return which workload selects control-plane nodes; empty if none does."""
+    """Return the first workload that selects control-plane nodes, or "" if none does."""
     for obj in objects:
         spec = obj.get("spec") or {} if obj["kind"] == "Pod" else get(obj, "spec", "template", "spec", default={})
         terms = get(
@@ -149,12 +153,12 @@ def _master(index: int, zones: Sequence[str]) -> NodeSpec:
 
 
 def _pods(objects: Sequence[Obj]) -> list[tuple[int, Obj]]:
-    """Return (how many, pod spec) of what runs once autoscalers have done their part."""
+    """Return (replicas, pod spec) for each workload, after autoscaling."""
     return [(count, spec) for count, _, spec in _groups(objects)]
 
 
 def _groups(objects: Sequence[Obj]) -> list[tuple[int, Obj, Obj]]:
-    """Return (how many, metadata, pod spec) likewise."""
+    """Return (replicas, pod metadata, pod spec) for each workload, after autoscaling."""
     out = []
     scaled = autoscalers(objects)
     for obj in objects:
@@ -197,7 +201,7 @@ def _size(objects: Sequence[Obj]) -> tuple[int, int]:
 
 
 def _needed(objects: Sequence[Obj], cpu: int, memory: int) -> int:
-    """Return how many nodes hold all requests at half load, so that the loss of a zone leaves room, and all pods that keep apart."""
+    """Return the node count that satisfies anti-affinity and runs at half load, so that a zone can be lost."""
     groups = _groups(objects)
     pods = [(count, spec) for count, _, spec in groups]
     by_cpu = sum(count * min(_request(spec, "cpu"), cpu) for count, spec in pods) / (0.5 * cpu)
@@ -205,11 +209,11 @@ def _needed(objects: Sequence[Obj], cpu: int, memory: int) -> int:
         0.5 * memory * 2**30
     )
     by_count = sum(count for count, _ in pods) / 55
-    return max(1, math.ceil(max(by_cpu, by_memory, by_count)), apart(groups))
+    return max(1, math.ceil(max(by_cpu, by_memory, by_count)), separate_nodes_needed(groups))
 
 
 def of_file(path: Path) -> Machines:
-    """Return the machines of a topology file: kchaos' own form, or `kubectl get nodes,sc,pc,pv,quota -o yaml`. Raises InvalidScenario."""
+    """Read a topology file, native or from `kubectl get nodes,sc,pc,pv,quota -o yaml`. Raises InvalidScenario."""
     where = str(path)
     try:
         data = path.read_bytes()
@@ -223,7 +227,7 @@ def of_file(path: Path) -> Machines:
         else:
             documents.append(item)
     if len(documents) == 1 and isinstance(documents[0].value, dict) and "kind" not in documents[0].value:
-        return _own(documents[0], where)
+        return _native_topology(documents[0], where)
     loaded = load([Text(where, data)])
     bad = next((note for note in loaded.notes if note.level == "error"), None)
     if bad is not None:
@@ -238,14 +242,14 @@ def of_file(path: Path) -> Machines:
         hint = "write `nodes: 6` and `zones: 3`, or give the output of `kubectl get nodes,sc,pc,pv,quota -o yaml`"
         raise InvalidScenario("no nodes in the topology", location=Location(where, 1), hint=hint)
     kinds = ("StorageClass", "PriorityClass", "ResourceQuota", "PersistentVolume")
-    others = tuple(_shown(one.obj) for one in loaded.manifests if one.obj["kind"] in kinds)
+    others = tuple(_mark_from_topology(one.obj) for one in loaded.manifests if one.obj["kind"] in kinds)
     masters = [node for node in nodes if _is_master(node)]
     workers = [node for node in nodes if not _is_master(node)]
     specs = []
     for node in [*workers, *masters]:
         manifest = found[node["metadata"]["name"]]
         for index, taint in enumerate(get(node, "spec", "taints", default=())):
-            _taint(taint, Location(where, manifest.at(f"spec.taints[{index}]")))
+            _check_taint(taint, Location(where, manifest.at(f"spec.taints[{index}]")))
         pods = get(
             node, "status", "allocatable", "pods", default=get(node, "status", "capacity", "pods", default="110")
         )
@@ -255,13 +259,13 @@ def of_file(path: Path) -> Machines:
                 f"pods of a node must be a whole number, not {pods}", location=at, hint='write pods: "110"'
             )
         specs.append(_node(node))
-        _sane(specs[-1], partial(_field_at, where, manifest))
+        _check_node(specs[-1], partial(_field_at, where, manifest))
     topology = Topology(nodes=tuple(specs), masters=3 if len(masters) >= 3 else 1)
     also = f", {len(masters)} of them for the control plane" if masters and workers else ""
     return Machines(topology, others, f"{len(nodes)} nodes {_in_zones(topology)}{also}, from {where}")
 
 
-def _own(document: Document, where: str) -> Machines:
+def _native_topology(document: Document, where: str) -> Machines:
     try:
         found = msgspec.convert(document.value, TopologyFile)
     except msgspec.ValidationError as error:
@@ -289,18 +293,22 @@ def _own(document: Document, where: str) -> Machines:
         topology = msgspec.structs.replace(
             spread_over_zones(found.nodes, found.zones, found.cpu, found.memory), masters=found.masters
         )
-        _sane(topology.nodes[0], lambda field: Location(where, line_of(document.node, field)))
+        _check_node(topology.nodes[0], lambda field: Location(where, line_of(document.node, field)))
     else:
         names = [node.name for node in found.nodes]
-        double = next((name for index, name in enumerate(names) if name in names[:index]), None)
-        if double or not names:
+        duplicate = next((name for index, name in enumerate(names) if name in names[:index]), None)
+        if duplicate or not names:
             at = Location(
                 where,
-                line_of(document.node, f"nodes[{len(names) - 1 - names[::-1].index(double)}]" if double else "nodes"),
+                line_of(
+                    document.node, f"nodes[{len(names) - 1 - names[::-1].index(duplicate)}]" if duplicate else "nodes"
+                ),
             )
-            hint = "give each its own name" if double else "write nodes: 6, or a list of nodes"
-            raise InvalidScenario(f"two nodes are named {double}" if double else "no nodes", location=at, hint=hint)
-        _nodes(document, found.nodes, where)
+            hint = "give each its own name" if duplicate else "write nodes: 6, or a list of nodes"
+            raise InvalidScenario(
+                f"two nodes are named {duplicate}" if duplicate else "no nodes", location=at, hint=hint
+            )
+        _check_nodes(document, found.nodes, where)
         topology = Topology(nodes=found.nodes, masters=found.masters)
     return Machines(topology, (), f"{len(topology.nodes)} nodes {_in_zones(topology)}, from {where}")
 
@@ -314,7 +322,7 @@ def _in_zones(topology: Topology) -> str:
 
 
 def _field_at(where: str, manifest: Manifest, field: str) -> Location:
-    """Return where a Node has what NodeSpec calls ``field``."""
+    """Return the location of a NodeSpec field in a Node manifest."""
     return Location(where, manifest.at(_FIELDS[field]))
 
 
@@ -325,11 +333,11 @@ _FIELDS = {
     "memory": "status.allocatable.memory",
     "ephemeral_storage": "status.allocatable.ephemeral-storage",
 }
-"""Where a Node has what NodeSpec has."""
+"""NodeSpec field -> its path in a Node."""
 
 
-def _nodes(document: Document, nodes: Sequence[NodeSpec], where: str) -> None:
-    """Refuse what a list of nodes has and NodeSpec does not know, and what no node can have."""
+def _check_nodes(document: Document, nodes: Sequence[NodeSpec], where: str) -> None:
+    """Reject unknown fields and invalid values in a list of nodes."""
     known = [field.name for field in msgspec.structs.fields(NodeSpec)]
     for index, node in enumerate(nodes):
 
@@ -341,25 +349,25 @@ def _nodes(document: Document, nodes: Sequence[NodeSpec], where: str) -> None:
                 hint = did_you_mean(key, known, f"known: {', '.join(known)}")
                 raise InvalidScenario(f"unknown field {key} of a node", location=at(key), hint=hint)
         for number, taint in enumerate(node.taints):
-            _taint(taint, at(f"taints[{number}]"))
-        _sane(node, at)
+            _check_taint(taint, at(f"taints[{number}]"))
+        _check_node(node, at)
 
 
-def _taint(taint: Obj, at: Location) -> None:
+def _check_taint(taint: Obj, at: Location) -> None:
     if not taint.get("key") or taint.get("effect") not in ("NoSchedule", "PreferNoSchedule", "NoExecute"):
         hint = "write {key: gpu, effect: NoSchedule}; the effect is NoSchedule, PreferNoSchedule or NoExecute"
         raise InvalidScenario("a taint needs its key and effect", location=at, hint=hint)
 
 
-def _sane(node: NodeSpec, at: Callable[[str], Location]) -> None:
-    """Refuse names and amounts that Kubernetes refuses."""
+def _check_node(node: NodeSpec, at: Callable[[str], Location]) -> None:
+    """Reject names and quantities that Kubernetes rejects."""
     if re.fullmatch(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?", node.name) is None:
         raise InvalidScenario(
-            f"{node.name!r} can't name a node", location=at("name"), hint="write small letters, digits and -"
+            f"{node.name!r} is not a valid node name", location=at("name"), hint="write lowercase letters, digits and -"
         )
     if node.zone and re.fullmatch(r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?", node.zone) is None:
         raise InvalidScenario(
-            f"{node.zone!r} can't name a zone", location=at("zone"), hint="write letters, digits and -"
+            f"{node.zone!r} is not a valid zone name", location=at("zone"), hint="write letters, digits and -"
         )
     for field in ("cpu", "memory", "ephemeral_storage"):
         value = getattr(node, field)
@@ -369,7 +377,9 @@ def _sane(node: NodeSpec, at: Callable[[str], Location]) -> None:
             fits = False
         if not fits:
             raise InvalidScenario(
-                f"{field} {value!r} is no amount", location=at(field), hint='write for example cpu: "8", memory: 32Gi'
+                f"{field} {value!r} is not a positive quantity",
+                location=at(field),
+                hint='write for example cpu: "8", memory: 32Gi',
             )
 
 
@@ -384,7 +394,7 @@ def _is_master(node: Obj) -> bool:
 
 def _node(node: Obj) -> NodeSpec:
     labels: dict[str, str] = get(node, "metadata", "labels", default={})
-    space: dict[str, Any] = get(node, "status", "allocatable", default={}) or get(
+    capacity: dict[str, Any] = get(node, "status", "allocatable", default={}) or get(
         node, "status", "capacity", default={}
     )
     known = ("cpu", "memory", "pods", "ephemeral-storage")
@@ -397,26 +407,26 @@ def _node(node: Obj) -> NodeSpec:
         name=node["metadata"]["name"],
         zone=labels.get(ZONE, ""),
         region=labels.get(REGION, ""),
-        cpu=str(space.get("cpu", "8")),
-        memory=str(space.get("memory", "32Gi")),
-        pods=int(str(space.get("pods", "110"))),
-        ephemeral_storage=str(space.get("ephemeral-storage", "100Gi")),
-        labels={k: v for k, v in labels.items() if k not in _OWN},
+        cpu=str(capacity.get("cpu", "8")),
+        memory=str(capacity.get("memory", "32Gi")),
+        pods=int(str(capacity.get("pods", "110"))),
+        ephemeral_storage=str(capacity.get("ephemeral-storage", "100Gi")),
+        labels={k: v for k, v in labels.items() if k not in _STANDARD_LABELS},
         taints=taints,
-        extended={k: str(v) for k, v in space.items() if k not in known and not k.startswith("hugepages-")},
+        extended={k: str(v) for k, v in capacity.items() if k not in known and not k.startswith("hugepages-")},
     )
 
 
-def _shown(obj: Obj) -> Obj:
-    """Return an object of a topology; classes and volumes bear the mark that there are no others."""
+def _mark_from_topology(obj: Obj) -> Obj:
+    """Prepare an object from a topology file. Classes and volumes are marked, so that no others are assumed."""
     found = _clean(obj)
-    if claim := get(found, "spec", "claimRef"):  # its claim is made anew here, so that it has another uid
+    if claim := get(found, "spec", "claimRef"):  # the claim is recreated here, with another uid
         found = put(found, {k: claim[k] for k in ("kind", "namespace", "name") if k in claim}, "spec", "claimRef")
     notes = get(found, "metadata", "annotations", default={})
     return found if obj["kind"] == "ResourceQuota" else put(found, {**notes, SHOWN: "true"}, "metadata", "annotations")
 
 
 def _clean(obj: Obj) -> Obj:
-    """Return an object read from a server without what only a server may set."""
+    """Return an exported object without the fields that only the server sets."""
     meta = {k: v for k, v in obj["metadata"].items() if k in ("name", "namespace", "labels", "annotations")}
     return {k: v for k, v in {**obj, "metadata": meta}.items() if k != "status"}

@@ -1,6 +1,7 @@
-"""Volumes that an administrator makes by hand: those that claims name, and those of classes that nobody provisions.
+"""Statically provisioned volumes: those that claims name, and those of classes without a provisioner.
 
-Pure. They belong to the cluster, so they are taken to exist. Where the files or the topology bring volumes for such a claim, these are all there are.
+They belong to the cluster, so they are assumed to exist, unless the input or the topology provides volumes for the
+claim. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -30,25 +31,28 @@ from kchaos.models.controllers.volumes_decide import (
 from kchaos.models.storageclasses import OWN, Sort, sort_of
 
 SIZE = "10Gi"
-"""Of a claim that does not say."""
+"""The size for a claim that requests none."""
 SPARE = 2
-"""Pods of a StatefulSet that may come on top of its replicas, each with a claim of its own."""
+"""Extra pods that a StatefulSet may get beyond its replicas, each with its own claim."""
 _REACH = {Sort.ZONAL: ZONE, Sort.NODE: HOSTNAME}
 
 
-class Want(NamedTuple):
-    """A claim whose volume nobody provisions: who has it, where in that object, and the names of the claims that come of it."""
+class StaticClaim(NamedTuple):
+    """A claim or claim template that needs a static volume. ``names`` are the claims that are created from it."""
 
     owner: Obj
     path: str
     claim: Obj
     names: tuple[str, ...]
     local: bool
-    """Of a class that nobody provisions: that is how disks of nodes are given (https://kubernetes.io/docs/concepts/storage/storage-classes/#local)."""
+    """Whether its class has no provisioner, which is how node-local disks are declared.
+
+    See https://kubernetes.io/docs/concepts/storage/storage-classes/#local.
+    """
 
     @property
     def volume(self) -> str:
-        """Return the volume that it names, empty if it takes any that fits."""
+        """Return the claim's volumeName, or "" if any matching volume will do."""
         return str(get(self.claim, "spec", "volumeName") or "")
 
     @property
@@ -57,47 +61,47 @@ class Want(NamedTuple):
         return str(get(self.owner, "metadata", "namespace", default="default"))
 
     @property
-    def words(self) -> str:
-        """Return which claim it is."""
+    def display_name(self) -> str:
+        """Return the name of the claim for messages."""
         name = get(self.claim, "metadata", "name", default="")
         return f"claim {name}" + (f" of StatefulSet {self.owner['metadata'].get('name')}" if self.path else "")
 
     @property
     def sort(self) -> Sort:
-        """Return what sort of volume it is taken for."""
+        """Return the assumed type of its volume."""
         found = sort_of(" ".join((wanted_class(self.claim) or "", self.volume)).strip())
         return Sort.SHARED if many_nodes(self.claim) else Sort.NODE if self.local and found is Sort.ZONAL else found
 
 
-def wants(everything: Sequence[Obj]) -> Iterator[Want]:
-    """Yield the claims that wait for a volume made by hand."""
+def static_claims(everything: Sequence[Obj]) -> Iterator[StaticClaim]:
+    """Yield the claims that need a static volume."""
     classes = {
         one["metadata"].get("name"): one.get("provisioner") for one in everything if one["kind"] == "StorageClass"
     }
-    by_hand = {"", *(name for name, provisioner in classes.items() if provisioner == NO_PROVISIONER)}
-    by_hand |= {
+    static_classes = {"", *(name for name, provisioner in classes.items() if provisioner == NO_PROVISIONER)}
+    static_classes |= {
         class_of(one) for one in everything if one["kind"] == "PersistentVolume" and not shown(one)
     } - classes.keys()
     scaled = autoscalers(everything)
     for one in everything:
         for path, claim in claims_in(one):
-            if "ephemeral" in path or not (get(claim, "spec", "volumeName") or wanted_class(claim) in by_hand):
+            if "ephemeral" in path or not (get(claim, "spec", "volumeName") or wanted_class(claim) in static_classes):
                 continue
             name, local = (
                 str(get(claim, "metadata", "name", default="")),
                 classes.get(wanted_class(claim)) == NO_PROVISIONER,
             )
             if not name:
-                continue  # of generateName: nobody can reserve a volume for it
+                continue  # generateName: no volume can be reserved for it
             if not path:
-                yield Want(one, path, claim, (name,), local)
+                yield StaticClaim(one, path, claim, (name,), local)
                 continue
             count = get(one, "spec", "replicas", default=1)
             count = (
                 replicas_of(scaled.get(object_id(one, "default"), ()), count if isinstance(count, int) else 1) + SPARE
             )
             first = get(one, "spec", "ordinals", "start", default=0)
-            yield Want(
+            yield StaticClaim(
                 one,
                 path,
                 claim,
@@ -106,28 +110,28 @@ def wants(everything: Sequence[Obj]) -> Iterator[Want]:
             )
 
 
-class Given(NamedTuple):
-    """The volumes that there are, by name, and what all claims together ask for: classes, and volumes by name."""
+class VolumeIndex(NamedTuple):
+    """The existing volumes by name, and the volume names and classes that any claim requests."""
 
     volumes: dict[str, Obj]
     named: set[str | None]
     classes: set[str | None]
 
     @classmethod
-    def of(cls, everything: Sequence[Obj]) -> Given:
-        """Look everything through, once for all claims."""
+    def of(cls, everything: Sequence[Obj]) -> VolumeIndex:
+        """Index the objects, once for all claims."""
         claims = [claim for one in everything for _, claim in claims_in(one)]
         volumes = {str(one["metadata"].get("name")): one for one in everything if one["kind"] == "PersistentVolume"}
         return cls(volumes, {get(one, "spec", "volumeName") for one in claims}, {wanted_class(one) for one in claims})
 
 
-def brought(want: Want, given: Given) -> list[Obj]:
-    """Return the volumes of the files that are meant for a claim, whether they fit or not."""
-    if want.volume:
-        meant = want.volume if want.volume in given.volumes else near_claim(want.volume, given.volumes)
+def candidate_volumes(static: StaticClaim, given: VolumeIndex) -> list[Obj]:
+    """Return the input's volumes that are meant for a claim, whether they fit or not."""
+    if static.volume:
+        meant = static.volume if static.volume in given.volumes else near_claim(static.volume, given.volumes)
         return [given.volumes[meant]] if meant else []
-    classes = given.classes - {wanted_class(want.claim)}
-    keys = [f"{want.space}/{name}" for name in want.names]
+    classes = given.classes - {wanted_class(static.claim)}
+    keys = [f"{static.space}/{name}" for name in static.names]
     free = [
         one
         for name, one in given.volumes.items()
@@ -137,34 +141,34 @@ def brought(want: Want, given: Given) -> list[Obj]:
 
 
 def handmade(everything: Sequence[Obj]) -> Iterator[Obj]:
-    """Yield the volumes that are taken to exist, each reserved for its claim."""
+    """Yield the volumes that are assumed to exist, each reserved for its claim."""
     if shows(everything, "PersistentVolume"):
         return
-    given = Given.of(everything)
-    for want in wants(everything):
-        if brought(want, given):
+    given = VolumeIndex.of(everything)
+    for static in static_claims(everything):
+        if candidate_volumes(static, given):
             continue
-        for name in want.names[: 1 if want.volume else None]:
-            made = want.volume or f"{want.space}.{name}"
+        for name in static.names[: 1 if static.volume else None]:
+            volume_name = static.volume or f"{static.space}.{name}"
             spec = {
-                "capacity": {"storage": SIZE if asked(want.claim) == "0" else asked(want.claim)},
-                "accessModes": get(want.claim, "spec", "accessModes", default=["ReadWriteOnce"]),
-                "volumeMode": get(want.claim, "spec", "volumeMode", default="Filesystem"),
+                "capacity": {"storage": SIZE if asked(static.claim) == "0" else asked(static.claim)},
+                "accessModes": get(static.claim, "spec", "accessModes", default=["ReadWriteOnce"]),
+                "volumeMode": get(static.claim, "spec", "volumeMode", default="Filesystem"),
                 "claimRef": {
                     "apiVersion": "v1",
                     "kind": "PersistentVolumeClaim",
-                    "namespace": want.space,
+                    "namespace": static.space,
                     "name": name,
                 },
                 "persistentVolumeReclaimPolicy": "Retain",
-                "storageClassName": wanted_class(want.claim) or "",
-                "csi": {"driver": f"{want.sort.name.lower()}.{OWN}", "volumeHandle": made},
+                "storageClassName": wanted_class(static.claim) or "",
+                "csi": {"driver": f"{static.sort.name.lower()}.{OWN}", "volumeHandle": volume_name},
             }
-            yield {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": made}, "spec": spec}
+            yield {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": volume_name}, "spec": spec}
 
 
 def settled(volumes: Iterable[Obj], pods: Iterable[Obj], nodes: Mapping[str, Obj]) -> Iterator[Obj]:
-    """Yield the assumed disks of a zone or node as they are once their pods run: an administrator makes them where these may run."""
+    """Yield the assumed zonal and local volumes, pinned to where their pods run, as an administrator would."""
     homes = {key: str(pod["spec"]["nodeName"]) for pod in pods if pod["spec"].get("nodeName") for key in claims_of(pod)}
     for one in volumes:
         driver, node = str(get(one, "spec", "csi", "driver", default="")), nodes.get(homes.get(claim_key(one), ""))
@@ -177,47 +181,49 @@ def settled(volumes: Iterable[Obj], pods: Iterable[Obj], nodes: Mapping[str, Obj
         yield put(one, {"required": {"nodeSelectorTerms": [term]}}, "spec", "nodeAffinity")
 
 
-def why_unbound(want: Want, claim: Obj, given: Given, volumes: Mapping[str, Obj]) -> tuple[str, str]:
-    """Return why a claim that the cluster holds has no volume, and what to write instead. ``volumes``: those of the cluster."""
-    there = [
-        volumes[str(one["metadata"]["name"])] for one in brought(want, given) if one["metadata"].get("name") in volumes
+def why_unbound(static: StaticClaim, claim: Obj, given: VolumeIndex, volumes: Mapping[str, Obj]) -> tuple[str, str]:
+    """Return why a stored claim is unbound, and a hint. ``volumes`` are those stored in the cluster."""
+    candidates = [
+        volumes[str(one["metadata"]["name"])]
+        for one in candidate_volumes(static, given)
+        if one["metadata"].get("name") in volumes
     ]
-    if want.volume and want.volume not in volumes:
-        near = [str(one["metadata"]["name"]) for one in there]
+    if static.volume and static.volume not in volumes:
+        near = [str(one["metadata"]["name"]) for one in candidates]
         where = "the topology" if any(map(shown, volumes.values())) else "the files"
         return (
-            f"PersistentVolume {want.volume}, which it names, is not in {where}",
+            f"PersistentVolume {static.volume}, which it names, is not in {where}",
             f"did you mean {near[0]}?" if near else "write one that exists",
         )
-    taken = [one for one in there if claim_key(one) and not reserved_for(one, claim)]
-    for one in there:
+    taken = [one for one in candidates if claim_key(one) and not reserved_for(one, claim)]
+    for one in candidates:
         if one not in taken:
-            says, hint = _differs(one, claim)
-            return f"PersistentVolume {one['metadata']['name']} does not fit: {says}", hint
+            reason, hint = _differs(one, claim)
+            return f"PersistentVolume {one['metadata']['name']} does not fit: {reason}", hint
     if taken:
         return (
             f"each of the {len(taken)} PersistentVolumes for it has another claim",
             "add a PersistentVolume for each pod",
         )
-    return "the topology shows no PersistentVolume for it", "add one, or name a StorageClass that makes one"
+    return "the topology shows no PersistentVolume for it", "add one, or name a StorageClass that provisions one"
 
 
 def _differs(volume: Obj, claim: Obj) -> tuple[str, str]:
-    """Return in which way a volume does not fit a claim, and what to write."""
+    """Return why a volume does not fit a claim, and a hint."""
     modes = [", ".join(one["spec"].get("accessModes") or ()) for one in (volume, claim)]
     kinds = [class_of(one) or '""' for one in (volume, claim)]
     return {
         "requested PV is too small": (
-            f"it has {size_of(volume)}, the claim asks for {asked(claim)}",
-            "ask for no more than it has",
+            f"it has {size_of(volume)}, the claim requests {asked(claim)}",
+            "request no more than it has",
         ),
         "storageClassName does not match": (
-            f"its storageClassName is {kinds[0]}, that of the claim {kinds[1]}",
+            f"its storageClassName is {kinds[0]}, the claim's is {kinds[1]}",
             f"write storageClassName: {kinds[0]} in the claim",
         ),
         "incompatible accessMode": (
-            f"its accessModes are {modes[0]}, the claim asks for {modes[1]}",
+            f"its accessModes are {modes[0]}, the claim requests {modes[1]}",
             f"write accessModes: [{modes[0]}] in the claim",
         ),
-        "incompatible volumeMode": ("its volumeMode is another one", "write the same volumeMode in both"),
-    }.get(unfit(volume, claim), ("its labels are not those that the claim selects", "give it these labels"))
+        "incompatible volumeMode": ("its volumeMode is different", "write the same volumeMode in both"),
+    }.get(unfit(volume, claim), ("its labels do not match the claim's selector", "give it these labels"))

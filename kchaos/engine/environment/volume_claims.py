@@ -1,4 +1,4 @@
-"""What objects say of their claims: which they make, which class each asks for. And what a topology file shows of the cluster."""
+"""Find the PersistentVolumeClaims of objects and their classes, and recognise objects from a topology file."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import BETA_CLASS
 
 SHOWN = "kchaos.io/shown"
-"""Annotation of classes and volumes that a topology file shows: the cluster has these and no others."""
+"""Annotation on classes and volumes from a topology file: the cluster has these and no others."""
 
 
 def shown(obj: Obj) -> bool:
-    """Tell whether an object is from a topology file."""
+    """Return whether an object is from a topology file."""
     return SHOWN in get(obj, "metadata", "annotations", default={})
 
 
 def shows(objects: Iterable[Obj], kind: str) -> bool:
-    """Tell whether a topology file shows which objects of a kind there are."""
+    """Return whether a topology file lists the objects of this kind."""
     return any(one["kind"] == kind and shown(one) for one in objects)
 
 
 def claims_in(obj: Obj) -> Iterator[tuple[str, Obj]]:
-    """Yield (path, claim) of the claims that an object is, or makes for its pods."""
+    """Yield (path, claim) for a PersistentVolumeClaim itself, or for each claim template of a workload."""
     if obj["kind"] == "PersistentVolumeClaim":
         yield "", obj
     for index, claim in enumerate(
@@ -38,20 +38,20 @@ def claims_in(obj: Obj) -> Iterator[tuple[str, Obj]]:
 
 
 def wanted_class(claim: Obj) -> str | None:
-    """Return the name of the class that a claim asks for; None: the default one, empty: none at all."""
+    """Return the class that a claim requests. None means the default class, and "" means no class."""
     found = get(claim, "metadata", "annotations", default={}).get(BETA_CLASS, get(claim, "spec", "storageClassName"))
     return found if isinstance(found, str) else None
 
 
 def pod_spec(obj: Obj) -> tuple[str, Obj]:
-    """Return (path, pod spec) of a Pod or of what makes pods; an empty one for everything else."""
+    """Return (path, pod spec) of a Pod or workload. The spec is empty for other objects."""
     path = {"Pod": "spec", "CronJob": "spec.jobTemplate.spec.template.spec"}.get(obj["kind"], "spec.template.spec")
     found = get(obj, *path.split("."))
     return path, found if isinstance(found, dict) else {}
 
 
 def made_claims(objects: Iterable[Obj]) -> re.Pattern[str]:
-    """Return what fits ``namespace/name`` of the claims that StatefulSets make for their pods."""
+    """Return a pattern for the ``namespace/name`` of the claims that StatefulSets create for their pods."""
     names = [
         f"{one['metadata'].get('namespace', 'default')}/{get(claim, 'metadata', 'name')}-{one['metadata'].get('name')}"
         for one in objects
@@ -62,6 +62,6 @@ def made_claims(objects: Iterable[Obj]) -> re.Pattern[str]:
 
 
 def near_claim(name: str, others: Iterable[str]) -> str:
-    """Return the claim that was meant: one with nearly the same name, unless only the numbers differ; empty if there is none."""
+    """Return the name that was probably meant, or "". Names that differ only in digits are not typos."""
     plain = re.sub(r"\d", "", name)
     return closest(name, [one for one in others if re.sub(r"\d", "", one) != plain], cutoff=0.8)

@@ -1,4 +1,4 @@
-"""Reads what the user gives: manifests, charts, GitOps folders, kchaos.yaml and property files.
+"""Reads the user's input: manifests, charts, GitOps folders, kchaos.yaml and property files.
 
-Of the engine it may import `support`.
+Within the engine, it may import only `support`.
 """

@@ -1,4 +1,4 @@
-"""Properties in Python: ``@always``, ``@never`` and ``@eventually`` make a property of a function over the cluster.
+"""The ``@always``, ``@never`` and ``@eventually`` decorators, which turn a function of the cluster into a property.
 
 ::
 
@@ -8,8 +8,8 @@
     def two_ready(cluster):
         return cluster.workloads["shop/web"].ready >= 2
 
-Without an id, ``always`` (:func:`invariant` says the same) and ``eventually`` mark a method of a ClusterMachine, which looks at ``self.cluster``
-and asserts.
+Without an id, ``always`` (or its synonym :func:`invariant`) and ``eventually`` mark a ClusterMachine method that makes
+assertions about ``self.cluster``.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, TypeVar, overload
 
 from kchaos.check.property import Severity
-from kchaos.engine.inputs.property_rules import check, ident_of
+from kchaos.engine.inputs.property_rules import check, check_id
 from kchaos.errors import InvalidScenario, Location
 from kchaos.properties.user.declared import Declared, Form
 from kchaos.properties.user.expression import compiled
@@ -29,11 +29,11 @@ from kchaos.properties.user.functions import WAYS, Cluster, Function, module
 F = TypeVar("F", bound=Callable[..., None])
 Predicate = Callable[[Cluster], bool]
 MARK = "_kchaos_claim"
-"""What a marked method of a machine carries."""
+"""The attribute that is set on a decorated ClusterMachine method."""
 
 
 class Declaration:
-    """A function that is a property; it can still be called. ``declared`` is what it claims."""
+    """A decorated function. It can still be called; ``declared`` holds its property."""
 
     def __init__(self, function: Predicate, declared: Declared) -> None:
         self.function = function
@@ -43,7 +43,7 @@ class Declaration:
         self.__module__ = function.__module__
 
     def __call__(self, cluster: Cluster) -> bool:
-        """Ask the function."""
+        """Call the function."""
         return self.function(cluster)
 
     def __repr__(self) -> str:
@@ -51,9 +51,9 @@ class Declaration:
 
 
 def invariant() -> Callable[[F], F]:
-    """Declare a method as a claim that always holds: it looks at ``self.cluster`` and asserts.
+    """Declare a method as an invariant: its assertions about ``self.cluster`` must always hold.
 
-    It is asked after every step, every virtual second in which anything changed, and at the end.
+    It is called after every step, in every virtual second in which anything changed, and at the end.
     """
     return _marked("always")
 
@@ -81,10 +81,11 @@ def always(
     faults_at_once: int | None = None,
 ) -> Callable[[Predicate], Declaration]: ...
 def always(*, id: str | None = None, **fields: Any) -> Any:
-    """Declare a function as a property that holds at every change from the beginning of chaos on, while ``when`` is true.
+    """Declare a property that must hold after every change from the start of chaos, while ``when`` is true.
 
-    ``for_s``: for how long it may be broken; ``except_during``: faults while which nothing is claimed; ``faults_at_once``: what more of them
-    bring about is told as info. The title is the first line of the docstring, unless it is given. Without arguments: see the module.
+    ``for_s`` is how long a violation is tolerated. The property is not checked during the faults in ``except_during``.
+    Violations caused by more than ``faults_at_once`` faults are reported as info. The title defaults to the first line
+    of the docstring. Without arguments, this marks a ClusterMachine method.
     """
     return _marked("always") if id is None and not fields else _declaration("always", id or "", **fields)
 
@@ -100,7 +101,7 @@ def never(
     except_during: Sequence[str] = (),
     faults_at_once: int | None = None,
 ) -> Callable[[Predicate], Declaration]:
-    """Declare a function as a property: it is true at no moment. See :func:`always`."""
+    """Declare a property whose function must never return true. See :func:`always`."""
     return _declaration(
         "never",
         id,
@@ -129,16 +130,16 @@ def eventually(
     faults_at_once: int | None = None,
 ) -> Callable[[Predicate], Declaration]: ...
 def eventually(*, id: str | None = None, **fields: Any) -> Any:
-    """Declare a function as a property that holds in the end: once all faults are healed and the cluster is at rest.
+    """Declare a property that must hold once all faults are healed and the cluster has settled.
 
-    ``within_s``: it has done so since no later than that after healing. With ``when``: each time that becomes true, it is true at some moment
-    within ``within_s``. Without arguments: a method of a ClusterMachine; see the module.
+    With ``within_s``, it must hold from that long after healing onwards. With ``when``, it must be true at some point
+    within ``within_s`` each time ``when`` becomes true. Without arguments, this marks a ClusterMachine method.
     """
     return _marked("eventually") if id is None and not fields else _declaration("eventually", id or "", **fields)
 
 
-def _place(function: Callable[..., Any]) -> Location:
-    """Return where a function stands: its file, from the current folder on if it is below that, and its first line."""
+def _location(function: Callable[..., Any]) -> Location:
+    """Return a function's file and first line. A file below the current folder gets a relative path."""
     file = Path(inspect.getsourcefile(function) or function.__code__.co_filename).resolve()
     here = Path.cwd()
     return Location(
@@ -146,35 +147,35 @@ def _place(function: Callable[..., Any]) -> Location:
     )
 
 
-def _named(function: Callable[..., Any], where: Location) -> Function:
+def _function_ref(function: Callable[..., Any], where: Location) -> Function:
     if "<" in function.__qualname__ or "." in function.__qualname__:
-        hint = "define it there with `def`: wherever a run is judged again, it is found by its name"
-        raise InvalidScenario("a property is a function at the top of a file", location=where, hint=hint)
+        hint = "define it there with `def`: it is looked up by name when a run is checked again"
+        raise InvalidScenario("a property must be a function at the top of a file", location=where, hint=hint)
     return Function(where.file, function.__name__)
 
 
 def _declaration(
     form: Form, id: str, *, title: str = "", when: Predicate | str | None = None, **fields: Any
 ) -> Callable[[Predicate], Declaration]:
-    """Return a decorator that makes a property of a function. Raises InvalidScenario, with file and line, for what makes no sense."""
+    """Return a decorator that turns a function into a property, or raises InvalidScenario with file and line."""
 
     def make(function: Predicate) -> Declaration:
-        where = _place(function)
+        where = _location(function)
 
         def at(field: str) -> Location:
             return where
 
-        ident_of(id, at)
-        _fit(function, fields, where)
+        check_id(id, at)
+        _check_arguments(function, fields, where)
         if fields.get("severity", Severity.ERROR) not in list(Severity):
             raise InvalidScenario(
-                f"severity: {fields['severity']!r} is none of them",
+                f"severity: {fields['severity']!r} is not a valid choice",
                 location=where,
                 hint=f"write one of {', '.join(Severity)}",
             )
         if isinstance(when, str):
-            _compiled(when, where)
-        words = title or (inspect.getdoc(function) or function.__name__.replace("_", " ")).partition("\n")[0].rstrip(
+            _check_when(when, where)
+        summary = title or (inspect.getdoc(function) or function.__name__.replace("_", " ")).partition("\n")[0].rstrip(
             "."
         )
         known = {
@@ -184,10 +185,10 @@ def _declaration(
         }
         one = Declared(
             id=id,
-            title=words,
+            title=summary,
             form=form,
-            says=_named(function, where),
-            when=_named(when, where) if callable(when) else when or "",
+            says=_function_ref(function, where),
+            when=_function_ref(when, where) if callable(when) else when or "",
             file=where.file,
             line=where.line,
             **known,
@@ -198,11 +199,11 @@ def _declaration(
     return make
 
 
-def _fit(function: Predicate, fields: dict[str, Any], where: Location) -> None:
-    """Refuse a function that can't be asked, and values of another sort than they are read as."""
+def _check_arguments(function: Predicate, fields: dict[str, Any], where: Location) -> None:
+    """Reject a function that cannot be called with the cluster, and arguments of the wrong type."""
     if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
         raise InvalidScenario(
-            "a property is asked and answers at once",
+            "a property must return its result at once",
             location=where,
             hint="write `def`, without async, await and yield",
         )
@@ -218,11 +219,11 @@ def _fit(function: Predicate, fields: dict[str, Any], where: Location) -> None:
             )
     if isinstance(names := fields.get("except_during", ()), str):
         raise InvalidScenario(
-            "except_during is a list of faults", location=where, hint=f'write except_during=["{names}"]'
+            "except_during must be a list of faults", location=where, hint=f'write except_during=["{names}"]'
         )
 
 
-def _compiled(when: str, where: Location) -> None:
+def _check_when(when: str, where: Location) -> None:
     try:
         compiled(when)
     except InvalidScenario as error:
@@ -230,7 +231,7 @@ def _compiled(when: str, where: Location) -> None:
 
 
 def declared_in(file: str) -> list[Declared]:
-    """Return the properties that a Python file declares, in their order. This runs the file. Raises InvalidScenario if there are none."""
+    """Run a Python file and return the properties it declares, in order. Raises InvalidScenario if there are none."""
     if not Path(file).is_file():
         what = "a folder, not a file" if Path(file).is_dir() else "no such file"
         raise InvalidScenario(what, location=Location(file), hint="give a Python file that declares properties")

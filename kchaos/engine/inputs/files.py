@@ -1,4 +1,4 @@
-"""The user's paths to texts: files, folders, globs, standard input; charts and kustomizations are rendered by the user's own tools."""
+"""Read files, folders, globs and standard input. Charts and kustomizations are rendered by the user's own tools."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ NO_FILE = "a pipe, socket or device, not a file"
 
 
 class HelmOptions(NamedTuple):
-    """What goes to `helm template`."""
+    """Options for `helm template`."""
 
     values: tuple[str, ...] = ()
     sets: tuple[str, ...] = ()
@@ -35,29 +35,31 @@ class HelmOptions(NamedTuple):
     release: str = "release"
     kubernetes: str = "1.34"
     strings: tuple[str, ...] = ()
-    """Like ``sets``, and always text."""
+    """Like ``sets``, but passed with ``--set-string``."""
     inline: bytes = b""
     """More values, as JSON."""
 
 
 def check_namespace(name: str) -> None:
-    """Raise InvalidScenario for a name that no namespace can have (RFC 1123 label)."""
+    """Raise InvalidScenario if the name is not a valid namespace name (an RFC 1123 label)."""
     if len(name) > 63 or re.fullmatch(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?", name) is None:
-        raise InvalidScenario(f"{name!r} can't name a namespace", hint="write small letters, digits and -, at most 63")
+        raise InvalidScenario(
+            f"{name!r} is not a valid namespace name", hint="write lowercase letters, digits and -, at most 63"
+        )
 
 
 def check_chart_options(given: Sequence[str], paths: Iterable[str | Path]) -> None:
-    """Refuse options for charts, by the names they were given under, where no path is a chart: they would do nothing."""
+    """Reject the chart options named in ``given`` if no path is a chart: they would have no effect."""
     if given and not any((Path(path) / "Chart.yaml").is_file() for path in paths):
         raise InvalidScenario(
-            f"{given[0]} needs a chart, and no path is one", hint="give the chart's folder, or leave it out"
+            f"{given[0]} needs a chart, but no path is a chart", hint="give the chart's folder, or leave it out"
         )
 
 
 def read_paths(paths: Sequence[str], helm: HelmOptions | None = None) -> list[Text]:
-    """Return the texts behind paths, in order, each file once. Raises InvalidScenario for a path that is not there."""
+    """Return the contents of the paths, in order, each file once. Raises InvalidScenario for a missing path."""
     helm = helm or HelmOptions()
-    found = [(path, text) for path in paths for text in _one(path, helm)]
+    found = [(path, text) for path in paths for text in _read_path(path, helm)]
     files = [text for path, text in found if path != "-" and not Path(path).is_dir()]
     charts = [Path(path).resolve() for path in paths if Path(path).is_dir()]
     deployed = list(with_charts(files, (), _tools(helm, charts)))[len(files) :] if files else []
@@ -71,19 +73,19 @@ def read_paths(paths: Sequence[str], helm: HelmOptions | None = None) -> list[Te
 
 
 def _tools(helm: HelmOptions, given: Sequence[Path] = ()) -> Tools:
-    """Return how things are read that were found. A chart that was given itself is read as its own options say, not once more for a release."""
+    """Return the readers for a folder. Charts in ``given`` have their own options and are not rendered per release."""
 
     def chart(folder: Path, release: Release | None) -> Iterable[Text]:
         return (
             ()
             if folder.resolve() in given
-            else _chart(folder, _alone(helm, folder, release), release.namespace if release else "")
+            else _chart(folder, _nested_chart_options(helm, folder, release), release.namespace if release else "")
         )
 
     return Tools(_file, _kustomize, chart)
 
 
-def _one(path: str, helm: HelmOptions) -> Iterator[Text]:
+def _read_path(path: str, helm: HelmOptions) -> Iterator[Text]:
     if path == "-":
         yield Text("-", _standard_input())
         return
@@ -107,7 +109,7 @@ def _one(path: str, helm: HelmOptions) -> Iterator[Text]:
         only_files(found)
         yield _read(found)
     else:
-        raise InvalidScenario("no such file or folder", location=Location(path), hint=_near(found))
+        raise InvalidScenario("no such file or folder", location=Location(path), hint=_path_hint(found))
 
 
 def _standard_input() -> bytes:
@@ -123,7 +125,7 @@ def _standard_input() -> bytes:
 
 
 def only_files(path: Path) -> None:
-    """Refuse pipes and devices, whose reading may never end; what the shell hands over as /dev/fd/N is read."""
+    """Reject pipes and devices, which can block forever. The shell's /dev/fd/N paths are allowed."""
     if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/fd/")):
         return
     if path.exists() and not path.is_file() and not path.is_dir():
@@ -132,7 +134,7 @@ def only_files(path: Path) -> None:
         )
 
 
-def _near(path: Path) -> str:
+def _path_hint(path: Path) -> str:
 
     try:
         names = sorted(one.name for one in (path.parent if str(path.parent) else Path()).iterdir())
@@ -172,24 +174,29 @@ def _folder(folder: Path, helm: HelmOptions) -> Iterator[Text]:
 def _file(path: Path) -> Text:
     """Read a file that was found in a folder."""
     if path.is_symlink() and not path.exists():
-        return Text(path.as_posix(), b"", "a link that leads nowhere")
+        return Text(path.as_posix(), b"", "a broken symbolic link")
     return Text(path.as_posix(), b"", NO_FILE) if path.exists() and not path.is_file() else _read(path)
 
 
-def _alone(helm: HelmOptions, chart: Path, of: Release | None) -> HelmOptions:
-    """Return the options for a chart among other things: values and names that were given are not meant for it, those of its release are."""
-    if of is not None:
-        files = tuple(str(one) if chart.is_absolute() else os.path.relpath(one) for one in of.files)
-        inline = encode(of.values) if of.values or of.sets or of.strings else b""
+def _nested_chart_options(helm: HelmOptions, chart: Path, release: Release | None) -> HelmOptions:
+    """Return the options for a chart found inside a folder: those of its release, not of the command line."""
+    if release is not None:
+        files = tuple(str(one) if chart.is_absolute() else os.path.relpath(one) for one in release.files)
+        inline = encode(release.values) if release.values or release.sets or release.strings else b""
         return helm._replace(
-            values=files, sets=of.sets, strings=of.strings, inline=inline, release=of.name, namespace=of.namespace
+            values=files,
+            sets=release.sets,
+            strings=release.strings,
+            inline=inline,
+            release=release.name,
+            namespace=release.namespace,
         )
-    release = re.sub(r"[^a-z0-9-]+", "-", chart.name.lower()).strip("-")[:53]
-    return helm._replace(values=(), sets=(), release=release or "release")
+    name = re.sub(r"[^a-z0-9-]+", "-", chart.name.lower()).strip("-")[:53]
+    return helm._replace(values=(), sets=(), release=name or "release")
 
 
 def _walk(folder: Path) -> Iterator[Path]:
-    """Yield files below a folder in a fixed order; hidden folders and packaged charts inside are left out."""
+    """Yield the files below a folder in a fixed order, except hidden ones and kchaos.yaml."""
     for base, folders, files in os.walk(folder):
         folders[:] = sorted(name for name in folders if not name.startswith("."))
         for name in sorted(files):
@@ -197,9 +204,9 @@ def _walk(folder: Path) -> Iterator[Path]:
                 yield Path(base) / name
 
 
-def _run(command: Sequence[str], what: str, given: bytes = b"") -> bytes:
+def _run(command: Sequence[str], what: str, stdin: bytes = b"") -> bytes:
     try:
-        done = subprocess.run(command, input=given, capture_output=True, timeout=RENDER_TIMEOUT_S, check=False)
+        done = subprocess.run(command, input=stdin, capture_output=True, timeout=RENDER_TIMEOUT_S, check=False)
     except OSError as error:
         raise InvalidScenario(
             f"{what} can't be started: {error.strerror}", hint=f"the command was: {' '.join(command)}"
@@ -207,13 +214,13 @@ def _run(command: Sequence[str], what: str, given: bytes = b"") -> bytes:
     except subprocess.TimeoutExpired as error:
         raise HarnessError(f"{what} took longer than {RENDER_TIMEOUT_S} s: {' '.join(command)}") from error
     if done.returncode:
-        said = done.stderr.decode("utf-8", "replace").strip() or f"exit code {done.returncode}"
-        raise InvalidScenario(f"{what} failed: {said}", hint=f"the command was: {' '.join(command)}")
+        detail = done.stderr.decode("utf-8", "replace").strip() or f"exit code {done.returncode}"
+        raise InvalidScenario(f"{what} failed: {detail}", hint=f"the command was: {' '.join(command)}")
     return done.stdout
 
 
 def _chart(folder: Path, helm: HelmOptions, home: str = "") -> Iterator[Text]:
-    """Render a chart. ``home``: where its release puts objects that name no namespace."""
+    """Render a chart. ``home`` is the release's namespace, for objects that specify none."""
     if shutil.which("helm") is None:
         raise InvalidScenario(
             "this folder is a Helm chart, and helm is not installed",
@@ -229,17 +236,18 @@ def _chart(folder: Path, helm: HelmOptions, home: str = "") -> Iterator[Text]:
         options += ["--set-string", one]
     rendered = _run([*command, "--kube-version", f"{helm.kubernetes}.0", *options], "helm template", helm.inline)
     yield from (
-        text._replace(commands=_again(command, options, helm), home=home) for text in split_sources(rendered, folder)
+        text._replace(commands=_shell_commands(command, options, helm), home=home)
+        for text in split_sources(rendered, folder)
     )
 
 
-def _again(command: Sequence[str], options: Sequence[str], helm: HelmOptions) -> tuple[str, ...]:
-    """Return what renders a chart in a shell. Values that a release gives may be secret: they are not shown, and a file stands for them."""
+def _shell_commands(command: Sequence[str], options: Sequence[str], helm: HelmOptions) -> tuple[str, ...]:
+    """Return shell lines that render a chart. A release's values may be secret, so a file name replaces them."""
     if not helm.inline:
         return (shlex.join([*command, *options]),)
     file = f"{helm.release}-values.yaml"
     files = [part for value in (*helm.values, file) for part in ("--values", value)]
-    return f"# {file}: write the values there that the HelmRelease or Application gives", shlex.join([*command, *files])
+    return f"# {file}: fill it with the values of the HelmRelease or Application", shlex.join([*command, *files])
 
 
 def _kustomize(folder: Path) -> Iterator[Text]:

@@ -1,8 +1,10 @@
-"""A folder as people deploy from it (GitOps): kustomizations with bases, variants and patches, and charts, somewhere below it.
+"""Read a GitOps folder: kustomizations with bases, variants and patches, and charts, at any depth.
 
-A kustomization that only lists files is read file by file, so that findings name their lines; one that changes anything is rendered by the user's
-own tool. Patches and files for generators are no objects, and are never read as such. Of variants of one application (production, staging), which
-can't be in one cluster, one is read.
+A kustomization that only lists files is read file by file, so that findings point at their lines. One that changes
+objects is rendered by the user's own tool. Patches and generator inputs are never read as objects. Variants of an
+application (production, staging) cannot share a cluster, so only one of them is read.
+
+The message of a ``Text`` with ``unknown=True`` is part of a fingerprint, so it must not be reworded.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kchaos.engine.inputs.helm_releases import DEPLOYER, Release, releases, together
+from kchaos.engine.inputs.helm_releases import DEPLOYER, Release, join_by_template, releases
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.load import Text, load
@@ -39,38 +41,38 @@ PLAIN = frozenset(
         "commonAnnotations",
     ]
 )
-"""Keys of a kustomization that leaves what its objects do as it is, but for their namespace."""
+"""Kustomization keys that do not change how objects behave, apart from their namespace."""
 _PODS = re.compile(
     rb"^\s*[\"']?kind[\"']?:\s*[\"']?(?:Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job|CronJob|Pod)\b",
     re.MULTILINE,
 )
-"""Only what has pods is worth the second that rendering takes: there may be hundreds of folders."""
-RUNS = frozenset(["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod", "HelmRelease"])
-_FIRST = ("production", "prod", "prd", "live", "main", "staging", "stage")
-"""Of several variants the one with such a name is read, those before others."""
+"""Rendering takes a second and there may be hundreds of folders, so only those with pods are rendered."""
+WORKLOAD_KINDS = frozenset(["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod", "HelmRelease"])
+_PREFERRED = ("production", "prod", "prd", "live", "main", "staging", "stage")
+"""Names of variants, in order of preference."""
 _REMOTE = re.compile(r"[a-z]+://|git@|(?:github|gitlab|bitbucket)\.|.*[?&]ref=")
 
 
 class Tools(NamedTuple):
-    """How a file is read, and a kustomization's and a chart's folder rendered; these raise InvalidScenario or HarnessError."""
+    """Functions that read a file or render a folder. They raise InvalidScenario or HarnessError."""
 
     read: Callable[[Path], Text]
     kustomize: Callable[[Path], Iterable[Text]]
     chart: Callable[[Path, Release | None], Iterable[Text]]
-    """With what a release of the files says of it, if one does."""
+    """Takes the release that deploys the chart, if there is one."""
 
 
 class Kustomization(NamedTuple):
-    """What one names: folders and files with objects, files that are none, and whether it changes objects."""
+    """The folders, manifests and other files that a kustomization lists, and whether it changes objects."""
 
     folder: Path
     below: tuple[Path, ...] = ()
-    parts: tuple[Path, ...] = ()
-    """Components: changes that many kustomizations may share."""
+    components: tuple[Path, ...] = ()
+    """Changes that several kustomizations can share."""
     files: tuple[Path, ...] = ()
     helpers: tuple[Path, ...] = ()
     remote: tuple[str, ...] = ()
-    made: tuple[dict[str, Any], ...] = ()
+    generated: tuple[dict[str, Any], ...] = ()
     """ConfigMaps and Secrets that it generates, with their keys."""
     plain: bool = True
     component: bool = False
@@ -78,20 +80,24 @@ class Kustomization(NamedTuple):
 
 
 def read_repository(files: Sequence[Path], suffixes: Sequence[str], tools: Tools) -> Iterator[Text] | None:
-    """Yield what is deployed from a folder with these files; None if it has neither kustomizations nor charts."""
+    """Return the manifests that a folder with these files deploys, or None if it has no kustomization or chart."""
     charts = _outermost(path.parent for path in files if path.name == "Chart.yaml")
-    own = [path for path in files if not any(chart in path.parents for chart in charts)]
-    read = (_kustomization(path) for path in own if path.name in KUSTOMIZATION)
+    outside_charts = [path for path in files if not any(chart in path.parents for chart in charts)]
+    read = (_kustomization(path) for path in outside_charts if path.name in KUSTOMIZATION)
     found = {one.folder: one for one in read if one is not None}
-    if not charts and not found and not any(_deploys(path, tools) for path in own if path.suffix.lower() in suffixes):
+    if (
+        not charts
+        and not found
+        and not any(_deploys(path, tools) for path in outside_charts if path.suffix.lower() in suffixes)
+    ):
         return None
-    return with_charts(_read(own, found, suffixes, tools), charts, tools)
+    return with_charts(_read(outside_charts, found, suffixes, tools), charts, tools)
 
 
 def with_charts(texts: Iterable[Text], charts: Sequence[Path], tools: Tools) -> Iterator[Text]:
-    """Yield texts, and what comes of charts: once for each release among the texts, with a chart's own values if there is none.
+    """Yield the texts, then each chart rendered once per release, or with its default values if it has none.
 
-    A chart that holds releases itself (an "app of apps") comes first: they may name the others.
+    A chart that itself contains releases (an "app of apps") comes first, because they may refer to the others.
     """
     known = list(texts)
     yield from known
@@ -100,28 +106,32 @@ def with_charts(texts: Iterable[Text], charts: Sequence[Path], tools: Tools) -> 
         if any(_deploys(file, tools) for file in (chart / "templates").glob("*.*")) and path not in {
             _real(one.chart) for one in releases(known)
         }:
-            made = list(_chart(left.pop(path), tools, [None]))
-            known += made
-            yield from made
+            rendered = list(_chart(left.pop(path), tools, [None]))
+            known += rendered
+            yield from rendered
     wanted: dict[Path, list[Release | None]] = {path: [] for path in left}
     for one in releases(known):
         wanted.setdefault(_real(one.chart), []).append(one)
     for path, several in wanted.items():
-        yield from _chart(left[path] if path in left else _shown(path, Path(known[0].name)), tools, several or [None])
+        yield from _chart(
+            left[path] if path in left else _display_path(path, Path(known[0].name)), tools, several or [None]
+        )
 
 
 def _deploys(path: Path, tools: Tools) -> bool:
-    """Tell whether a file holds releases of charts."""
+    """Return whether a file contains chart releases."""
     return path.is_file() and DEPLOYER.search(tools.read(path).data) is not None
 
 
-def _read(own: list[Path], found: dict[Path, Kustomization], suffixes: Sequence[str], tools: Tools) -> Iterator[Text]:
+def _read(
+    outside_charts: list[Path], found: dict[Path, Kustomization], suffixes: Sequence[str], tools: Tools
+) -> Iterator[Text]:
     known = {_real(folder): one for folder, one in found.items()}
-    named = {below for one in found.values() for below in one.below + one.parts}
+    named = {below for one in found.values() for below in one.below + one.components}
     roots = [one for folder, one in found.items() if _real(folder) not in named and not one.component]
     closures = {one.folder: _closure(one, known) for one in roots}
     used = {file for one in found.values() for file in one.files + one.helpers}
-    for path in own:
+    for path in outside_charts:
         if (
             path.suffix.lower() not in suffixes
             or (path.name in KUSTOMIZATION and path.parent in found)
@@ -138,7 +148,7 @@ def _read(own: list[Path], found: dict[Path, Kustomization], suffixes: Sequence[
             Text(
                 folder.as_posix(),
                 b"",
-                f"another variant of what is in {other.as_posix()}; give its folder alone to judge it",
+                f"another variant of {other.as_posix()}; pass only its folder to test it",
             )
         ]
     seen: dict[str, None] = {}
@@ -160,11 +170,11 @@ def _outermost(folders: Iterable[Path]) -> list[Path]:
     return out
 
 
-# -- what a kustomization names ----------------------------------------------------------------------------------------
+# -- parsing kustomizations --------------------------------------------------------------------------------------------
 
 
 def _kustomization(path: Path) -> Kustomization | None:
-    """Read one; whatever it can't be read for is told by the tool that renders it. None: an object of Flux in a file with that name."""
+    """Parse a kustomization file, or return None if it is a Flux object. Errors are left to the rendering tool."""
     folder = path.parent
     try:
         text, _ = decode(path.read_bytes())
@@ -192,7 +202,7 @@ def _kustomization(path: Path) -> Kustomization | None:
         tuple(files),
         tuple(_real(folder / name) for name in _helpers(tree)),
         tuple(remote),
-        tuple(_made(tree)),
+        tuple(_generated(tree)),
         PLAIN.issuperset(tree),
         tree.get("kind") == "Component",
         str(tree.get("namespace") or ""),
@@ -210,7 +220,7 @@ def _items(tree: Mapping[str, Any], *keys: str) -> Iterator[dict[str, Any]]:
 
 
 def _helpers(tree: Mapping[str, Any]) -> Iterator[str]:
-    """Yield names of files that are no objects: patches, and what generators and transformers read."""
+    """Yield the names of files that are not manifests: patches, and inputs of generators and transformers."""
     for one in _items(tree, "patches", "patchesJson6902", "replacements"):
         yield from _texts([one.get("path")])
     for key in ("patchesStrategicMerge", "configurations", "crds", "generators", "transformers", "validators"):
@@ -224,8 +234,8 @@ def _helpers(tree: Mapping[str, Any]) -> Iterator[str]:
         yield from _texts([one.get("valuesFile"), *_texts(one.get("additionalValuesFiles"))])
 
 
-def _made(tree: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yield what generators make, as far as its names and keys go; a file of variables may hold any key."""
+def _generated(tree: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield the generated objects, with names and keys only. The keys of an env file are not known."""
     for key, kind in (("configMapGenerator", "ConfigMap"), ("secretGenerator", "Secret")):
         for one in _items(tree, key):
             keys = [name.partition("=")[0] for name in _texts(one.get("literals"))]
@@ -235,18 +245,18 @@ def _made(tree: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
 
 
 def _closure(root: Kustomization, known: Mapping[Path, Kustomization]) -> list[Kustomization]:
-    """Return a kustomization and all below it, each once."""
+    """Return a kustomization and all that it includes, each once."""
     out: dict[Path, Kustomization] = {}
     todo = [root]
     while todo:
         one = todo.pop(0)
         if one.folder not in out:
             out[one.folder] = one
-            todo += [known[path] for path in one.below + one.parts if path in known]
+            todo += [known[path] for path in one.below + one.components if path in known]
     return list(out.values())
 
 
-# -- what comes of it --------------------------------------------------------------------------------------------------
+# -- rendering ---------------------------------------------------------------------------------------------------------
 
 
 def _rendered(root: Kustomization, closure: list[Kustomization], tools: Tools) -> Iterator[Text]:
@@ -259,7 +269,7 @@ def _rendered(root: Kustomization, closure: list[Kustomization], tools: Tools) -
                 f"{one.folder.as_posix()} takes {name}, which lies elsewhere: what that deploys is not known",
                 unknown=True,
             )
-            why = "a part of it lies elsewhere"
+            why = "part of it is remote"
     changes = not all(one.plain for one in closure) and _has_pods(closure, tools)
     if changes and not why:
         try:
@@ -268,37 +278,37 @@ def _rendered(root: Kustomization, closure: list[Kustomization], tools: Tools) -
         except (InvalidScenario, HarnessError) as error:
             why = error.message if isinstance(error, InvalidScenario) else str(error)
     if changes:
-        says = f"not rendered, so its files are read without its patches: {' '.join(why.split())[:300]}"
-        yield Text(root.folder.as_posix(), b"", says)
+        reason = f"not rendered, so its files are read without its patches: {' '.join(why.split())[:300]}"
+        yield Text(root.folder.as_posix(), b"", reason)
     space = next((one.namespace for one in closure if one.namespace), "")
     for one in closure:
         for path in one.files:
             if path.is_file():
-                yield tools.read(_shown(path, one.folder))._replace(namespace=space)
-        if one.made:
-            data = "\n---\n".join(json.dumps(made) for made in one.made).encode("utf-8")
+                yield tools.read(_display_path(path, one.folder))._replace(namespace=space)
+        if one.generated:
+            data = "\n---\n".join(json.dumps(generated) for generated in one.generated).encode("utf-8")
             yield Text(f"{(one.folder / KUSTOMIZATION[0]).as_posix()} (rendered)", data, namespace=space)
 
 
 def _has_pods(closure: list[Kustomization], tools: Tools) -> bool:
     files = (path for one in closure for path in one.files if path.is_file())
     return any(
-        _PODS.search(data) is not None or _of_repository(data) for data in (tools.read(path).data for path in files)
+        _PODS.search(data) is not None or _has_git_release(data) for data in (tools.read(path).data for path in files)
     )
 
 
-def _of_repository(data: bytes) -> bool:
-    """Tell whether a file may hold a release of a chart that lies in a repository: patches may change its values."""
+def _has_git_release(data: bytes) -> bool:
+    """Return whether a file may contain a release of a chart in a Git repository: patches can change its values."""
     return DEPLOYER.search(data) is not None and (b"GitRepository" in data or b"argoproj.io" in data)
 
 
-def _shown(path: Path, folder: Path) -> Path:
-    """Return a file's path as the user would write it: relative where the folder's is."""
+def _display_path(path: Path, folder: Path) -> Path:
+    """Return a path as the user would write it: relative if the folder is."""
     return path if folder.is_absolute() else Path(os.path.relpath(path))
 
 
 def _variants(closures: Mapping[Path, list[Kustomization]], texts: Mapping[Path, list[Text]]) -> dict[Path, Path]:
-    """Return the folders that hold the same application as another one, which is read instead."""
+    """Map each skipped variant of an application to the folder that is read instead."""
     out: dict[Path, Path] = {}
     owners: dict[Path, list[Path]] = {}
     for folder, closure in closures.items():
@@ -308,7 +318,7 @@ def _variants(closures: Mapping[Path, list[Kustomization]], texts: Mapping[Path,
     taken: dict[str, Path] = {}
     for folder in sorted(shared, key=_rank):
         loaded = load(texts[folder])
-        ids = [one.id for one in (*loaded.manifests, *loaded.custom) if one.obj["kind"] in RUNS]
+        ids = [one.id for one in (*loaded.manifests, *loaded.custom) if one.obj["kind"] in WORKLOAD_KINDS]
         other = next((taken[ident] for ident in ids if ident in taken), None)
         if other is not None:
             out[folder] = other
@@ -319,17 +329,20 @@ def _variants(closures: Mapping[Path, list[Kustomization]], texts: Mapping[Path,
 
 def _rank(folder: Path) -> tuple[int, str]:
     parts = [part.lower() for part in re.split(r"[\\/_.-]", folder.as_posix())]
-    return next((place for place, word in enumerate(_FIRST) if word in parts), len(_FIRST)), folder.as_posix()
+    return next((place for place, word in enumerate(_PREFERRED) if word in parts), len(_PREFERRED)), folder.as_posix()
 
 
 def _chart(folder: Path, tools: Tools, several: Iterable[Release | None]) -> Iterator[Text]:
-    """Render a chart for each of its releases (None: with its own values); a library has nothing to render."""
+    """Render a chart for each release (None means default values). Library charts yield nothing."""
     text, _ = decode((folder / "Chart.yaml").read_bytes())
     if any(isinstance(one, Document) and get(one.value, "type") == "library" for one in parse(text)):
         return
     try:
-        yield from together(text for one in several for text in tools.chart(folder, one))
+        yield from join_by_template(text for one in several for text in tools.chart(folder, one))
     except (InvalidScenario, HarnessError) as error:
         why = error.message if isinstance(error, InvalidScenario) else str(error)
-        says = f"the chart {folder.as_posix()} was not rendered, so what it deploys is not known: {' '.join(why.split())[:300]}"
-        yield Text(folder.as_posix(), b"", says, unknown=True)
+        reason = (
+            f"the chart {folder.as_posix()} was not rendered, so what it deploys is not known: "
+            f"{' '.join(why.split())[:300]}"
+        )
+        yield Text(folder.as_posix(), b"", reason, unknown=True)

@@ -1,7 +1,7 @@
-"""Charts of the repository as Flux and Argo CD deploy them: with the values, name and namespace that a HelmRelease or an Application gives.
+"""Find the values, name and namespace with which a HelmRelease (Flux) or Application (Argo CD) deploys a chart.
 
-https://fluxcd.io/flux/components/helm/helmreleases/, https://argo-cd.readthedocs.io/en/stable/user-guide/helm/. Where the chart is elsewhere nobody here
-knows what comes of it.
+Only charts in the same repository can be rendered. Sources: https://fluxcd.io/flux/components/helm/helmreleases/,
+https://argo-cd.readthedocs.io/en/stable/user-guide/helm/.
 """
 
 from __future__ import annotations
@@ -22,17 +22,17 @@ from kchaos.models.manifests.yamltree import Document, parse
 
 FLUX, ARGO = "helm.toolkit.fluxcd.io/", "argoproj.io/"
 DEPLOYER = re.compile(rb"kind[\"']?:\s*[\"']?(?:HelmRelease|Application)\b")
-"""Found in files that may hold releases."""
-LONGEST = 53
+"""Matches files that may contain releases."""
+MAX_NAME = 53
 VALUES = ("ConfigMap", "Secret")
 """Kinds that may hold values."""
 Tree = dict[str, Any]
 Values = dict[tuple[str, str, str], Tree]
-"""(Kind, namespace, name) -> what it holds; also without a namespace."""
+"""(Kind, namespace, name) -> data. Each entry is also stored under the empty namespace."""
 
 
 class Release(NamedTuple):
-    """A chart's folder, and what `helm template` is told: ``files`` first, then ``values``, ``sets`` and ``strings`` over them."""
+    """A chart's folder and its `helm template` arguments. ``values``, ``sets`` and ``strings`` override ``files``."""
 
     chart: Path
     name: str
@@ -44,36 +44,36 @@ class Release(NamedTuple):
 
 
 def releases(texts: Sequence[Text]) -> list[Release]:
-    """Return the releases among some files whose chart is in their repository."""
-    mine = [text for text in texts if DEPLOYER.search(text.data)]
-    if not mine:
+    """Return the releases in these files whose chart is in the same repository."""
+    with_releases = [text for text in texts if DEPLOYER.search(text.data)]
+    if not with_releases:
         return []
     builds = post_builds((text.name, text.data) for text in texts)
     maps: Values = {}
     found: list[tuple[Text, Tree]] = []
     for text in texts:
-        if text not in mine and not any(kind.encode() in text.data for kind in VALUES):
+        if text not in with_releases and not any(kind.encode() in text.data for kind in VALUES):
             continue
         plain = unwrap(decode(text.data)[0])[0]
         build = next((one for one in builds if one.covers(text.name)), None)
         for tree in _documents(build.fill(plain) if build is not None else plain):
             if tree.get("kind") in VALUES:
                 kind, name = tree["kind"], str(get(tree, "metadata", "name"))
-                maps[kind, "", name] = maps[kind, text.namespace or _space(tree), name] = _data(tree)
+                maps[kind, "", name] = maps[kind, text.namespace or _namespace(tree), name] = _data(tree)
             else:
                 found.append((text, tree))
     out: list[Release] = []
     for text, tree in found:
         kind, group = tree.get("kind"), str(tree.get("apiVersion"))
         if kind == "HelmRelease" and group.startswith(FLUX):
-            out += _of_flux(text, tree, maps)
+            out += _flux_releases(text, tree, maps)
         elif kind == "Application" and group.startswith(ARGO):
-            out += _of_argo(text, tree)
+            out += _argo_releases(text, tree)
     return out
 
 
 def _data(tree: Tree) -> Tree:
-    """Return what a ConfigMap or Secret holds, as text; what is encrypted (SOPS) or no text is left out."""
+    """Return the data of a ConfigMap or Secret as text, without SOPS-encrypted or binary values."""
     if tree["kind"] == "ConfigMap":
         return _map(tree.get("data"))
     if "sops" in tree:
@@ -93,7 +93,7 @@ def _documents(text: str) -> Iterator[Tree]:
 
 
 def _in_repository(text: Text, path: object, beside: Path | None = None) -> Path | None:
-    """Return what a path that counts from the root of the repository leads to: that root is a folder above the file."""
+    """Resolve a path relative to the repository root, which is some folder above the file."""
     if not isinstance(path, str) or not path or "://" in path or "{{" in path:
         return None
     for folder in [beside] if beside is not None else Path(text.name.removesuffix(" (rendered)")).absolute().parents:
@@ -110,7 +110,7 @@ def _chart(text: Text, path: object) -> Path | None:
 
 
 def _map(value: object) -> Tree:
-    """Return a mapping; what the file has instead is refused by whoever deploys it."""
+    """Return the value if it is a mapping, else an empty one. Flux or Argo CD reject wrong types themselves."""
     return value if isinstance(value, dict) else {}
 
 
@@ -118,7 +118,7 @@ def _list(value: object) -> list[Any]:
     return value if isinstance(value, list) else []
 
 
-def _of_flux(text: Text, tree: Tree, maps: Values) -> Iterator[Release]:
+def _flux_releases(text: Text, tree: Tree, maps: Values) -> Iterator[Release]:
     spec, name = _map(tree.get("spec")), str(get(tree, "metadata", "name", default=""))
     chart = _chart(text, get(spec, "chart", "spec", "chart"))
     if chart is None or get(spec, "chart", "spec", "sourceRef", "kind") == "HelmRepository":
@@ -127,7 +127,7 @@ def _of_flux(text: Text, tree: Tree, maps: Values) -> Iterator[Release]:
     values: Tree = {}
     for one in _list(spec.get("valuesFrom")):
         kind, source = str(get(one, "kind")), str(get(one, "name"))
-        data = maps.get((kind, text.namespace or _space(tree), source), maps.get((kind, "", source), {}))
+        data = maps.get((kind, text.namespace or _namespace(tree), source), maps.get((kind, "", source), {}))
         given = data.get(str(get(one, "valuesKey") or "values.yaml"))
         if isinstance(given, str):
             at = get(one, "targetPath")
@@ -136,13 +136,13 @@ def _of_flux(text: Text, tree: Tree, maps: Values) -> Iterator[Release]:
     yield Release(
         chart,
         str(spec.get("releaseName") or _short(f"{target}-{name}" if target else name)),
-        target or _space(tree),
+        target or _namespace(tree),
         tuple(one for one in files if one is not None),
         merged(values, _map(spec.get("values"))),
     )
 
 
-def _of_argo(text: Text, tree: Tree) -> Iterator[Release]:
+def _argo_releases(text: Text, tree: Tree) -> Iterator[Release]:
     spec = _map(tree.get("spec"))
     for source in _list(spec.get("sources")) or [spec.get("source")]:
         chart = _chart(text, get(source, "path"))
@@ -152,7 +152,7 @@ def _of_argo(text: Text, tree: Tree) -> Iterator[Release]:
         given = helm.get("values")
         values = next(_documents(given), {}) if isinstance(given, str) else {}
         parameters = [one for one in _list(helm.get("parameters")) if isinstance(one, dict)]
-        said = [
+        assignments = [
             (bool(one.get("forceString")), f"{one.get('name')}={_escaped(_plain(one.get('value')))}")
             for one in parameters
         ]
@@ -163,25 +163,27 @@ def _of_argo(text: Text, tree: Tree) -> Iterator[Release]:
             str(helm.get("namespace") or get(spec, "destination", "namespace") or "default"),
             tuple(one for one in files if one is not None),
             merged(values, _map(helm.get("valuesObject"))),
-            tuple(one for text, one in said if not text),
-            tuple(one for text, one in said if text),
+            tuple(one for text, one in assignments if not text),
+            tuple(one for text, one in assignments if text),
         )
 
 
 def _values_file(text: Text, chart: Path, name: str) -> Path | None:
-    """Return a file of values: it counts from the chart, or after ``$ref`` or ``/`` from the root of a repository."""
+    """Resolve a values file: relative to the chart, or to the repository root after ``$ref`` or ``/``."""
     if name.startswith(("$", "/")):
         return _in_repository(text, name.partition("/")[2])
     return _in_repository(text, name, chart)
 
 
 def _short(name: str) -> str:
-    """Return a release's name as Flux cuts it: helm takes 53 characters."""
-    return name if len(name) <= LONGEST else f"{name[: LONGEST - 13]}-{hashlib.sha256(name.encode()).hexdigest()[:12]}"
+    """Shorten a release name as Flux does: helm allows 53 characters."""
+    return (
+        name if len(name) <= MAX_NAME else f"{name[: MAX_NAME - 13]}-{hashlib.sha256(name.encode()).hexdigest()[:12]}"
+    )
 
 
 def _plain(value: object) -> str:
-    """Return a parameter's value as YAML writes it: ``false`` is not the text False, which templates take for true."""
+    """Return a parameter value in YAML notation. Templates would treat Python's "False" as true."""
     return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
 
 
@@ -189,12 +191,12 @@ def _escaped(value: str) -> str:
     return value.replace("\\", "\\\\").replace(",", "\\,")
 
 
-def _space(tree: Tree) -> str:
+def _namespace(tree: Tree) -> str:
     return str(get(tree, "metadata", "namespace", default="") or "default")
 
 
 def _nested(path: str, value: str) -> Tree:
-    """Return a value at a path like ``a.b``."""
+    """Return nested mappings with the value at a path like ``a.b``."""
     out: Any = value
     for key in reversed(path.split(".")):
         out = {key: out}
@@ -202,7 +204,7 @@ def _nested(path: str, value: str) -> Tree:
 
 
 def merged(under: Mapping[str, Any], over: Mapping[str, Any]) -> Tree:
-    """Return values with others over them, as helm merges: maps key by key, everything else as a whole."""
+    """Merge values as helm does: mappings key by key, everything else replaced as a whole."""
     out = dict(under)
     for key, value in over.items():
         before = out.get(key)
@@ -210,12 +212,12 @@ def merged(under: Mapping[str, Any], over: Mapping[str, Any]) -> Tree:
     return out
 
 
-def together(texts: Iterable[Text]) -> Iterator[Text]:
-    """Put what several releases of one namespace make of one template into one text: a name stands for a file."""
+def join_by_template(texts: Iterable[Text]) -> Iterator[Text]:
+    """Join the outputs of one template for several releases in one namespace, so that file names stay unique."""
     out: dict[tuple[str, str], list[Text]] = {}
     for text in texts:
         out.setdefault((text.name, text.home), []).append(text)
     for several in out.values():
-        said = next((one for one in several if one.skipped), None)
+        skipped = next((one for one in several if one.skipped), None)
         commands = tuple(dict.fromkeys(command for one in several for command in one.commands))
-        yield said or several[0]._replace(data=b"\n---\n".join(one.data for one in several), commands=commands)
+        yield skipped or several[0]._replace(data=b"\n---\n".join(one.data for one in several), commands=commands)

@@ -1,4 +1,4 @@
-"""What every declaration of a user's property must keep to, wherever it is written: its id, its bounds, the faults that it names."""
+"""Validation of user properties, in YAML or in Python: ids, time limits and fault names."""
 
 from __future__ import annotations
 
@@ -11,43 +11,43 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.properties.user.declared import Declared
 
 IDENT = r"[A-Za-z][A-Za-z0-9._-]{0,63}"
-"""The id of a user's property; those that begin with KC are kchaos' own."""
+"""The id of a user property. Ids that start with KC and a digit are reserved."""
 RESERVED = re.compile(r"(?i)KC\d")
 SETTLE_S = 1200.0
-"""A run has so long to come to rest after healing."""
+"""How long a run may take to settle after healing."""
 At = Callable[[str], Location]
-"""Returns where a field of a declaration stands; of "" the declaration."""
+"""Returns the location of a declaration's field, or of the whole declaration for ""."""
 
 
-def ident_of(ident: str, at: At) -> None:
-    """Raise InvalidScenario for what can't be the id of a user's property."""
+def check_id(ident: str, at: At) -> None:
+    """Raise InvalidScenario if this is not a valid id for a user property."""
     if not ident:
         raise InvalidScenario(
-            "a property needs an id", location=at(""), hint="write id: SHOP-1, and keep it: findings are known by it"
+            "a property needs an id", location=at(""), hint="write id: SHOP-1, and keep it stable: findings refer to it"
         )
     if re.fullmatch(IDENT, ident) is None:
         hint = "write letters, digits, -, . and _, such as SHOP-1"
-        raise InvalidScenario(f"{ident!r} can't be an id", location=at("id"), hint=hint)
+        raise InvalidScenario(f"{ident!r} is not a valid id", location=at("id"), hint=hint)
     if RESERVED.match(ident):
         raise InvalidScenario(
-            f"{ident}: ids that begin with KC are kchaos' own", location=at("id"), hint="write another, such as SHOP-1"
+            f"{ident}: ids that begin with KC are reserved", location=at("id"), hint="write another, such as SHOP-1"
         )
 
 
 def check(one: Declared, at: At) -> None:
-    """Raise InvalidScenario for bounds and faults that make no sense."""
+    """Raise InvalidScenario for invalid time limits and unknown faults."""
     if one.form == "eventually" and one.for_s:
         raise InvalidScenario("for_s is for always and never", location=at("for_s"), hint="write within_s")
     if one.form != "eventually" and one.within_s is not None:
         raise InvalidScenario(
-            "within_s is for eventually", location=at("within_s"), hint="write for_s: for how long it may be broken"
+            "within_s is for eventually", location=at("within_s"), hint="write for_s: how long a violation is tolerated"
         )
     if one.form == "eventually" and one.when and one.within_s is None:
         raise InvalidScenario("eventually with when needs within_s", location=at("when"), hint="write within_s: 120")
     for name, bound in (("for_s", one.for_s), ("within_s", one.within_s or 0.0)):
         if bound > SETTLE_S:
-            says = f"{name} is longer than a run has to come to rest: {SETTLE_S:g} s"
-            raise InvalidScenario(says, location=at(name), hint=f"write {SETTLE_S:g} or less")
+            message = f"{name} is longer than a run may take to settle: {SETTLE_S:g} s"
+            raise InvalidScenario(message, location=at(name), hint=f"write {SETTLE_S:g} or less")
     kinds = [kind.name for kind in catalog()]
     for name in one.except_during:
         if name not in kinds:
@@ -55,16 +55,16 @@ def check(one: Declared, at: At) -> None:
             raise InvalidScenario(f"no fault is called {name}", location=at("except_during"), hint=hint)
 
 
-def merged(own: Iterable[Declared], more: Iterable[Declared]) -> tuple[Declared, ...]:
-    """Return the properties of kchaos.yaml and others. Raises InvalidScenario if two have one id."""
+def merged(from_settings: Iterable[Declared], more: Iterable[Declared]) -> tuple[Declared, ...]:
+    """Combine the properties of kchaos.yaml with others. Raises InvalidScenario if two share an id."""
     found: dict[str, Declared] = {}
-    for one in (*own, *more):
+    for one in (*from_settings, *more):
         before = found.setdefault(one.id, one)
         if before != one:
             where = Location(one.file, one.line)
             raise InvalidScenario(
-                f"the id {one.id} is that of {before.file}:{before.line}",
+                f"the id {one.id} is already used at {before.file}:{before.line}",
                 location=where,
-                hint="give it an id of its own",
+                hint="give it a unique id",
             )
     return tuple(found.values())

@@ -1,4 +1,4 @@
-"""``kchaos.yaml``: what the user knows of the application and YAML does not tell; with its JSON Schema.
+"""``kchaos.yaml``: facts about the application that its manifests do not show, and the file's JSON Schema.
 
 ::
 
@@ -8,7 +8,8 @@
     workloads:
       shop/web: {start_s: 3, outage_s: 30, requests_per_s: 50}
       shop/db:  {quorum: 2}
-      shop/operator: {calls: [{verb: list, resource: pods}, {verb: update, resource: leases, name: leader, needed: true}]}
+      shop/operator:
+        calls: [{verb: list, resource: pods}, {verb: update, resource: leases, name: leader, needed: true}]
     webhooks:
       validate.shop.example: {answers: timeout}
     accept:
@@ -29,8 +30,9 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.engine.inputs.property_rules import IDENT
-from kchaos.engine.inputs.settings_calls import call_schema, operation_schema, wrong_call, wrong_operation
-from kchaos.engine.inputs.settings_properties import Written, declarations, schema_of
+from kchaos.engine.inputs.settings_calls import call_error, call_schema, operation_error, operation_schema
+from kchaos.engine.inputs.settings_docs import add_descriptions
+from kchaos.engine.inputs.settings_properties import Written, declarations, property_schema
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import closest, did_you_mean
 from kchaos.models.api.validation.names import check_labels
@@ -49,20 +51,20 @@ FILE = "kchaos.yaml"
 WORKLOAD = r"[^/]+/[^/]+"
 """A key of ``workloads``: namespace/name."""
 OBJECT = r"(Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Pod)/[^/]+/[^/]+"
-"""A workload that answers webhooks."""
+"""A workload that serves webhooks."""
 QUANTITY = r"[+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+|[numkMGTPE]|[KMGTPE]i)?"
 DATE = r"[0-9]{4}-(0[1-9]|1[0-2])-(0[1-9]|[12][0-9]|3[01])"
 CUSTOM = r"[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Z][A-Za-z0-9]*"
 """A key of ``custom_resources``: group/Kind, without a version."""
-BORNE_S = 1e9
-"""An outage that nobody minds."""
+UNLIMITED_S = 1e9
+"""An ``outage_s`` that tolerates any outage."""
 IDS = tuple(sorted((*CATALOG, *BY_ID)))
-"""Rules that a finding may be of."""
+"""The ids of all built-in rules and properties."""
 T = TypeVar("T")
 
 
 class Accept(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A finding that is known: by rule id or fingerprint, of one object or of all; why, and since when."""
+    """An accepted finding, matched by rule id or fingerprint, for one object or for all."""
 
     reason: str
     date: str
@@ -72,10 +74,7 @@ class Accept(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The whole file. ``workloads``: namespace/name -> assumptions that differ from ``defaults``.
-
-    ``webhooks``: the name of a webhook or of its configuration -> what it answers.
-    """
+    """The contents of kchaos.yaml."""
 
     version: int = 1
     kubernetes: str = ""
@@ -83,57 +82,59 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     workloads: dict[str, dict[str, Any]] = {}
     webhooks: dict[str, dict[str, Any]] = {}
     custom_resources: dict[str, bool] = {}
-    """``group/Kind`` -> whether its operator makes pods of it."""
+    """``group/Kind`` -> whether its operator creates pods."""
     accept: tuple[Accept, ...] = ()
     properties: tuple[Written, ...] = ()
 
     def places(self) -> list[tuple[str, dict[str, Any]]]:
-        """Return the assumptions that were written, each with its path."""
-        return [("defaults", self.defaults), *((f"workloads.{key}", own) for key, own in self.workloads.items())]
+        """Return each block of assumptions with its path in the file."""
+        return [("defaults", self.defaults), *((f"workloads.{key}", entry) for key, entry in self.workloads.items())]
 
     def at(self, path: str) -> Location:
-        """Return where a field stands, such as ``workloads.shop/web.quorum``."""
+        """Return the location of a field such as ``workloads.shop/web.quorum``."""
         return Location(FILE)
 
     def declared(self) -> tuple[Declared, ...]:
-        """Return the properties of users."""
+        """Return the user's properties."""
         return ()
 
     def default(self) -> Assumptions:
-        """Return the assumptions of a workload that is not named."""
+        """Return the assumptions for workloads without an entry."""
         return assume(DEFAULTS, self.defaults)
 
     def table(self) -> AssumptionTable:
         """Return the assumptions of all workloads."""
         base = self.default()
-        return AssumptionTable({key: assume(base, own) for key, own in self.workloads.items()}, base)
+        return AssumptionTable({key: assume(base, entry) for key, entry in self.workloads.items()}, base)
 
     def answers(self) -> dict[str, WebhookTable]:
-        """Return what webhooks answer."""
-        return {name: msgspec.convert(own, WebhookTable) for name, own in self.webhooks.items()}
+        """Return how each webhook responds."""
+        return {name: msgspec.convert(entry, WebhookTable) for name, entry in self.webhooks.items()}
 
     def expectations(self) -> dict[str, Any]:
-        """Return what properties look at: quorum, outage_s, run_s and manual_start per workload, and under ``*`` those of all others."""
+        """Return the assumptions that properties use, per workload. The defaults are under ``*``."""
         together: dict[str, dict[str, Any]] = {
-            key: {"of": [key, *own["quorum_with"]], "quorum": own.get("quorum")}
-            for key, own in self.workloads.items()
-            if own.get("quorum_with")
+            key: {"of": [key, *entry["quorum_with"]], "quorum": entry.get("quorum")}
+            for key, entry in self.workloads.items()
+            if entry.get("quorum_with")
         }
         members = [one for group in together.values() for one in group["of"]]
         table = {
             key: {
-                name: own[name] for name in ("quorum", "outage_s", "run_s", "manual_start") if own.get(name) is not None
+                name: entry[name]
+                for name in ("quorum", "outage_s", "run_s", "manual_start")
+                if entry.get(name) is not None
             }
-            for key, own in {**self.workloads, "*": self.defaults}.items()
+            for key, entry in {**self.workloads, "*": self.defaults}.items()
         }
-        for key in members:  # what one of them misses is no outage: the group counts
-            own = table.get(key, {})
-            table[key] = {"outage_s": BORNE_S, **{name: value for name, value in own.items() if name != "quorum"}}
+        for key in members:  # only an outage of the whole group counts
+            entry = table.get(key, {})
+            table[key] = {"outage_s": UNLIMITED_S, **{name: value for name, value in entry.items() if name != "quorum"}}
         return {"workloads": table, **({"together": together} if together else {})}
 
 
 class SettingsFile(Settings, frozen=True, kw_only=True):
-    """Settings that were read from a file, and where in it things stand: its name and hash, and the lines of fields by path."""
+    """Settings read from a file, with its name, its hash and the line of each field path."""
 
     file: str = FILE
     sha256: str = ""
@@ -141,11 +142,11 @@ class SettingsFile(Settings, frozen=True, kw_only=True):
     declarations: tuple[Declared, ...] = ()
 
     def at(self, path: str) -> Location:
-        """Return where a field stands."""
+        """Return the location of a field."""
         return Location(self.file, self.lines.get(path, 0))
 
     def declared(self) -> tuple[Declared, ...]:
-        """Return the properties of users."""
+        """Return the user's properties."""
         return self.declarations
 
 
@@ -199,13 +200,13 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
         lambda i, field: _at(where, node, f"properties[{i}].{field}"),
         Path(where).parent,
     )
-    theirs = [one.id for one in declared]
-    _assumptions(settings.defaults, where, node, "defaults")
-    for key, own in settings.workloads.items():
+    user_ids = [one.id for one in declared]
+    _check_assumptions(settings.defaults, where, node, "defaults")
+    for key, entry in settings.workloads.items():
         if re.fullmatch(WORKLOAD, key) is None:
             hint = f"write namespace/name, such as {key.partition('/')[2] if key.count('/') == 2 else 'default/web'}"
             raise InvalidScenario(f"not a workload: {key}", location=_at(where, node, f"workloads.{key}"), hint=hint)
-        _assumptions(own, where, node, f"workloads.{key}")
+        _check_assumptions(entry, where, node, f"workloads.{key}")
     for key in settings.custom_resources:
         if re.fullmatch(CUSTOM, key) is None:
             at, group, kind = (
@@ -213,11 +214,14 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
                 key.partition("/")[0],
                 key.rpartition("/")[2],
             )
-            hint = f"write group/Kind without a version, such as {group if '.' in group else 'example.com'}/{kind[:1].upper()}{kind[1:]}"
-            raise InvalidScenario(f"not a kind of custom resources: {key}", location=at, hint=hint)
-    for key, own in settings.webhooks.items():
+            hint = (
+                f"write group/Kind without a version, such as "
+                f"{group if '.' in group else 'example.com'}/{kind[:1].upper()}{kind[1:]}"
+            )
+            raise InvalidScenario(f"not a custom resource kind: {key}", location=at, hint=hint)
+    for key, entry in settings.webhooks.items():
         prefix = f'webhooks["{key}"]'
-        table = _convert(own, WebhookTable, where, node, prefix)
+        table = _convert(entry, WebhookTable, where, node, prefix)
         if table.down_with and re.fullmatch(OBJECT, table.down_with) is None:
             at, hint = (
                 _at(where, node, f"{prefix}.down_with"),
@@ -225,10 +229,10 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
             )
             raise InvalidScenario(f"not a workload: {table.down_with}", location=at, hint=hint)
         for index, change in enumerate(table.patch):
-            if (says := wrong_operation(change)) is not None:
+            if (problem := operation_error(change)) is not None:
                 at = _at(where, node, f"{prefix}.patch[{index}]")
                 raise InvalidScenario(
-                    says, location=at, hint='write for example {op: add, path: /metadata/labels, value: {a: "1"}}'
+                    problem, location=at, hint='write for example {op: add, path: /metadata/labels, value: {a: "1"}}'
                 )
     for index, one in enumerate(settings.accept):
         if not one.id and not one.fingerprint:
@@ -236,8 +240,8 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
             raise InvalidScenario(
                 "an accepted finding needs its id or fingerprint", location=at, hint="write id: KC202"
             )
-        if one.id and one.id not in (*IDS, *theirs):
-            near = closest(one.id, theirs) or closest(one.id.upper(), IDS)
+        if one.id and one.id not in (*IDS, *user_ids):
+            near = closest(one.id, user_ids) or closest(one.id.upper(), IDS)
             hint = (f"did you mean {near}? " if near else "") + "`kchaos properties` lists them"
             raise InvalidScenario(
                 f"no rule has the id {one.id}", location=_at(where, node, f"accept[{index}].id"), hint=hint
@@ -249,19 +253,19 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
         if not good:
             at = _at(where, node, f"accept[{index}].date")
             raise InvalidScenario(
-                f"{one.date!r} is no date", location=at, hint="write year-month-day, such as 2026-11-01"
+                f"{one.date!r} is not a date", location=at, hint="write year-month-day, such as 2026-11-01"
             )
     fields = {name: getattr(settings, name) for name in settings.__struct_fields__}
     return SettingsFile(**fields, file=where, lines=_lines(settings, node), declarations=declared)
 
 
 def _lines(settings: Settings, node: Any) -> dict[str, int]:
-    """Return the lines of what may turn out not to be in the input."""
+    """Return the lines of the settings that may refer to something missing from the input."""
     paths = [f"workloads.{key}{more}" for key in settings.workloads for more in ("", ".quorum", ".quorum_with")]
     paths += [
         f"{place}.calls[{index}].namespace"
-        for place, own in settings.places()
-        for index in range(len(own.get("calls") or ()))
+        for place, entry in settings.places()
+        for index in range(len(entry.get("calls") or ()))
     ]
     paths += [f'webhooks["{key}"]{more}' for key in settings.webhooks for more in ("", ".patch", ".down_with")]
     paths += [f"accept[{index}].object" for index in range(len(settings.accept))]
@@ -269,7 +273,7 @@ def _lines(settings: Settings, node: Any) -> dict[str, int]:
 
 
 def _version(value: Any, at: Location) -> Any:
-    """Return a version as text: 1.34 without quotes is a number, and 1.30 without them is 1.3."""
+    """Return a version as text. Without quotes, YAML reads 1.34 as a number, and 1.30 as 1.3."""
     if isinstance(value, float) and str(value) in SUPPORTED:
         return str(value)
     if isinstance(value, float):
@@ -283,9 +287,9 @@ def _version(value: Any, at: Location) -> Any:
     return value
 
 
-def _assumptions(own: dict[str, Any], where: str, node: Any, prefix: str) -> None:
-    found = _convert(own, Assumptions, where, node, prefix)
-    for name, value in own.items():
+def _check_assumptions(entry: dict[str, Any], where: str, node: Any, prefix: str) -> None:
+    found = _convert(entry, Assumptions, where, node, prefix)
+    for name, value in entry.items():
         at = _at(where, node, f"{prefix}.{name}")
         if isinstance(value, int | float) and value < 0:
             raise InvalidScenario(f"{name} can't be negative", location=at, hint="write 0 or more")
@@ -297,12 +301,14 @@ def _assumptions(own: dict[str, Any], where: str, node: Any, prefix: str) -> Non
         )
     if found.memory is not None and re.fullmatch(QUANTITY, found.memory) is None:
         at = _at(where, node, f"{prefix}.memory")
-        raise InvalidScenario(f"memory {found.memory!r} is no quantity", location=at, hint='write for example "512Mi"')
+        raise InvalidScenario(
+            f"memory {found.memory!r} is not a quantity", location=at, hint='write for example "512Mi"'
+        )
     for name in ("leader_labels", "follower_labels"):
         errors: list[Any] = []
         check_labels(errors, getattr(found, name), "")
         if errors:
-            hint = "write labels as pods have them, such as {role: master}"
+            hint = "write valid pod labels, such as {role: master}"
             raise InvalidScenario(
                 f"{name}: {errors[0].body()}", location=_at(where, node, f"{prefix}.{name}"), hint=hint
             )
@@ -313,18 +319,18 @@ def _assumptions(own: dict[str, Any], where: str, node: Any, prefix: str) -> Non
                 f"not a workload: {other}", location=at, hint="write namespace/name, such as default/etcd-1"
             )
     for index, call in enumerate(found.calls):
-        if (wrong := wrong_call(call, own["calls"][index])) is not None:
-            field, says, hint = wrong
-            raise InvalidScenario(says, location=_at(where, node, f"{prefix}.calls[{index}].{field}"), hint=hint)
+        if (wrong := call_error(call, entry["calls"][index])) is not None:
+            field, problem, hint = wrong
+            raise InvalidScenario(problem, location=_at(where, node, f"{prefix}.calls[{index}].{field}"), hint=hint)
 
 
 def _convert(value: Any, type_: type[T], where: str, node: Any, prefix: str) -> T:
-    """Return the value as that type; else raise with the line of what does not fit."""
-    _check(value, type_, where, node, f"{prefix}." if prefix else "")
+    """Convert the value to the type, or raise InvalidScenario with the line of the invalid field."""
+    _check_keys(value, type_, where, node, f"{prefix}." if prefix else "")
     try:
         return msgspec.convert(value, type_)
     except msgspec.ValidationError as error:
-        said, _, path = str(error).partition(" - at `$")
+        detail, _, path = str(error).partition(" - at `$")
         path = prefix + path.rstrip("`")
         at = _at(where, node, path.removeprefix("."))
         if "[...]" in path:  # a value of a mapping; msgspec does not say which
@@ -334,9 +340,9 @@ def _convert(value: Any, type_: type[T], where: str, node: Any, prefix: str) -> 
             key = next((k for k, v in value.get(below, {}).items() if not isinstance(v, fits)), "")
             path = f"{group}.{key}"
             at = _at(where, node, f'{group}["{key}"]')
-        hint = _choices(said, path) or _hint(said)
+        hint = _choices(detail, path) or _hint(detail)
         raise InvalidScenario(
-            f"{path.removeprefix('.')}: {_words(said)}" if path else _words(said), location=at, hint=hint
+            f"{path.removeprefix('.')}: {_reword(detail)}" if path else _reword(detail), location=at, hint=hint
         ) from error
 
 
@@ -351,39 +357,39 @@ _KINDS = {
 }
 
 
-def _words(said: str) -> str:
-    """Return what msgspec says in words for people."""
-    found = re.fullmatch(r"Expected `(\w+)(?: \| null)?`, got `(\w+)`", said)
-    least = re.fullmatch(r"Expected `(?:float|int)` >= ([\d.]+)", said)
+def _reword(detail: str) -> str:
+    """Reword a msgspec error for users."""
+    found = re.fullmatch(r"Expected `(\w+)(?: \| null)?`, got `(\w+)`", detail)
+    least = re.fullmatch(r"Expected `(?:float|int)` >= ([\d.]+)", detail)
     if least is not None:
         return f"must be {float(least[1]):g} or more"
-    chosen = re.fullmatch(r"Invalid enum value '(.*)'", said)
+    chosen = re.fullmatch(r"Invalid enum value '(.*)'", detail)
     if chosen is not None:
-        return f"{chosen[1]} is none of them"
+        return f"{chosen[1]} is not a valid choice"
     if found is None:
-        return said[:1].lower() + said[1:].replace("`", "")
+        return detail[:1].lower() + detail[1:].replace("`", "")
     return f"must be {_KINDS.get(found[1], found[1])}, not {_KINDS.get(found[2], found[2])}"
 
 
 _CHOICES = {"verb": VERBS, "answers": ANSWERS, "severity": tuple(Severity)}
-"""What may stand in fields that are one of a few words."""
+"""The allowed values of enum fields."""
 
 
-def _choices(said: str, path: str) -> str:
-    """Return what to write where a word is none of those that may stand there; empty for another mistake."""
+def _choices(detail: str, path: str) -> str:
+    """Return the hint for an invalid enum value, or "" for any other error."""
     choices = _CHOICES.get(path.rpartition(".")[2], ())
-    found = re.fullmatch(r"Invalid enum value '(.*)'", said)
+    found = re.fullmatch(r"Invalid enum value '(.*)'", detail)
     if found is None or not choices:
         return ""
     return did_you_mean(found[1], choices, f"write one of {', '.join(choices)}")
 
 
-def _hint(said: str) -> str:
-    if "got `null`" in said:
-        return "remove the key, or write what belongs below it"
-    if said.startswith(("Expected `str`", "Expected `str | null`")):
+def _hint(detail: str) -> str:
+    if "got `null`" in detail:
+        return "remove the key, or give it a value"
+    if detail.startswith(("Expected `str`", "Expected `str | null`")):
         return "put it in quotes"
-    missing = re.search(r"missing required field `(\w+)`", said)
+    missing = re.search(r"missing required field `(\w+)`", detail)
     return f"write {missing[1]}:" if missing else "`kchaos schema` prints what is allowed"
 
 
@@ -395,10 +401,10 @@ _LISTS: dict[Any, dict[str, Any]] = {
     Settings: {"accept": Accept, "properties": Written},
     Assumptions: {"calls": ApiCall},
 }
-"""Settings that are lists, and of what."""
+"""The item types of settings that are lists."""
 
 
-def _check(value: Any, type_: Any, where: str, node: Any, prefix: str) -> None:
+def _check_keys(value: Any, type_: Any, where: str, node: Any, prefix: str) -> None:
     known = [field.name for field in msgspec.structs.fields(type_)]
     for key in value:
         if key not in known:
@@ -407,7 +413,7 @@ def _check(value: Any, type_: Any, where: str, node: Any, prefix: str) -> None:
     for name, below in _LISTS.get(type_, {}).items():
         for index, one in enumerate(value[name] if isinstance(value.get(name), list) else ()):
             if isinstance(one, dict):
-                _check(one, below, where, node, f"{prefix}{name}[{index}].")
+                _check_keys(one, below, where, node, f"{prefix}{name}[{index}].")
 
 
 def schema() -> dict[str, Any]:
@@ -440,9 +446,9 @@ def schema() -> dict[str, Any]:
         "enum": ["", *SUPPORTED, *(float(one) for one in SUPPORTED if str(float(one)) == one)],
         "default": "",
     }
-    of_users = {"type": "string", "pattern": f"^(?![Kk][Cc][0-9]){IDENT}$"}
-    found["$defs"]["Accept"]["properties"]["id"] = {"anyOf": [{"enum": ["", *IDS]}, of_users], "default": ""}
-    found["$defs"]["Written"] = schema_of(found["$defs"]["Written"])
+    user_id = {"type": "string", "pattern": f"^(?![Kk][Cc][0-9]){IDENT}$"}
+    found["$defs"]["Accept"]["properties"]["id"] = {"anyOf": [{"enum": ["", *IDS]}, user_id], "default": ""}
+    found["$defs"]["Written"] = property_schema(found["$defs"]["Written"])
     found["$defs"]["Accept"]["properties"]["date"] = {"type": "string", "format": "date", "pattern": f"^{DATE}$"}
     properties["version"] = {"const": 1, "default": 1}
     properties["custom_resources"]["propertyNames"] = {"pattern": f"^{CUSTOM}$"}
@@ -452,4 +458,7 @@ def schema() -> dict[str, Any]:
         "additionalProperties": {"$ref": "#/$defs/Assumptions"},
         "propertyNames": {"pattern": f"^{WORKLOAD}$"},
     }
+    for name in ("defaults", "workloads", "webhooks"):
+        properties[name]["default"] = {}
+    add_descriptions(found["$defs"])
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": FILE, **found}

@@ -1,4 +1,4 @@
-"""``calls:`` and ``webhooks:`` of kchaos.yaml: what of it can't be used, and why; and the same as JSON Schema."""
+"""Validation of ``calls:`` and webhook patches in kchaos.yaml, and the same rules as JSON Schema."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from kchaos.models.node.apicall import ALL, NAMED, ApiCall
 
 NAMESPACE = r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"
 """A DNS label (RFC 1123)."""
-_MORE = {
+_SUBRESOURCES = {
     "pods": ("attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize"),
     "services": ("proxy",),
     "nodes": ("proxy",),
@@ -19,20 +19,20 @@ _MORE = {
     "serviceaccounts": ("token",),
     "certificatesigningrequests": ("approval",),
 }
-"""Subresources beside status and scale (https://kubernetes.io/docs/reference/kubernetes-api/)."""
+"""Subresources other than status and scale (https://kubernetes.io/docs/reference/kubernetes-api/)."""
 
 
 def subresources_of(resource: Resource) -> tuple[str, ...]:
     """Return the subresources of a built-in resource."""
     return (
-        *_MORE.get(resource.plural, ()),
+        *_SUBRESOURCES.get(resource.plural, ()),
         *(("scale",) if resource.scale else ()),
         *(("status",) if resource.has_status else ()),
     )
 
 
-def wrong_call(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] | None:
-    """Return (field, what is wrong with a call, what to write instead), None if it can be sent."""
+def call_error(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] | None:
+    """Return (field, message, hint) for an invalid call, or None for a valid one."""
     known = BY_PLURAL.get(call.resource)
     if known is None and call.apiGroup is None:
         kind = by_kind(None, call.resource)
@@ -41,8 +41,8 @@ def wrong_call(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] |
             return "resource", f"{call.resource} is a kind, not a resource", f"write {kind.plural}"
         if below and base in BY_PLURAL:
             return "resource", f"{call.resource} names a subresource", f"write resource: {base}, subresource: {below}"
-        hint = did_you_mean(call.resource, BY_PLURAL, "of a custom resource, write its apiGroup too")
-        return "resource", f"no resource {call.resource!r} of Kubernetes", hint
+        hint = did_you_mean(call.resource, BY_PLURAL, "for a custom resource, write its apiGroup too")
+        return "resource", f"no resource {call.resource!r} in Kubernetes", hint
     if known is not None and call.apiGroup not in (None, known.group):
         group = known.group or '""'
         return (
@@ -51,25 +51,27 @@ def wrong_call(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] |
             f"leave it out: {call.resource} are in {group}",
         )
     if known is not None and call.subresource and call.subresource not in subresources_of(known):
-        there = subresources_of(known)
+        subresources = subresources_of(known)
         hint = did_you_mean(
-            call.subresource, there, f"it has {', '.join(there)}" if there else "leave it out: it has none"
+            call.subresource,
+            subresources,
+            f"it has {', '.join(subresources)}" if subresources else "leave it out: it has none",
         )
         return "subresource", f"{call.resource} have no subresource {call.subresource}", hint
     if call.namespace not in ("", ALL) and re.fullmatch(NAMESPACE, call.namespace) is None:
         return (
             "namespace",
-            f"{call.namespace!r} can't name a namespace",
-            'write small letters, digits and -, at most 63; "*" for all',
+            f"{call.namespace!r} is not a valid namespace name",
+            'write lowercase letters, digits and -, at most 63; "*" for all',
         )
     if known is not None and not known.namespaced and call.namespace:
-        return "namespace", f"{call.resource} are in no namespace", "leave it out"
+        return "namespace", f"{call.resource} are not namespaced", "leave it out"
     if call.verb in NAMED and not call.name:
-        return "verb", f"{call.verb} asks for one object", "write its name"
+        return "verb", f"{call.verb} applies to one object", "write its name"
     if call.namespace == ALL and call.verb not in ("list", "watch"):
         return (
             "namespace",
-            f"{call.verb} asks in one namespace",
+            f"{call.verb} applies to one namespace",
             "write the namespace's name, or leave it out for the pod's own",
         )
     if call.verb == "watch" and "every_s" in written:
@@ -78,9 +80,9 @@ def wrong_call(call: ApiCall, written: dict[str, Any]) -> tuple[str, str, str] |
 
 
 def call_schema(found: dict[str, Any]) -> dict[str, Any]:
-    """Return the schema of a call with what :func:`wrong_call` refuses."""
+    """Return the schema of a call, extended with the rules of :func:`call_error`."""
     builtin = {"enum": sorted(BY_PLURAL)}
-    of_cluster = {"enum": sorted(one.plural for one in BY_PLURAL.values() if not one.namespaced)}
+    cluster_scoped = {"enum": sorted(one.plural for one in BY_PLURAL.values() if not one.namespaced)}
     groups: dict[str, list[str]] = {}
     for one in BY_PLURAL.values():
         groups.setdefault(one.group, []).append(one.plural)
@@ -113,10 +115,10 @@ def call_schema(found: dict[str, Any]) -> dict[str, Any]:
                 for group, plurals in groups.items()
             ),
             *(
-                rule({"resource": {"enum": plurals}}, {"properties": {"subresource": {"enum": ["", *there]}}})
-                for there, plurals in below.items()
+                rule({"resource": {"enum": plurals}}, {"properties": {"subresource": {"enum": ["", *subresources]}}})
+                for subresources, plurals in below.items()
             ),
-            rule({"resource": of_cluster}, {"properties": {"namespace": {"const": ""}}}),
+            rule({"resource": cluster_scoped}, {"properties": {"namespace": {"const": ""}}}),
             rule({"verb": {"enum": list(NAMED)}}, {"required": ["name"], "properties": text}),
             rule({"verb": {"not": {"enum": ["list", "watch"]}}}, one_space),
             rule({"verb": {"const": "watch"}}, {"not": {"required": ["every_s"]}}),
@@ -125,29 +127,29 @@ def call_schema(found: dict[str, Any]) -> dict[str, Any]:
 
 
 _OPERATIONS = {"add": "value", "replace": "value", "test": "value", "remove": "", "move": "from", "copy": "from"}
-"""Operations of a JSON patch, and what each needs beside its path (RFC 6902)."""
+"""JSON Patch operations, and the field that each needs besides its path (RFC 6902)."""
 
 
-def wrong_operation(change: dict[str, Any]) -> str | None:
-    """Return what is wrong with one operation of a JSON patch, None if it is one."""
-    does, path = change.get("op"), change.get("path")
-    if does not in _OPERATIONS:
+def operation_error(change: dict[str, Any]) -> str | None:
+    """Return what is wrong with a JSON Patch operation, or None if it is valid."""
+    op, path = change.get("op"), change.get("path")
+    if op not in _OPERATIONS:
         return f"op must be one of {', '.join(_OPERATIONS)}"
     if not isinstance(path, str) or not (path == "" or path.startswith("/")):
         return "path must be text that begins with /"
-    needed = _OPERATIONS[does]
+    needed = _OPERATIONS[op]
     if needed and needed not in change:
-        return f"{does} needs {needed}"
+        return f"{op} needs {needed}"
     more = [key for key in change if key not in ("op", "path", needed)]
-    return f"{does} does not take {more[0]}" if more else None
+    return f"{op} does not take {more[0]}" if more else None
 
 
 def operation_schema() -> dict[str, Any]:
     """Return the schema of one operation of a JSON patch."""
     path = {"type": "string", "pattern": "^(/|$)"}
 
-    def one(does: str, needed: str) -> dict[str, Any]:
-        fields = {"op": {"const": does}, "path": path, **({needed: {}} if needed else {})}
+    def one(op: str, needed: str) -> dict[str, Any]:
+        fields = {"op": {"const": op}, "path": path, **({needed: {}} if needed else {})}
         return {"type": "object", "required": list(fields), "properties": fields, "additionalProperties": False}
 
-    return {"anyOf": [one(does, needed) for does, needed in _OPERATIONS.items()]}
+    return {"anyOf": [one(op, needed) for op, needed in _OPERATIONS.items()]}

@@ -1,4 +1,4 @@
-"""``properties:`` of kchaos.yaml: what users claim of their own application, as declarations; what of it can't be used, and why.
+"""Parsing and validation of ``properties:`` in kchaos.yaml.
 
 ::
 
@@ -19,7 +19,7 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.engine.inputs.decorators import declared_in
-from kchaos.engine.inputs.property_rules import IDENT, SETTLE_S, At, check, ident_of
+from kchaos.engine.inputs.property_rules import IDENT, SETTLE_S, At, check, check_id
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.faults.catalog import catalog
 from kchaos.properties.user.declared import FORMS, Declared
@@ -29,7 +29,7 @@ Bound = Annotated[float, msgspec.Meta(ge=0)]
 
 
 class Written(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One entry: a property with one of always, never and eventually; or ``python``, a file that declares some."""
+    """A property with one of always, never and eventually, or a Python file that declares properties."""
 
     id: str = ""
     title: str = ""
@@ -49,7 +49,7 @@ class Written(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 def declarations(
     written: Sequence[Written], raw: Sequence[dict[str, Any]], at: Callable[[int, str], Location], folder: Path
 ) -> tuple[Declared, ...]:
-    """Return the declarations. Raises InvalidScenario with the line of the first that can't be used."""
+    """Return the declared properties. Raises InvalidScenario with the line of the first invalid one."""
     found: list[Declared] = []
     for index, one in enumerate(written):
 
@@ -60,9 +60,9 @@ def declarations(
         for declared in new:
             if any(declared.id == other.id for other in found):
                 raise InvalidScenario(
-                    f"the id {declared.id} stands twice",
+                    f"the id {declared.id} is used twice",
                     location=where("id"),
-                    hint="give each property an id of its own",
+                    hint="give each property a unique id",
                 )
             found.append(declared)
     return tuple(found)
@@ -72,20 +72,22 @@ def _python(one: Written, raw: dict[str, Any], at: At, folder: Path) -> list[Dec
     more = [name for name in raw if name != "python"]
     if more:
         raise InvalidScenario(
-            f"{more[0]} stands beside python", location=at(more[0]), hint="the file itself says it: leave it out"
+            f"{more[0]} can't be combined with python",
+            location=at(more[0]),
+            hint="remove it: it belongs in the Python file",
         )
     file = folder / one.python
     if not file.is_file():
         raise InvalidScenario(
-            f"no such file: {one.python}", location=at("python"), hint="write its path from this file's folder on"
+            f"no such file: {one.python}", location=at("python"), hint="write its path relative to this file's folder"
         )
     return declared_in(str(file))
 
 
 def _declared(one: Written, raw: dict[str, Any], at: At) -> Declared:
-    ident_of(one.id, at)
+    check_id(one.id, at)
     if not one.title:
-        raise InvalidScenario(f"{one.id} has no title", location=at(""), hint="write title: what is claimed, in words")
+        raise InvalidScenario(f"{one.id} has no title", location=at(""), hint="write title: what must hold, in words")
     forms = [form for form in FORMS if form in raw]
     if len(forms) != 1:
         what = f"{' and '.join(forms)} at once" if forms else "none of always, never and eventually"
@@ -96,7 +98,7 @@ def _declared(one: Written, raw: dict[str, Any], at: At) -> Declared:
     for field in (form, "when"):
         if field in raw:
             _expression(getattr(one, field), field, at)
-    made = Declared(
+    declared = Declared(
         id=one.id,
         title=" ".join(one.title.split()),
         form=form,
@@ -111,8 +113,8 @@ def _declared(one: Written, raw: dict[str, Any], at: At) -> Declared:
         file=at("").file,
         line=at("").line,
     )
-    check(made, at)
-    return made
+    check(declared, at)
+    return declared
 
 
 def _expression(source: str, field: str, at: At) -> None:
@@ -122,8 +124,8 @@ def _expression(source: str, field: str, at: At) -> None:
         raise InvalidScenario(f"{field}: {error.message}", location=at(field), hint=error.hint) from error
 
 
-def schema_of(found: dict[str, Any]) -> dict[str, Any]:
-    """Return the schema of an entry with what is refused."""
+def property_schema(found: dict[str, Any]) -> dict[str, Any]:
+    """Return the schema of an entry, extended with the validation rules."""
     fields = found["properties"]
     text = {"type": "string", "minLength": 1, "pattern": r"\S"}
     for name in ("title", *FORMS, "when", "python"):

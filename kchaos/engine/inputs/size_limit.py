@@ -1,4 +1,4 @@
-"""Is it small enough to simulate: counted before anything is, so that a slip of the pen is told at once."""
+"""Limits on the size of a simulation. They are checked first, so that a mistyped number is reported at once."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from kchaos.models.manifests.load import Manifest
 from kchaos.models.topology import NodeSpec, default_labels
 
 PODS = 20_000
-"""More take longer to boot than anybody waits (about 20 s for these, and as long again for each example)."""
+"""More pods take too long: this many need about 20 s to boot, and as long again for each example."""
 NODES = 5_000
 
 
@@ -19,7 +19,7 @@ def _number(value: object, default: int) -> int:
 
 
 def pods_of(obj: Obj, nodes: Sequence[NodeSpec]) -> tuple[int, str]:
-    """Return how many pods come of an object at once, and which field says so."""
+    """Return how many pods an object runs at once, and the field that sets this number."""
     kind, spec = obj.get("kind"), obj.get("spec") or {}
     if kind == "Pod":
         return 1, "kind"
@@ -37,14 +37,14 @@ def pods_of(obj: Obj, nodes: Sequence[NodeSpec]) -> tuple[int, str]:
 
 
 def refuse_too_many(manifests: Sequence[Manifest], nodes: Sequence[NodeSpec] = ()) -> None:
-    """Raise InvalidScenario, at the object that makes most of them, if more pods come of the objects than can be simulated."""
+    """Raise InvalidScenario if there are too many pods to simulate. It points at the object that has the most."""
     counts = [(*pods_of(one.obj, nodes), one) for one in manifests]
     total = sum(count for count, _, _ in counts)
     if total <= PODS:
         return
     most, path, one = max(counts, key=lambda row: row[0])
     label = f"{one.obj['kind']} {one.obj['metadata'].get('name', '')}"
-    share = "" if most == total else f", {most:,} of them of {label}"
+    share = "" if most == total else f", {most:,} of them from {label}"
     hint = "use fewer nodes" if path == "spec" else f"lower {path.rpartition('.')[2]}"
     raise InvalidScenario(
         f"{total:,} pods are more than kchaos simulates (limit {PODS:,}){share}",

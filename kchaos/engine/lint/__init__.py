@@ -1,4 +1,4 @@
 """Finds mistakes in manifests and kchaos.yaml that show without injecting a fault.
 
-Of the engine it may import `simulation` and whatever that may import.
+Within the engine, it may import `simulation` and the layers below it.
 """

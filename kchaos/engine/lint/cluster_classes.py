@@ -1,4 +1,4 @@
-"""What is said of classes and volumes: in one remark which the cluster is taken to have; and which it has not, by what files and topology show."""
+"""Report which classes and volumes are assumed to exist, and which are missing from the input and the topology."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.engine.environment.assumed_objects import ASSUMED
-from kchaos.engine.environment.static_volumes import Given, Want, wants, why_unbound
+from kchaos.engine.environment.static_volumes import StaticClaim, VolumeIndex, static_claims, why_unbound
 from kchaos.engine.environment.volume_claims import claims_in, pod_spec, shows, wanted_class
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import closest
@@ -25,11 +25,11 @@ PLURALS = {
 }
 Tables = Mapping[str, Mapping[str, Obj]]
 """What the cluster stores: plural -> key -> object."""
-HOW = "--topology with the output of `kubectl get nodes,sc,pc,pv -o yaml` says otherwise"
+TOPOLOGY_HINT = "--topology with the output of `kubectl get nodes,sc,pc,pv -o yaml` overrides this"
 
 
-class Wanted(NamedTuple):
-    """A class that an object names: which kind of class, its name, who names it and where."""
+class ClassRef(NamedTuple):
+    """A reference to a class: its kind and name, and the object and field that refer to it."""
 
     kind: str
     name: str
@@ -38,49 +38,49 @@ class Wanted(NamedTuple):
 
 
 def classes(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
-    """Say once which classes and volumes are taken to exist, and of each claim that gets no volume why."""
+    """Yield one note on all assumed classes and volumes, and one on each claim that gets no volume."""
     manifests = list(manifests)
     tables = booted.image.store.tables
     storage = tables.get("storageclasses", {})
-    own = {(one.obj["kind"], one.obj["metadata"].get("name")) for one in manifests}
-    asked = [one for one in _wanted(manifests) if (one.kind, one.name) not in own]
-    taken: dict[str, Wanted] = {}
-    for one in asked:
-        if text := _taken(one, tables):
-            taken.setdefault(text, one)
-    wanted = list(wants(_everything(manifests, tables)))
-    taken |= dict(_made_by_hand(wanted, manifests, tables))
-    if taken:
-        first = next(iter(taken.values()))
-        text = f"taken to be in your cluster: {', '.join(taken)}; {HOW}"
+    in_input = {(one.obj["kind"], one.obj["metadata"].get("name")) for one in manifests}
+    refs = [one for one in _class_refs(manifests) if (one.kind, one.name) not in in_input]
+    assumptions: dict[str, ClassRef] = {}
+    for one in refs:
+        if text := _describe_assumed(one, tables):
+            assumptions.setdefault(text, one)
+    wanted = list(static_claims(_everything(manifests, tables)))
+    assumptions |= dict(_assumed_volumes(wanted, manifests, tables))
+    if assumptions:
+        first = next(iter(assumptions.values()))
+        text = f"assumed to exist in your cluster: {', '.join(assumptions)}; {TOPOLOGY_HINT}"
         yield Note("KC314", "info", first.by.file, first.by.at(first.path), text, "", first.by.id)
     if shows(storage.values(), "StorageClass"):
         volumes = {
             get(one.obj, "spec", "storageClassName") for one in manifests if one.obj["kind"] == "PersistentVolume"
         }
         yield from _missing(
-            [one for one in asked if one.kind == "StorageClass" and one.name not in volumes], list(storage)
+            [one for one in refs if one.kind == "StorageClass" and one.name not in volumes], list(storage)
         )
     yield from _unbound(wanted, manifests, tables)
 
 
-def _wanted(manifests: Iterable[Manifest]) -> Iterator[Wanted]:
+def _class_refs(manifests: Iterable[Manifest]) -> Iterator[ClassRef]:
     for one in manifests:
         for path, claim in claims_in(one.obj):
             if (name := wanted_class(claim)) and not get(claim, "spec", "volumeName"):
-                yield Wanted("StorageClass", name, one, f"{path}spec.storageClassName")
+                yield ClassRef("StorageClass", name, one, f"{path}spec.storageClassName")
         path, spec = pod_spec(one.obj)
         fields = [("PriorityClass", f"{path}.priorityClassName", spec.get("priorityClassName"))]
         fields += [("RuntimeClass", f"{path}.runtimeClassName", spec.get("runtimeClassName"))]
         if one.obj["kind"] == "Ingress":
             fields += [("IngressClass", "spec.ingressClassName", get(one.obj, "spec", "ingressClassName"))]
         yield from (
-            Wanted(kind, value, one, where) for kind, where, value in fields if isinstance(value, str) and value
+            ClassRef(kind, value, one, where) for kind, where, value in fields if isinstance(value, str) and value
         )
 
 
-def _taken(one: Wanted, tables: Tables) -> str:
-    """Return as what a class is taken that nobody gives; empty if it is given, or missing."""
+def _describe_assumed(one: ClassRef, tables: Tables) -> str:
+    """Describe an assumed class. Return "" if the class is given or missing."""
     found = tables.get(PLURALS[one.kind], {}).get(one.name)
     if one.kind == "StorageClass":
         return (
@@ -97,28 +97,31 @@ def _taken(one: Wanted, tables: Tables) -> str:
     return "" if found else f"{one.kind} {one.name}"
 
 
-def _missing(asked: Sequence[Wanted], there: Sequence[str]) -> Iterator[Note]:
-    for one in asked:
-        if one.name in there:
+def _missing(refs: Sequence[ClassRef], existing: Sequence[str]) -> Iterator[Note]:
+    for one in refs:
+        if one.name in existing:
             continue
-        near = closest(one.name, there, cutoff=0.6)
+        near = closest(one.name, existing, cutoff=0.6)
         who = f"{one.by.obj['kind']} {one.by.obj['metadata'].get('name', '')}"
-        text = f"{who} asks for StorageClass {one.name}, which is not in the topology: its claim stays Pending, and so do its pods"
-        hint = f"did you mean {near}?" if near else f"write one of the cluster's classes: {', '.join(there[:8])}"
+        text = (
+            f"{who} requests StorageClass {one.name}, which is not in the topology: its claim stays Pending, "
+            f"and so do its pods"
+        )
+        hint = f"did you mean {near}?" if near else f"write one of the cluster's classes: {', '.join(existing[:8])}"
         yield Note("KC314", "error", one.by.file, one.by.at(one.path), text, hint, one.by.id)
 
 
-# -- volumes made by hand ------------------------------------------------------------------------------------------------
+# -- static volumes ----------------------------------------------------------------------------------------------------
 
 
 def _everything(manifests: Sequence[Manifest], tables: Tables) -> list[Obj]:
-    """Return the objects of the files, and what else the cluster has of classes and volumes, but for volumes that were assumed or provisioned."""
-    own = {(one.obj["kind"], one.obj["metadata"].get("name")) for one in manifests}
+    """Return the input's objects and the cluster's other classes and volumes, except assumed or provisioned volumes."""
+    in_input = {(one.obj["kind"], one.obj["metadata"].get("name")) for one in manifests}
     provisioned = {f"pvc-{uid(claim)}" for claim in tables.get("persistentvolumeclaims", {}).values()}
     out = [one.obj for one in manifests]
-    out += [one for one in tables.get("storageclasses", {}).values() if ("StorageClass", name(one)) not in own]
+    out += [one for one in tables.get("storageclasses", {}).values() if ("StorageClass", name(one)) not in in_input]
     for one in tables.get("persistentvolumes", {}).values():
-        if ("PersistentVolume", name(one)) not in own and name(one) not in provisioned and not _is_assumed(one):
+        if ("PersistentVolume", name(one)) not in in_input and name(one) not in provisioned and not _is_assumed(one):
             out.append(drop(one, "spec", "claimRef") if BOUND_BY_CONTROLLER in notes_of(one) else one)
     return out
 
@@ -127,34 +130,46 @@ def _is_assumed(volume: Obj) -> bool:
     return str(get(volume, "spec", "csi", "driver", default="")).endswith(f".{OWN}")
 
 
-def _made_by_hand(
-    wanted: Sequence[Want], manifests: Sequence[Manifest], tables: Tables
-) -> Iterator[tuple[str, Wanted]]:
-    """Yield as what the volumes of claims are taken that nobody gives, and who asks for them."""
+def _assumed_volumes(
+    wanted: Sequence[StaticClaim], manifests: Sequence[Manifest], tables: Tables
+) -> Iterator[tuple[str, ClassRef]]:
+    """Yield a description of each assumed volume, with the claim that refers to it."""
     assumed = {claim_key(one) for one in tables.get("persistentvolumes", {}).values() if _is_assumed(one)}
     owners = {id(one.obj): one for one in manifests}
-    for want in wanted:
-        by = owners.get(id(want.owner))
-        if by is not None and any(f"{want.space}/{one}" in assumed for one in want.names):
-            text = f"PersistentVolume {want.volume}" if want.volume else f"a PersistentVolume for {want.words}"
-            yield f"{text} ({want.sort.value})", Wanted("PersistentVolume", want.volume, by, f"{want.path}spec")
+    for static in wanted:
+        by = owners.get(id(static.owner))
+        if by is not None and any(f"{static.space}/{one}" in assumed for one in static.names):
+            text = (
+                f"PersistentVolume {static.volume}"
+                if static.volume
+                else f"a PersistentVolume for {static.display_name}"
+            )
+            yield f"{text} ({static.sort.value})", ClassRef("PersistentVolume", static.volume, by, f"{static.path}spec")
 
 
-def _unbound(wanted: Sequence[Want], manifests: Sequence[Manifest], tables: Tables) -> Iterator[Note]:
-    """Say why claims that pods wait for have no volume."""
+def _unbound(wanted: Sequence[StaticClaim], manifests: Sequence[Manifest], tables: Tables) -> Iterator[Note]:
+    """Explain why claims that pods wait for have no volume."""
     claims, volumes = (
         tables.get("persistentvolumeclaims", {}),
         {name(one): one for one in tables.get("persistentvolumes", {}).values()},
     )
     used = {key for pod in tables.get("pods", {}).values() for key in claims_of(pod)}
-    given, owners = Given.of(_everything(manifests, tables)), {id(one.obj): one for one in manifests}
-    for want in wanted:
-        lost = bool(want.volume) and want.volume not in volumes  # also if an export says that it was bound
-        keys = [f"{want.space}/{one}" for one in want.names]
+    given, owners = VolumeIndex.of(_everything(manifests, tables)), {id(one.obj): one for one in manifests}
+    for static in wanted:
+        lost = bool(static.volume) and static.volume not in volumes  # even if an export shows it as bound
+        keys = [f"{static.space}/{one}" for one in static.names]
         waiting = [key for key in keys if key in used and (lost or BIND_COMPLETED not in notes_of(claims.get(key, {})))]
-        by = owners.get(id(want.owner))
+        by = owners.get(id(static.owner))
         if by is None or not waiting or waiting[0] not in claims:
             continue
-        why, hint = why_unbound(want, claims[waiting[0]], given, volumes)
-        at = by.at(f"{want.path}spec." + ("volumeName" if want.volume else "storageClassName"))
-        yield Note("KC314", "error", by.file, at, f"{want.words} stays Pending, and so do its pods: {why}", hint, by.id)
+        why, hint = why_unbound(static, claims[waiting[0]], given, volumes)
+        at = by.at(f"{static.path}spec." + ("volumeName" if static.volume else "storageClassName"))
+        yield Note(
+            "KC314",
+            "error",
+            by.file,
+            at,
+            f"{static.display_name} stays Pending, and so do its pods: {why}",
+            hint,
+            by.id,
+        )

@@ -1,7 +1,7 @@
-"""Whose pods a selector may mean that selects none of the files: those of operators, and pods that get labels while they run.
+"""Explain selectors that match no pod in the input: an operator may create the pods, or label them at run time.
 
-Pure. Custom resources whose operator makes pods, definitions of such kinds, resources that have the selector's own name, and programs of the files
-whose accounts may create pods or change them.
+The evidence is a custom resource whose operator creates pods, the definition of such a kind, a resource named like a
+selector value, or a workload whose service account may create or change pods. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from kchaos.models.manifests.custom_resources import maker, may_make
 from kchaos.models.manifests.load import Loaded
 from kchaos.models.security.rbac import Rbac
 
-MAKES = (
+POD_RESOURCES = (
     ("", "pods"),
     ("apps", "deployments"),
     ("apps", "statefulsets"),
@@ -24,18 +24,18 @@ MAKES = (
     ("apps", "replicasets"),
     ("batch", "jobs"),
 )
-"""Groups and resources of which pods come."""
+"""The (group, resource) pairs that create pods."""
 
 
-class Makers(NamedTuple):
-    """In words: ``anywhere`` may have the pods of any selector; ``spaces``: those of one namespace; ``named``: those that bear a name."""
+class PodSources(NamedTuple):
+    """Explanations for unmatched selectors: one for all of them, some by namespace, and some by label value."""
 
     anywhere: str = ""
     spaces: Mapping[str, str] = {}
     named: Mapping[str, str] = {}
 
-    def of(self, space: str, values: Iterable[str]) -> str:
-        """Return who may have the pods that a selector in a namespace means, empty if nobody may."""
+    def explain(self, space: str, values: Iterable[str]) -> str:
+        """Return where the pods for a selector in this namespace may come from, or "" if there is no source."""
         return (
             next((self.named[value] for value in values if value in self.named), "")
             or self.anywhere
@@ -43,15 +43,15 @@ class Makers(NamedTuple):
         )
 
 
-def makers(loaded: Loaded, context: Sequence[Obj], stored: Mapping[str, Mapping[str, Obj]]) -> Makers:
-    """Return who may make or label pods. ``stored``: roles and bindings as the cluster has them."""
+def pod_sources(loaded: Loaded, context: Sequence[Obj], stored: Mapping[str, Mapping[str, Obj]]) -> PodSources:
+    """Return what may create or label pods. ``stored`` holds the cluster's roles and bindings."""
     customs = [(one.obj, f"{one.obj['kind']} {get(one.obj, 'metadata', 'name', default='')}") for one in loaded.custom]
-    anywhere = "an operator may make them" if any(one.pods for one in loaded.custom) else ""
+    anywhere = "an operator may create them" if any(one.pods for one in loaded.custom) else ""
     everything = [*(one.obj for one in loaded.manifests), *context]
     if not anywhere and (kind := next(_defined(everything), "")):
-        anywhere = f"the operator of {kind} may make them"
+        anywhere = f"the operator of {kind} may create them"
     named = {
-        str(get(obj, "metadata", "name")): f"{who} may make them"
+        str(get(obj, "metadata", "name")): f"{who} may create them"
         for obj, who in customs
         if may_make(obj["apiVersion"], obj["kind"])
     }
@@ -60,15 +60,17 @@ def makers(loaded: Loaded, context: Sequence[Obj], stored: Mapping[str, Mapping[
     for pods in pods_of((one, None) for one in everything):
         if (who := _account(pods)) is None:
             continue
-        everywhere, bound = _may(rbac, who, pods.words, ""), rbac.holdings(who).spaces
+        everywhere, bound = _pod_permission(rbac, who, pods.display_name, ""), rbac.holdings(who).spaces
         for space in spaces if everywhere else bound:
-            if space not in found and (says := _may(rbac, who, pods.words, space) if space in bound else everywhere):
-                found[space] = says
-    return Makers(anywhere, found, named)
+            if space not in found and (
+                reason := _pod_permission(rbac, who, pods.display_name, space) if space in bound else everywhere
+            ):
+                found[space] = reason
+    return PodSources(anywhere, found, named)
 
 
 def _defined(everything: Iterable[Obj]) -> Iterator[str]:
-    """Yield the kinds that the files define and of which an operator makes pods."""
+    """Yield the custom kinds that the input defines and whose operator creates pods."""
     for one in everything:
         kind = get(one, "spec", "names", "kind")
         if (
@@ -80,16 +82,16 @@ def _defined(everything: Iterable[Obj]) -> Iterator[str]:
 
 
 def _account(pods: Pods) -> Identity | None:
-    """Return as whom pods speak to the API; None if they name no account: the default one has no rights."""
+    """Return the API identity of pods, or None for the default service account, which has no permissions."""
     account = pods.spec.get("serviceAccountName") or pods.spec.get("serviceAccount")
     groups = ("system:serviceaccounts", f"system:serviceaccounts:{pods.space}", "system:authenticated")
     return Identity(f"system:serviceaccount:{pods.space}:{account}", groups, "") if account else None
 
 
-def _may(rbac: Rbac, who: Identity, words: str, space: str) -> str:
-    """Return what a program may do about pods in a namespace, or in all of them if that is empty: make them, or give them labels."""
-    if any(rbac.allowed(who, "create", group, resource, "", space, "") for group, resource in MAKES):
-        return f"{words} may make them"
+def _pod_permission(rbac: Rbac, who: Identity, workload: str, space: str) -> str:
+    """Describe a workload's permission to create or label pods in a namespace ("" for all). Return "" for none."""
+    if any(rbac.allowed(who, "create", group, resource, "", space, "") for group, resource in POD_RESOURCES):
+        return f"{workload} may create them"
     if any(rbac.allowed(who, verb, "", "pods", "", space, "") for verb in ("patch", "update")):
-        return f"{words} may give its pods such labels while it runs (leader_labels in kchaos.yaml says so)"
+        return f"{workload} may set these labels at run time (declare them as leader_labels in kchaos.yaml)"
     return ""

@@ -1,4 +1,4 @@
-"""Remarks about Jobs: how each one ended while the cluster booted."""
+"""Report how each Job ended while the cluster booted."""
 
 from __future__ import annotations
 
@@ -15,8 +15,11 @@ from kchaos.models.node.runtime import LONG_S
 RULE = "KC321"
 
 
-def ended(loaded: Loaded, booted: Boot, again: Sequence[str] = ()) -> Iterator[Note]:
-    """Yield one remark on all Jobs that completed, and one on each that failed or makes no pods. ``again``: those that faults met."""
+def ended(loaded: Loaded, booted: Boot, rerun: Sequence[str] = ()) -> Iterator[Note]:
+    """Yield one note on all completed Jobs, and one on each Job that failed or creates no pods.
+
+    ``rerun`` holds the ids of the Jobs that were run again under faults.
+    """
     tables = booted.image.store.tables
     refused = [
         (r.obj["kind"], r.obj["metadata"].get("namespace"), r.obj["metadata"].get("name")) for r in booted.refused
@@ -28,35 +31,35 @@ def ended(loaded: Loaded, booted: Boot, again: Sequence[str] = ()) -> Iterator[N
         meta = one.obj["metadata"]
         if ("Job", meta.get("namespace"), meta.get("name")) in refused:
             continue  # KC309
-        if one.id in booted.workloads:  # it still has pods, and the properties speak
-            yield from _at_work(one, booted)
+        if one.id in booted.workloads:  # it still has pods, so the properties cover it
+            yield from _long_running(one, booted)
             continue
         job = _stored(tables.get("jobs", {}), meta)
-        if job is None or _condition(job, "Complete") is not None:  # none: ttlSecondsAfterFinished took it away
+        if job is None or _condition(job, "Complete") is not None:  # None: deleted by ttlSecondsAfterFinished
             done.append(one)
             continue
         failed, name = _condition(job, "Failed"), meta.get("name") or meta.get("generateName", "")
         if failed is not None:
             why = ", ".join(dict.fromkeys(_endings(tables.get("pods", {}).values(), job)))
-            says = f"Job {name} fails ({failed.get('reason', '')}): {failed.get('message', '')}" + (
+            text = f"Job {name} fails ({failed.get('reason', '')}): {failed.get('message', '')}" + (
                 f"; its containers end with {why}" if why else ""
             )
             hint = "raise the memory limit of its containers" if "OOMKilled" in why else "see what its containers do"
-            yield Note(RULE, "error", one.file, one.line, says, hint, one.id)
+            yield Note(RULE, "error", one.file, one.line, text, hint, one.id)
         elif get(job, "spec", "suspend"):
             yield Note(
                 RULE,
                 "info",
                 one.file,
                 one.at("spec.suspend"),
-                f"Job {name} is suspended: no pod comes of it",
+                f"Job {name} is suspended: it creates no pods",
                 "",
                 one.id,
             )
         else:
-            says = f"Job {name} does not complete, and no pod of it is left that could"
+            text = f"Job {name} does not complete, and has no pods left"
             yield Note(
-                RULE, "error", one.file, one.line, says, "see what refuses its pods: a quota, an admission rule", one.id
+                RULE, "error", one.file, one.line, text, "see what refuses its pods: a quota, an admission rule", one.id
             )
     if done:
         names = [str(one.obj["metadata"].get("name") or one.obj["metadata"].get("generateName", "")) for one in done]
@@ -65,28 +68,29 @@ def ended(loaded: Loaded, booted: Boot, again: Sequence[str] = ()) -> Iterator[N
             if len(names) > 1
             else f"Job {names[0]}"
         )
-        says = f"{many} completed" + (
-            "; made anew, faults met their pods"
-            if all(one.id in again for one in done)
-            else "; faults are injected only into what keeps running"
+        text = f"{many} completed" + (
+            "; recreated to inject faults into their pods"
+            if all(one.id in rerun for one in done)
+            else "; faults are injected only into workloads that keep running"
         )
-        yield Note(RULE, "info", done[0].file, done[0].line, says, "", done[0].id)
+        yield Note(RULE, "info", done[0].file, done[0].line, text, "", done[0].id)
 
 
-def _at_work(one: Manifest, booted: Boot) -> Iterator[Note]:
-    """Say of a Job whose pods run for long that its end is not waited for."""
-    for machines in booted.image.machines.values():
-        for machine in machines.values():
+def _long_running(one: Manifest, booted: Boot) -> Iterator[Note]:
+    """Report that kchaos does not wait for a long-running Job to end."""
+    for states in booted.image.machines.values():
+        for state in states.values():
             if (
-                machine.running
-                and machine.assumptions.run_s > LONG_S
-                and f"Job/{machine.key.partition('/')[0]}/{_job_name(machine.pod)}" == one.id
+                state.running
+                and state.assumptions.run_s > LONG_S
+                and f"Job/{state.key.partition('/')[0]}/{_job_name(state.pod)}" == one.id
             ):
-                says = (
-                    f"Job {one.obj['metadata'].get('name', '')} runs for {machine.assumptions.run_s:.0f} s: faults meet it at work, and its end"
-                    " is not waited for"
+                text = (
+                    f"Job {one.obj['metadata'].get('name', '')} runs for {state.assumptions.run_s:.0f} s: "
+                    f"faults are injected while it runs, and kchaos"
+                    " does not wait for its end"
                 )
-                yield Note(RULE, "info", one.file, one.line, says, "", one.id)
+                yield Note(RULE, "info", one.file, one.line, text, "", one.id)
                 return
 
 
@@ -95,17 +99,20 @@ def _job_name(pod: Obj) -> str:
     return ref["name"] if ref is not None and ref["kind"] == "Job" else ""
 
 
-def why_nothing_runs(loaded: Loaded, notes: Sequence[Note], again: Sequence[str] = ()) -> str:
-    """Return in words why there is nothing that faults could do; empty if Jobs ran to their end, which is an answer."""
-    if again or any(note.rule == RULE and "suspended" not in note.message for note in notes):
+def why_nothing_runs(loaded: Loaded, notes: Sequence[Note], rerun: Sequence[str] = ()) -> str:
+    """Return why faults have nothing to act on, or "" if Jobs ran to their end, which is a result."""
+    if rerun or any(note.rule == RULE and "suspended" not in note.message for note in notes):
         return ""
     waiting = [
         f"CronJob {one.obj['metadata'].get('name', '')}" for one in loaded.manifests if one.obj["kind"] == "CronJob"
     ]
     if waiting:
-        return f"{', '.join(waiting[:3])} makes pods by its schedule only, and nothing else here runs: give its jobTemplate as a Job to see it run"
-    asleep = next((note.message for note in notes if note.rule in (RULE, IDLE)), "")
-    return asleep or "no pod comes of these objects: there is nothing that faults could do"
+        return (
+            f"{', '.join(waiting[:3])} creates pods only on its schedule, and nothing else here runs: "
+            f"give its jobTemplate as a Job to see it run"
+        )
+    idle_reason = next((note.message for note in notes if note.rule in (RULE, IDLE)), "")
+    return idle_reason or "these objects create no pods, so faults have nothing to act on"
 
 
 def _stored(jobs: Mapping[str, Obj], meta: Obj) -> Obj | None:

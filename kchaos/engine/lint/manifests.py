@@ -1,56 +1,56 @@
-"""What can be said of the objects without running them, after the boot: selectors that match nothing, pods nobody knows, refusals."""
+"""Checks of the manifests after boot: selectors that match nothing, unknown pods, and rejected objects."""
 
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Iterable, Iterator
 from types import MappingProxyType
 
 from kchaos.engine.lint.cluster_classes import classes
 from kchaos.engine.lint.custom_resources import operators
-from kchaos.engine.lint.external_pods import Makers, makers
+from kchaos.engine.lint.external_pods import PodSources, pod_sources
 from kchaos.engine.lint.network_policies import policy_notes
 from kchaos.engine.lint.rbac import roles
 from kchaos.engine.lint.references import references
-from kchaos.engine.lint.webhooks import Said, not_asked, unknown_answers
+from kchaos.engine.lint.webhooks import WebhookSettings, not_called, unknown_webhooks
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import closest
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.custom_resources import maker
-from kchaos.models.manifests.load import Loaded, Manifest, placeholder
+from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
+from kchaos.models.manifests.placeholders import placeholder
 
-_SCALES = "they hold their minimum and maximum; load, and what they do under it, is not simulated"
+_SCALES = "the minimum and maximum are enforced; scaling under load is not simulated"
 NOT_MODELLED = {
     "HorizontalPodAutoscaler": _SCALES,
     "ScaledObject": _SCALES,
     "Ingress": "requests go to the Services directly",
     "ValidatingAdmissionPolicy": "it is not evaluated",
     "APIService": "its API is not served",
-    "Role": "of the requests of pods to the API, only those in kchaos.yaml (calls) are sent",
-    "ClusterRole": "of the requests of pods to the API, only those in kchaos.yaml (calls) are sent",
+    "Role": "pods send only the API requests listed in kchaos.yaml (calls)",
+    "ClusterRole": "pods send only the API requests listed in kchaos.yaml (calls)",
     "RuntimeClass": "its overhead is not added",
 }
-"""Kinds that are stored and do nothing here, and what that means."""
+"""Kinds that are stored but not fully simulated, and what is left out."""
 
 
 def checks(
-    loaded: Loaded, booted: Boot, context: Iterable[Obj] = (), webhooks: Said = MappingProxyType({})
+    loaded: Loaded, booted: Boot, context: Iterable[Obj] = (), webhooks: WebhookSettings = MappingProxyType({})
 ) -> list[Note]:
-    """Return remarks on the objects. ``webhooks``: what kchaos.yaml says of them."""
+    """Return all notes on the objects. ``webhooks`` is that section of kchaos.yaml."""
     context = list(context)
     by_id = {one.id: one for one in loaded.manifests}
     out = list(_refused(booted, by_id))
     templates = [*_templates(one.obj for one in loaded.manifests), *_templates(context)]
-    templates += _templates(
-        booted.image.store.tables.get("pods", {}).values()
-    )  # with labels that the application itself has set
+    templates += _templates(booted.image.store.tables.get("pods", {}).values())  # with run-time labels
     unknown = [one for one in loaded.custom if one.pods]
-    others = makers(loaded, context, booted.image.store.tables)
+    others = pod_sources(loaded, context, booted.image.store.tables)
     if not others.anywhere and _unread(loaded):
-        others = others._replace(anywhere="what could not be read may have them")
+        others = others._replace(anywhere="they may be in the input that could not be read")
     out += _selectors(
         loaded.manifests,
         templates,
@@ -59,13 +59,13 @@ def checks(
     )
     out += classes(loaded.manifests, booted)
     out += _gates(loaded.manifests)
-    out += _nowhere(loaded.manifests, booted)
+    out += _unscheduled_daemonsets(loaded.manifests, booted)
     refused = [object_id(one.obj) for one in booted.refused]
     out += references(loaded, context, refused)
     out += roles([one for one in loaded.manifests if one.id not in refused], context)
     out += policy_notes(loaded.manifests, context, not unknown)
     out += operators(unknown)
-    out += unknown_answers(loaded.manifests, context, webhooks)
+    out += unknown_webhooks(loaded.manifests, context, webhooks)
     return out
 
 
@@ -101,10 +101,9 @@ def _short(message: str) -> str:
 
 
 def _path_in(message: str) -> str:
-    import re
-
     found = re.search(
-        r"((?:spec|metadata|data|rules|subjects|roleRef|webhooks)(?:[.\[][^\s:]*)?): (?:Required|Invalid|Unsupported|Forbidden|Duplicate|Not found|Too)",
+        r"((?:spec|metadata|data|rules|subjects|roleRef|webhooks)(?:[.\[][^\s:]*)?): (?:Required|Invalid"
+        r"|Unsupported|Forbidden|Duplicate|Not found|Too)",
         message,
     )
     return found[1] if found else ""
@@ -154,26 +153,29 @@ def _numbered(owner: Obj, space: str) -> list[tuple[str, dict[str, str], str]]:
 
 
 def _gates(manifests: Iterable[Manifest]) -> Iterator[Note]:
-    """Say which pods wait for somebody to open their scheduling gates."""
+    """Report pods that wait for their scheduling gates to be removed."""
     for one in manifests:
         path = "spec.schedulingGates" if one.obj["kind"] == "Pod" else "spec.template.spec.schedulingGates"
         gates = get(one.obj, *path.split("."))
         if isinstance(gates, list) and gates:
             names = ", ".join(str(get(gate, "name", default="")) for gate in gates)
-            text = f"the pods wait until something removes their scheduling gates ({names}); nothing here does, so what becomes of them is not known"
+            text = (
+                f"the pods wait until something removes their scheduling gates ({names}); nothing here does, "
+                f"so their behaviour is not known"
+            )
             yield Note(
                 "KC316",
                 "unknown",
                 one.file,
                 one.at(path),
                 text,
-                "leave the gates out of what you give to kchaos",
+                "remove the gates from the input to kchaos",
                 one.id,
             )
 
 
-def _nowhere(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
-    """Say which DaemonSets run on no node: without a word of anybody, nothing comes of them."""
+def _unscheduled_daemonsets(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
+    """Report DaemonSets that run on no node, which Kubernetes accepts silently."""
     stored = booted.image.store.tables.get("daemonsets", {})
     for one in manifests:
         daemon = stored.get(f"{get(one.obj, 'metadata', 'namespace', default='')}/{one.obj['metadata'].get('name')}")
@@ -186,18 +188,27 @@ def _nowhere(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
         spec = get(one.obj, "spec", "template", "spec", default={})
         labels = ", ".join(f"{key}: {value or chr(34) * 2}" for key, value in (spec.get("nodeSelector") or {}).items())
         path = "nodeSelector" if labels else "affinity" if spec.get("affinity") else "tolerations"
-        asks = f" (nodeSelector {labels})" if labels else ""
-        text = f"DaemonSet {one.obj['metadata'].get('name', '')} runs on no node: none has what it selects{asks} and only taints that it tolerates"
+        detail = f" (nodeSelector {labels})" if labels else ""
+        text = (
+            f"DaemonSet {one.obj['metadata'].get('name', '')} runs on no node: "
+            f"none matches its selector{detail} and has only taints that it tolerates"
+        )
         hint = "give your nodes: --topology with the output of `kubectl get nodes -o yaml`"
         if "node-role.kubernetes.io/master" in labels:
-            hint = "since Kubernetes 1.24 the label and the taint are node-role.kubernetes.io/control-plane: select and tolerate that"
+            hint = (
+                "since Kubernetes 1.24 the label and the taint are node-role.kubernetes.io/control-plane: "
+                "select and tolerate that"
+            )
         yield Note("KC322", "warning", one.file, one.at(f"spec.template.spec.{path}"), text, hint, one.id)
 
 
 def _selectors(
-    manifests: Iterable[Manifest], templates: list[tuple[str, dict[str, str], str]], others: Makers, refused: set[str]
+    manifests: Iterable[Manifest],
+    templates: list[tuple[str, dict[str, str], str]],
+    others: PodSources,
+    refused: set[str],
 ) -> Iterator[Note]:
-    """Say which selectors match nothing. ``others``: who may have the pods; then only a slip is held against the selector."""
+    """Report selectors that match nothing. If ``others`` may supply the pods, only a likely typo is a finding."""
     manifests = list(manifests)
     endpoints = {
         (get(m.obj, "metadata", "namespace", default=""), m.obj["metadata"].get("name"))
@@ -229,13 +240,13 @@ def _selectors(
             (f"{owner} in namespace {where or 'default'}" for where, labels, owner in templates if fits(labels)), ""
         )
         pairs: dict[str, str] = selector if kind == "Service" else selector.get("matchLabels") or {}
-        near, slip = _near(pairs, space, templates)
-        who = others.of(space, pairs.values())
+        near, typo = _near(pairs, space, templates)
+        who = others.explain(space, pairs.values())
         if elsewhere:
-            hint = f"{elsewhere} has such labels: put both in one namespace"
+            hint = f"{elsewhere} has these labels: put both in one namespace"
         else:
             hint = near or "check the labels of the pod template"
-        if who and not slip and not elsewhere:
+        if who and not typo and not elsewhere:
             yield Note("KC311", "info", one.file, line, f"{what}: {who}", "", one.id)
         elif kind == "PodDisruptionBudget":
             yield Note("KC310", "warning", one.file, line, f"{what}: it protects nothing", hint, one.id)
@@ -254,14 +265,14 @@ def _selectors(
 
 
 def _unread(loaded: Loaded) -> bool:
-    """Tell whether something with pods may be among what could not be read."""
+    """Return whether the input that could not be read may contain workloads."""
     return any(
         note.level == "error" and note.rule in ("KC301", "KC302", "KC303", "KC305", "KC308") for note in loaded.notes
     )
 
 
 def _near(selector: dict[str, str], space: str, templates: list[tuple[str, dict[str, str], str]]) -> tuple[str, bool]:
-    """Return how a workload's labels nearly match, all but one pair, and whether that one looks like a slip: a value or key with a letter off."""
+    """Describe a workload that matches all selector labels but one, and return whether that one looks like a typo."""
     first = ""
     for where, labels, owner in templates:
         if where != space:
@@ -270,25 +281,25 @@ def _near(selector: dict[str, str], space: str, templates: list[tuple[str, dict[
         if len(off) == 1 and (len(selector) > 1 or _alike(selector[off[0]], labels.get(off[0], ""))):
             have = f"{off[0]}: {labels[off[0]]}" if off[0] in labels else f"no label {off[0]}"
             keys = closest(off[0], [key for key, value in labels.items() if value == selector[off[0]]], cutoff=0.75)
-            says = f"{owner} has {have}, the selector asks for {off[0]}: {selector[off[0]]}"
+            text = f"{owner} has {have}, the selector requires {off[0]}: {selector[off[0]]}"
             if keys or _alike(selector[off[0]], labels.get(off[0], "")):
-                return says, True
-            first = first or says
+                return text, True
+            first = first or text
     return first, False
 
 
 def _alike(one: str, other: str) -> bool:
-    swapped = sorted(one) == sorted(other)  # two letters changed places
+    swapped = sorted(one) == sorted(other)  # transposed letters
     return bool(one and other) and (swapped or difflib.SequenceMatcher(None, one, other).ratio() >= 0.75)
 
 
-def not_modelled(loaded: Loaded, webhooks: Said = MappingProxyType({})) -> list[str]:
-    """Return in words which kinds of the input do nothing here, and which webhooks are not asked."""
+def not_modelled(loaded: Loaded, webhooks: WebhookSettings = MappingProxyType({})) -> list[str]:
+    """Describe the input's kinds that are not simulated, and the webhooks that are not called."""
     counts: dict[str, int] = {}
     for one in loaded.manifests:
         counts[one.obj["kind"]] = counts.get(one.obj["kind"], 0) + 1
     out = [f"{kind} ({count}): {NOT_MODELLED[kind]}" for kind, count in sorted(counts.items()) if kind in NOT_MODELLED]
-    out += not_asked(loaded, webhooks)
+    out += not_called(loaded, webhooks)
     for one in loaded.custom:
         if not one.pods:
             counts[f"*{one.obj['kind']}"] = counts.get(f"*{one.obj['kind']}", 0) + 1
@@ -298,6 +309,8 @@ def not_modelled(loaded: Loaded, webhooks: Said = MappingProxyType({})) -> list[
         for one in loaded.custom
         if (how := maker(one.obj["apiVersion"], one.obj["kind"])) is not None and how.deploys
     }
-    says = {**NOT_MODELLED, **dict.fromkeys(deploying, "what it deploys is read from these files")}
-    out += [f"{kind} ({count}): {says.get(kind, 'a custom resource that makes no pods')}" for kind, count in customs]
+    reasons = {**NOT_MODELLED, **dict.fromkeys(deploying, "what it deploys is read from these files")}
+    out += [
+        f"{kind} ({count}): {reasons.get(kind, 'a custom resource that creates no pods')}" for kind, count in customs
+    ]
     return out

@@ -1,7 +1,7 @@
-"""What NetworkPolicies keep the application's own pods from: Services that admit nobody, or none of these pods; consumers that may not ask; no DNS.
+"""Report NetworkPolicies that block the application itself: closed Services, blocked clients and blocked DNS.
 
-Policies are judged by labels (models/network/admits.py), and only what is sure is told. All of them may lie in other files, so nothing here is
-worse than a warning.
+Policies are evaluated by labels (models/network/admits.py), and only certain results are reported. More policies may
+exist outside the input, so nothing here is worse than a warning.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from kchaos.engine.lint.dns_lookups import lookups
 from kchaos.engine.lint.references import Pods, pods_of, serving_ports
-from kchaos.engine.lint.service_names import Named, hidden_in, named_services
+from kchaos.engine.lint.service_names import ServiceRef, hashed_addresses, named_services
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
@@ -35,7 +35,7 @@ from kchaos.models.network.policy import Subject
 
 RULE = "KC330"
 ALIKE = 0.75
-"""Label values at least this alike are taken for a slip."""
+"""Label values at least this similar count as a typo."""
 
 
 class _World(NamedTuple):
@@ -50,7 +50,7 @@ class _World(NamedTuple):
 
 
 def policy_notes(manifests: Sequence[Manifest], context: Sequence[Obj], all_known: bool = True) -> Iterator[Note]:
-    """Yield what policies surely forbid. ``all_known``: no pods come from elsewhere (an operator), which a policy may be meant for."""
+    """Report traffic that policies are sure to block. ``all_known`` is false if an operator may add pods."""
     objects = [*(one.obj for one in manifests), *context]
     policies = [one for one in objects if one["kind"] == "NetworkPolicy" and isinstance(one.get("spec"), dict)]
     if not policies:
@@ -75,12 +75,14 @@ def policy_notes(manifests: Sequence[Manifest], context: Sequence[Obj], all_know
             closed[key] = None
         if peers is not None:
             yield from (note for note in _admitted(world, service, peers) if all_known or note.level != "info")
-    hidden = {space: hidden_in(space, world.services) for space in dict.fromkeys(one.space for one in world.pods)}
+    hashes = {
+        space: hashed_addresses(space, world.services) for space in dict.fromkeys(one.space for one in world.pods)
+    }
     bound = [one for one in world.pods if one.manifest is not None and not one.spec.get("hostNetwork")]
-    asked = [(one, named_services(one, world.services, hidden[one.space])) for one in bound]
-    yield from _lost_labels(world)
-    yield from _mute(world, asked)
-    for pods, named in asked:
+    callers = [(one, named_services(one, world.services, hashes[one.space])) for one in bound]
+    yield from _missing_labels(world)
+    yield from _blocked_dns(world, callers)
+    for pods, named in callers:
         if pods.manifest is not None:
             yield from _consumer(world, pods, pods.manifest, named, closed)
 
@@ -90,7 +92,7 @@ def _subject(pods: Pods) -> Subject:
 
 
 def _behind(world: _World, service: Obj) -> list[Pods]:
-    """Return the pods behind a Service that policies bind."""
+    """Return the pods behind a Service to which policies apply."""
     selector = get(service, "spec", "selector")
     if not selector or get(service, "spec", "type") == "ExternalName":
         return []
@@ -121,13 +123,13 @@ def _names(policies: Sequence[Obj]) -> str:
 
 
 def _verb(policies: Sequence[Obj], verb: str) -> str:
-    """Return the policies and what they do."""
-    words = _names(policies)
-    return f"{words} {verb}{'s' if words.startswith('NetworkPolicy ') else ''}"
+    """Return the names of the policies, followed by the verb in singular or plural."""
+    subject = _names(policies)
+    return f"{subject} {verb}{'s' if subject.startswith('NetworkPolicy ') else ''}"
 
 
 def _note(world: _World, level: str, at: Sequence[Obj], text: str, hint: str, about: str) -> Iterator[Note]:
-    """Yield a note at the first of some policies that is under test, those for some pods before those for all."""
+    """Yield a note at the first of these policies that is under test. Those with a podSelector come first."""
     for one in sorted(at, key=lambda one: not one["spec"].get("podSelector")):
         manifest = world.manifests.get(object_id(one))
         if manifest is not None:
@@ -136,7 +138,7 @@ def _note(world: _World, level: str, at: Sequence[Obj], text: str, hint: str, ab
 
 
 def _unused(world: _World, policy: Obj) -> Iterator[Note]:
-    """Tell of a policy that selects no pod, if one of these files is nearly selected."""
+    """Report a policy that selects no pod but nearly matches one in the input."""
     space, selector = policy["metadata"].get("namespace", ""), policy["spec"].get("podSelector") or {}
     fits = compile_selector(selector)
     if any(one.space == space and fits(one.labels) for one in world.pods):
@@ -149,11 +151,11 @@ def _unused(world: _World, policy: Obj) -> Iterator[Note]:
         )
 
 
-# -- who may ask a Service ---------------------------------------------------------------------------------------------
+# -- ingress to Services -----------------------------------------------------------------------------------------------
 
 
 def _peers(world: _World, service: Obj) -> list[Obj] | None:
-    """Return whom policies let in to a Service; None: everybody, or nobody knows its pods; empty: nobody."""
+    """Return the peers that may reach a Service, or None if everyone may or its pods are unknown."""
     found = [
         admits(world.policies, _subject(one), ports)
         for one in _behind(world, service)
@@ -170,7 +172,10 @@ def _admitted(world: _World, service: Obj, peers: list[Obj]) -> Iterator[Note]:
     bound = [policy for policy in world.policies if any(_selects(policy, one) for one, _ in behind)]
     numbers = ", ".join(dict.fromkeys(str(port.number) for _, ports in behind for port in ports))
     if not peers:
-        text = f"Service {name} admits no client: {_verb(bound, 'let')} nobody in to port {numbers} of its pods; no requests are sent to it"
+        text = (
+            f"Service {name} admits no client: {_verb(bound, 'block')} all traffic to port {numbers} of its pods; "
+            f"no requests are sent to it"
+        )
         hint = "add an ingress rule for its clients and this port, or leave the Service out"
         yield from _note(world, "warning", bound, text, hint, f"Service/{space}/{name}")
         return
@@ -182,7 +187,10 @@ def _admitted(world: _World, service: Obj, peers: list[Obj]) -> Iterator[Note]:
         "=".join(pair) for peer in peers for pair in (get(peer, "podSelector", "matchLabels", default={}) or {}).items()
     ]
     near = _near(world, peers, space)
-    text = f"Service {name} admits only pods labelled {' or '.join(dict.fromkeys(wanted)) or 'so'} ({_names(bound)}), and no pod of these files is"
+    text = (
+        f"Service {name} admits only pods labelled {' or '.join(dict.fromkeys(wanted)) or 'as selected'} "
+        f"({_names(bound)}), and no pod in these files matches"
+    )
     yield from _note(world, "warning" if near else "info", bound, text, near, f"Service/{space}/{name}")
 
 
@@ -194,7 +202,7 @@ def _selects(policy: Obj, pods: Pods) -> bool:
 
 
 def _near(world: _World, peers: Sequence[Obj], space: str) -> str:
-    """Return a hint if pods of these files have all labels that a policy asks for but one, and that one nearly."""
+    """Return a hint if some pods would match a policy except for a typo in one label."""
     for peer in peers:
         wanted = get(peer, "podSelector", "matchLabels", default={}) or {}
         for pods in (one for one in world.pods if one.space == space):
@@ -207,66 +215,76 @@ def _near(world: _World, peers: Sequence[Obj], space: str) -> str:
     return ""
 
 
-# -- whom pods may ask -------------------------------------------------------------------------------------------------
+# -- egress from pods --------------------------------------------------------------------------------------------------
 
 
-def _silenced(world: _World, pods: Pods) -> list[Obj]:
-    """Return the policies that keep pods from the cluster's DNS servers."""
+def _dns_blockers(world: _World, pods: Pods) -> list[Obj]:
+    """Return the policies that block pods from the cluster's DNS servers."""
     clustered = str(pods.spec.get("dnsPolicy", "ClusterFirst")).startswith("ClusterFirst")
     return (
         looks_up(world.policies, _subject(pods), world.spaces) if clustered and not pods.spec.get("hostNetwork") else []
     )
 
 
-def _lost_labels(world: _World) -> Iterator[Note]:
-    """Tell of namespaces that a policy means by a label which they do not have."""
+def _missing_labels(world: _World) -> Iterator[Note]:
+    """Report policies that select a namespace by a label that it does not have."""
     for policy in world.policies:
         manifest = world.manifests.get(object_id(policy))
         for side, peers in (("ingress", "from"), ("egress", "to")):
             for number, rule in enumerate(policy["spec"].get(side) or () if manifest is not None else ()):
                 for index, peer in enumerate(rule.get(peers) or ()):
-                    lost = missing(peer.get("namespaceSelector") or {}, world.spaces)
-                    if lost is not None and manifest is not None:
+                    label = missing(peer.get("namespaceSelector") or {}, world.spaces)
+                    if label is not None and manifest is not None:
                         at = manifest.at(f"spec.{side}[{number}].{peers}[{index}].namespaceSelector")
-                        yield _lost(world, policy, lost, side == "egress" and for_dns(rule))._replace(
+                        yield _missing_label_note(world, policy, label, side == "egress" and for_dns(rule))._replace(
                             file=manifest.file, line=at
                         )
 
 
-def _lost(world: _World, policy: Obj, lost: tuple[str, str], dns: bool) -> Note:
-    key, value = lost
-    silenced = dns and any(policy in _silenced(world, pods) for pods in world.pods)
+def _missing_label_note(world: _World, policy: Obj, label: tuple[str, str], dns: bool) -> Note:
+    key, value = label
+    blocks_dns = dns and any(policy in _dns_blockers(world, pods) for pods in world.pods)
     effect = (
-        "no DNS question gets out, and no name is found" if silenced else "that part of the rule lets nothing through"
+        "DNS queries are blocked, and no name resolves" if blocks_dns else "that part of the rule lets nothing through"
     )
-    text = f"NetworkPolicy {policy['metadata'].get('name', '')}: no namespace has the label {key}: {value} by itself, so {effect}"
+    text = (
+        f"NetworkPolicy {policy['metadata'].get('name', '')}: no namespace has the label {key}: {value} by default, "
+        f"so {effect}"
+    )
     if key == POD_LABEL:
-        hint = f"it is a label of pods: write namespaceSelector with {NAME}: {DNS_SPACE}, and podSelector with {key}: {value}"
+        hint = (
+            f"it is a pod label: write namespaceSelector with {NAME}: {DNS_SPACE}, and podSelector with {key}: {value}"
+        )
     else:
         hint = f"write {NAME}: {value}, which Kubernetes sets"
-    return Note(RULE, "warning" if silenced or value in world.spaces else "info", "", 0, text, hint, object_id(policy))
+    return Note(
+        RULE, "warning" if blocks_dns or value in world.spaces else "info", "", 0, text, hint, object_id(policy)
+    )
 
 
-def _mute(world: _World, asked: Sequence[tuple[Pods, list[Named]]]) -> Iterator[Note]:
-    """Tell which policies let no DNS question out of pods that look up names, once for all of their pods."""
+def _blocked_dns(world: _World, callers: Sequence[tuple[Pods, list[ServiceRef]]]) -> Iterator[Note]:
+    """Report policies that block DNS for pods that look up names, in one note for all such pods."""
     found: dict[str, tuple[list[Obj], dict[str, None], dict[str, None]]] = {}
-    for pods, named in asked:
-        names = [one.service.partition("/")[2] for one in named] or [words for words, _ in lookups(pods)]
-        policies = _silenced(world, pods) if names else []
-        if policies and not any(_meant(world, one) for one in policies):
+    for pods, named in callers:
+        names = [one.service.partition("/")[2] for one in named] or [source for source, _ in lookups(pods)]
+        policies = _dns_blockers(world, pods) if names else []
+        if policies and not any(_dns_rule_lacks_label(world, one) for one in policies):
             _, who, what = found.setdefault(",".join(map(object_id, policies)), (policies, {}, {}))
-            who[pods.words] = None
+            who[pods.display_name] = None
             what.update(dict.fromkeys(names))
     for policies, who, what in found.values():
         listed = ", ".join([*what][:3]) + (f" and {len(what) - 3} more" if len(what) > 3 else "")
         more = f" and {len(who) - 1} more look" if len(who) > 1 else " looks"
-        text = f"{next(iter(who))}{more} up names ({listed}), and {_verb(policies, 'let')} no DNS question out (UDP 53): no name is found"
+        text = (
+            f"{next(iter(who))}{more} up names ({listed}), and {_verb(policies, 'block')} DNS queries (UDP 53): "
+            f"no name resolves"
+        )
         hint = "add an egress rule for port 53, protocol UDP and TCP, to kube-system"
         yield from _note(world, "warning", policies, text, hint, object_id(policies[0]))
 
 
-def _meant(world: _World, policy: Obj) -> bool:
-    """Tell whether a policy has a rule for DNS that leads nowhere for want of a label: of that its own note tells."""
+def _dns_rule_lacks_label(world: _World, policy: Obj) -> bool:
+    """Return whether a policy's DNS rule relies on a missing label, which has its own note."""
     return any(
         for_dns(rule)
         and any(missing(peer.get("namespaceSelector") or {}, world.spaces) for peer in rule.get("to") or ())
@@ -275,22 +293,25 @@ def _meant(world: _World, policy: Obj) -> bool:
 
 
 def _consumer(
-    world: _World, pods: Pods, manifest: Manifest, named: list[Named], closed: Mapping[str, None]
+    world: _World, pods: Pods, manifest: Manifest, named: list[ServiceRef], closed: Mapping[str, None]
 ) -> Iterator[Note]:
     about = manifest.id
-    told: dict[str, None] = {}
+    reported: dict[str, None] = {}
     for one in named:
         blocked = _blocked(world, pods, one)
-        if blocked and one.service not in told and one.service not in closed:  # of a closed Service its own note tells
-            told[one.service] = None
+        if blocked and one.service not in reported and one.service not in closed:  # a closed Service has its own note
+            reported[one.service] = None
             name = one.service.partition("/")[2] + (f":{one.port}" if one.port else "")
-            text = f"{pods.words} asks Service {name} ({manifest.file}:{manifest.at(one.path)}), and {_verb(blocked, 'keep')} it out"
-            hint = "let these pods in (ingress of the Service's pods), or out (egress of these)"
+            text = (
+                f"{pods.display_name} calls Service {name} ({manifest.file}:{manifest.at(one.path)}), "
+                f"and {_verb(blocked, 'block')} it"
+            )
+            hint = "allow it: ingress for the Service's pods, or egress for the calling pods"
             yield from _note(world, "warning", blocked, text, hint, about)
 
 
-def _blocked(world: _World, pods: Pods, named: Named) -> list[Obj]:
-    """Return the policies that keep pods from every pod behind a Service."""
+def _blocked(world: _World, pods: Pods, named: ServiceRef) -> list[Obj]:
+    """Return the policies that block pods from every pod behind a Service."""
     service = world.services[named.service]
     found: list[Obj] = []
     behind = _behind(world, service)

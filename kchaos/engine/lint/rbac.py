@@ -1,7 +1,7 @@
-"""Roles and bindings as they stand in the files: bindings that lead nowhere, rules that grant nothing that exists, rights over every Secret.
+"""Static RBAC checks: dangling bindings, rules that grant nothing, and access to every Secret.
 
-Only what is surely wrong is a warning. What may stand in the cluster already (a role or account of another chart) is said to be missing
-from the files only where the namespace is one of theirs.
+Only certain mistakes are warnings. A role or account may already exist in the cluster, from another chart, so an
+account is reported as missing only in a namespace that the input uses.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from kchaos.models.security.bootstrap import bootstrap_objects
 
 RULE = "KC324"
 LISTED = 4
-"""Notes of one sort that are written one by one; the rest is put together."""
+"""How many notes of one type are listed. The rest are summarised."""
 BINDINGS = ("RoleBinding", "ClusterRoleBinding")
 ROLES = ("Role", "ClusterRole")
 RBAC = "rbac.authorization.k8s.io"
@@ -33,37 +33,40 @@ GROUPS: Mapping[str, tuple[str, ...]] = {
     "pods": ("", "metrics.k8s.io"),
     "nodes": ("", "metrics.k8s.io"),
 }
-"""Groups of resources that more than one group has or had: of those, a rule for an old one beside the new one is right."""
+"""Resources that are or were in several groups. A rule may list an old group next to the new one."""
 
 
-class Files(NamedTuple):
-    """What bindings may name: objects of the files and of the context, and those that Kubernetes makes."""
+class Known(NamedTuple):
+    """What bindings can refer to: objects of the input and the context, and those that Kubernetes creates."""
 
     roles: Mapping[tuple[str, str, str], Obj]
     """(kind, namespace, name) -> role."""
     accounts: Mapping[tuple[str, str], Obj]
     spaces: frozenset[str]
-    """Namespaces that the files put something in."""
+    """The namespaces that the input uses."""
 
 
 def roles(manifests: Sequence[Manifest], context: Iterable[Obj]) -> Iterator[Note]:
     """Yield notes on roles and bindings."""
-    mine = [one for one in manifests if one.obj["kind"] in (*ROLES, *BINDINGS)]
-    if not mine:
+    rbac_objects = [one for one in manifests if one.obj["kind"] in (*ROLES, *BINDINGS)]
+    if not rbac_objects:
         return
     everything = [*(one.obj for one in manifests), *context]
     builtin = [obj for _, obj in bootstrap_objects()]
-    files = Files(
+    files = Known(
         {(obj["kind"], _space(obj), _name(obj)): obj for obj in [*builtin, *everything] if obj["kind"] in ROLES},
         {(_space(obj), _name(obj)): obj for obj in everything if obj["kind"] == "ServiceAccount"},
         frozenset(_space(one.obj) for one in manifests if _space(one.obj)),
     )
-    bindings = [one for one in mine if one.obj["kind"] in BINDINGS]
-    yield from _few(
-        [note for one in bindings for note in _role_of(one, files)], "bindings name roles that are not in these files"
+    bindings = [one for one in rbac_objects if one.obj["kind"] in BINDINGS]
+    yield from _summarised(
+        [note for one in bindings for note in _missing_role(one, files)],
+        "bindings name roles that are not in these files",
     )
-    yield from _few(_subjects(bindings, files), "bindings name service accounts that are not in these files")
-    yield from _few([note for one in mine if one.obj["kind"] in ROLES for note in _rules(one)], "rules grant nothing")
+    yield from _summarised(_subjects(bindings, files), "bindings name service accounts that are not in these files")
+    yield from _summarised(
+        [note for one in rbac_objects if one.obj["kind"] in ROLES for note in _rules(one)], "rules grant nothing"
+    )
     yield from _secrets(bindings, files, everything)
 
 
@@ -75,15 +78,15 @@ def _name(obj: Obj) -> str:
     return str(get(obj, "metadata", "name", default=""))
 
 
-def _few(notes: list[Note], rest: str) -> Iterator[Note]:
+def _summarised(notes: list[Note], rest: str) -> Iterator[Note]:
     yield from notes[:LISTED]
     if len(notes) > LISTED:
         first = notes[LISTED]
         yield first._replace(message=f"{len(notes) - LISTED} more {rest}: the next is {first.message}")
 
 
-def _role_of(one: Manifest, files: Files) -> Iterator[Note]:
-    """Say that a binding's role is not there: it grants nothing, and roleRef can't be changed later."""
+def _missing_role(one: Manifest, files: Known) -> Iterator[Note]:
+    """Report a binding whose role is missing: it grants nothing, and roleRef cannot be changed later."""
     ref = get(one.obj, "roleRef", default={})
     kind, wanted = ref.get("kind", ""), ref.get("name", "")
     space = _space(one.obj) if kind == "Role" else ""
@@ -101,12 +104,15 @@ def _role_of(one: Manifest, files: Files) -> Iterator[Note]:
         hint = f"there is one in namespace {elsewhere}: a RoleBinding names a Role of its own namespace"
     else:
         hint = "if it exists in your cluster, give it with --context; else add it"
-    says = f"{one.obj['kind']} {_name(one.obj)} names the {kind} {wanted}, which is not in these files: without it the binding grants nothing"
-    yield Note(RULE, "warning", one.file, one.at("roleRef.name"), says, hint, one.id)
+    text = (
+        f"{one.obj['kind']} {_name(one.obj)} names the {kind} {wanted}, which is not in these files: "
+        f"without it the binding grants nothing"
+    )
+    yield Note(RULE, "warning", one.file, one.at("roleRef.name"), text, hint, one.id)
 
 
-def _subjects(bindings: Iterable[Manifest], files: Files) -> list[Note]:
-    """Say which accounts are not there; those that are all in one other namespace are one mistake."""
+def _subjects(bindings: Iterable[Manifest], files: Known) -> list[Note]:
+    """Report missing service accounts. Those that are all in the same other namespace count as one mistake."""
     out: dict[tuple[str, str], Note] = {}
     more: dict[tuple[str, str], int] = {}
     for one in bindings:
@@ -122,22 +128,26 @@ def _subjects(bindings: Iterable[Manifest], files: Files) -> list[Note]:
             elsewhere = next((where for where, other in files.accounts if other == name), "")
             near = closest(name, [n for where, n in files.accounts if where == space], cutoff=0.8)
             if elsewhere:
-                hint = f"it is in namespace {elsewhere}: run with -n {space} if you install it there, else write namespace: {elsewhere}"
+                hint = (
+                    f"it is in namespace {elsewhere}: run with -n {space} if you install it there, "
+                    f"else write namespace: {elsewhere}"
+                )
             elif near:
                 hint = f"did you mean {near}?"
             elif space in files.spaces and space != "kube-system":
                 hint = "if it exists in your cluster, give it with --context; else add it"
             else:
-                continue  # an account of somebody else
+                continue  # an account of another application
             key = (space, elsewhere or name)
             more[key] = more.get(key, -1) + 1
-            says = (
-                f"{one.obj['kind']} {_name(one.obj)} binds the ServiceAccount {name} of namespace {space}, which is not in these files:"
-                " nobody gets these rights"
+            text = (
+                f"{one.obj['kind']} {_name(one.obj)} binds the ServiceAccount {name} of namespace {space}, "
+                f"which is not in these files:"
+                " nobody gets these permissions"
             )
             field = "namespace" if elsewhere else "name"
             out.setdefault(
-                key, Note(RULE, "warning", one.file, one.at(f"subjects[{index}].{field}"), says, hint, one.id)
+                key, Note(RULE, "warning", one.file, one.at(f"subjects[{index}].{field}"), text, hint, one.id)
             )
     return [
         note._replace(message=note.message + (f" (and {more[key]} more)" if more[key] else ""))
@@ -146,7 +156,7 @@ def _subjects(bindings: Iterable[Manifest], files: Files) -> list[Note]:
 
 
 def _rules(one: Manifest) -> Iterator[Note]:
-    """Say which rules name a resource in a group that has none of that name, or by its kind."""
+    """Report rules that name a resource in the wrong API group, or by its kind."""
     for index, rule in enumerate(get(one.obj, "rules", default=()) or ()):
         groups = rule.get("apiGroups") or ()
         if not groups or "*" in groups:
@@ -162,29 +172,29 @@ def _rules(one: Manifest) -> Iterator[Note]:
                 and not any(_foreign(g) for g in groups)
             ):
                 have, want = ", ".join(group or '""' for group in groups), known.group or '""'
-                says = f"{who} names {base} in the API group {have}, which has none: this grants nothing"
-                yield Note(RULE, "warning", one.file, one.at(at), says, f"write apiGroups: [{want}]", one.id)
+                text = f"{who} names {base} in the API group {have}, which has none: this grants nothing"
+                yield Note(RULE, "warning", one.file, one.at(at), text, f"write apiGroups: [{want}]", one.id)
             elif (
                 known is None
                 and base != "*"
                 and (kind := _KINDS.get(base.lower())) is not None
                 and kind.group in groups
             ):
-                says = f"{who} names {base}, which is a kind and not a resource: this grants nothing"
-                yield Note(RULE, "warning", one.file, one.at(at), says, f"write {kind.plural}", one.id)
+                text = f"{who} names {base}, which is a kind and not a resource: this grants nothing"
+                yield Note(RULE, "warning", one.file, one.at(at), text, f"write {kind.plural}", one.id)
 
 
 _KINDS = {one.kind.lower(): one for one in BY_PLURAL.values()}
-_OWN = frozenset(one.group for one in BY_PLURAL.values())
+_BUILT_IN_GROUPS = frozenset(one.group for one in BY_PLURAL.values())
 
 
 def _foreign(group: str) -> bool:
-    """Tell whether a group is none of Kubernetes' own, so that it may have a resource of any name."""
-    return group not in _OWN
+    """Return whether a group is not built in, so that its resources can have any name."""
+    return group not in _BUILT_IN_GROUPS
 
 
-def _secrets(bindings: Iterable[Manifest], files: Files, everything: Iterable[Obj]) -> Iterator[Note]:
-    """Remark, once, which accounts of pods may do everything or read every Secret of the cluster."""
+def _secrets(bindings: Iterable[Manifest], files: Known, everything: Iterable[Obj]) -> Iterator[Note]:
+    """Yield one note on the pods' service accounts that may do everything or read every Secret."""
     used: dict[tuple[str, str], None] = {}
     for obj in everything:
         path = ("spec",) if obj["kind"] == "Pod" else ("spec", "jobTemplate", "spec", "template", "spec")
@@ -202,7 +212,7 @@ def _secrets(bindings: Iterable[Manifest], files: Files, everything: Iterable[Ob
         role = files.roles.get((ref.get("kind", ""), "", ref.get("name", "")))
         if one.obj["kind"] != "ClusterRoleBinding" or role is None:
             continue
-        what = _too_much(role)
+        what = _broad_permission(role)
         for subject in get(one.obj, "subjects", default=()) or ():
             key = (subject.get("namespace", ""), subject.get("name", ""))
             if what and subject.get("kind") == "ServiceAccount" and key in used:
@@ -211,11 +221,11 @@ def _secrets(bindings: Iterable[Manifest], files: Files, everything: Iterable[Ob
         shown = [f"{account} {what}" for account, (_, what) in list(found.items())[:3]]
         more = f"; and {len(found) - 3} more" if len(found) > 3 else ""
         one = next(iter(found.values()))[0]
-        says = f"pods hold wide rights, which whoever breaks into one has too: {'; '.join(shown)}{more}"
-        yield Note(RULE, "info", one.file, one.line, says, "", one.id)
+        text = f"pods have broad permissions, which an intruder would get too: {'; '.join(shown)}{more}"
+        yield Note(RULE, "info", one.file, one.line, text, "", one.id)
 
 
-def _too_much(role: Obj) -> str:
+def _broad_permission(role: Obj) -> str:
     for rule in role.get("rules") or ():
         groups, resources, verbs = (set(rule.get(field) or ()) for field in ("apiGroups", "resources", "verbs"))
         if rule.get("resourceNames"):

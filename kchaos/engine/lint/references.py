@@ -1,4 +1,4 @@
-"""What the objects name and is not there: ports of Services and probes, ConfigMaps, Secrets, service accounts, governing Services."""
+"""Report dangling references: Service and probe ports, ConfigMaps, Secrets, service accounts, governing Services."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.redact import hashed
 
 LISTED = 6
-"""Objects of one kind that are named one by one; the rest is put together."""
+"""How many missing objects of one kind get their own note. The rest are summarised."""
 ALWAYS = {"ConfigMap": ("kube-root-ca.crt",), "ServiceAccount": ("default",)}
-"""Objects that Kubernetes makes in each namespace."""
+"""Objects that Kubernetes creates in each namespace."""
 CLAIM = "PersistentVolumeClaim"
 _TOKEN = re.compile(r"-token(-[a-z0-9]{5})?$")
-_GIVE = "if it exists in your cluster, give it with --context; else add it"
-_HOW = {
+_CONTEXT_HINT = "if it exists in your cluster, give it with --context; else add it"
+_EFFECTS = {
     "account": ("runs as", "the API server refuses the pods"),
     "volume": ("mounts", "the pods stay in ContainerCreating"),
     "variable": ("takes variables from", "the pods stay in CreateContainerConfigError"),
@@ -31,7 +31,7 @@ _HOW = {
 
 
 class Pods(NamedTuple):
-    """A pod template or a Pod: who has it, where its spec and labels stand."""
+    """A pod template or a Pod, with its owner and the path of its spec."""
 
     owner: Obj
     manifest: Manifest | None
@@ -49,13 +49,13 @@ class Pods(NamedTuple):
                     yield f"{self.path}.{group}[{index}]", one
 
     @property
-    def words(self) -> str:
+    def display_name(self) -> str:
         """Return kind and name."""
         return f"{self.owner['kind']} {get(self.owner, 'metadata', 'name', default='')}"
 
 
 class Need(NamedTuple):
-    """One object that pods name, with the keys that must be in it (empty: none in particular)."""
+    """A reference from pods to an object, and the key that it must contain ("" for none)."""
 
     kind: str
     name: str
@@ -65,7 +65,7 @@ class Need(NamedTuple):
 
 
 def references(loaded: Loaded, context: Sequence[Obj], refused: Iterable[str]) -> Iterator[Note]:
-    """Yield a note for each name that leads nowhere. ``refused``: ids of objects that the API server did not take."""
+    """Yield a note for each dangling reference. ``refused`` holds the ids that the API server rejected."""
     refused = frozenset(refused)
     manifests = [one for one in loaded.manifests if one.id not in refused]
     pods = [*pods_of([(one.obj, one) for one in manifests]), *pods_of([(obj, None) for obj in context])]
@@ -102,7 +102,7 @@ def _ports(container: Obj) -> list[Obj]:
 
 
 def serving_ports(pods: Pods) -> Iterator[Obj]:
-    """Yield the ports of containers that keep running: plain ones and sidecars (as the endpoint controllers look for them)."""
+    """Yield the ports of regular containers and sidecars, which are those that the endpoint controllers use."""
     for path, container in pods.containers():
         if ".initContainers[" not in path or container.get("restartPolicy") == "Always":
             yield from _ports(container)
@@ -119,7 +119,7 @@ def _service_ports(manifests: Sequence[Manifest], pods: Sequence[Pods], hooked: 
         if not behind:
             continue  # KC310
         declared = [port for p in behind for port in serving_ports(p)]
-        owners = _some([p.words for p in behind])
+        owners = _some([p.display_name for p in behind])
         for index, port in enumerate(get(one.obj, "spec", "ports", default=())):
             target = port.get("targetPort", port.get("port"))
             protocol = port.get("protocol") or "TCP"
@@ -130,24 +130,33 @@ def _service_ports(manifests: Sequence[Manifest], pods: Sequence[Pods], hooked: 
                 if any((d.get("protocol") or "TCP") == protocol for d in same):
                     continue
                 if same:
-                    hint = f"the container's {target} is {same[0].get('protocol') or 'TCP'}, the Service's port is {protocol}: write the same"
+                    hint = (
+                        f"the container's {target} is {same[0].get('protocol') or 'TCP'}, "
+                        f"the Service's port is {protocol}: write the same"
+                    )
                 else:
-                    hint = _named(target, [str(d["name"]) for d in declared if d.get("name")], "port")
-                says = f"{what} the port named {target}, which no container of {owners} has: nobody ever answers there"
-                yield Note("KC317", "warning" if hooked else "error", one.file, line, says, hint, one.id)
+                    hint = _name_hint(target, [str(d["name"]) for d in declared if d.get("name")], "port")
+                summary = (
+                    f"{what} the port named {target}, which no container of {owners} has: "
+                    f"no request to it is ever served"
+                )
+                yield Note("KC317", "warning" if hooked else "error", one.file, line, summary, hint, one.id)
             elif declared and isinstance(target, int) and all(d.get("containerPort") != target for d in declared):
                 numbers = ", ".join(dict.fromkeys(str(d.get("containerPort")) for d in declared))
-                says = f"{what} {target}, which no container of {owners} declares ({numbers}): it works only if one listens there all the same"
-                yield Note("KC317", "info", one.file, line, says, "", one.id)
+                summary = (
+                    f"{what} {target}, which no container of {owners} declares ({numbers}): "
+                    f"it works only if one listens there anyway"
+                )
+                yield Note("KC317", "info", one.file, line, summary, "", one.id)
 
 
 def _probe_ports(pods: Sequence[Pods], hooked: bool) -> Iterator[Note]:
     effects = {
         "startupProbe": (
             "error",
-            "the kubelet never gets an answer, so the container never counts as started nor ready",
+            "the kubelet never gets a response, so the container never counts as started or ready",
         ),
-        "readinessProbe": ("error", "the kubelet never gets an answer, so the pods never become ready"),
+        "readinessProbe": ("error", "the kubelet never gets a response, so the pods never become ready"),
         "livenessProbe": ("warning", "the kubelet throws each result away, so the probe never restarts anything"),
     }
     for one in pods:
@@ -156,25 +165,28 @@ def _probe_ports(pods: Sequence[Pods], hooked: bool) -> Iterator[Note]:
         for path, container in one.containers():
             names = [str(port["name"]) for port in _ports(container) if port.get("name")]
             for probe, (level, effect) in effects.items():
-                for sort in ("httpGet", "tcpSocket"):
-                    port = get(container, probe, sort, "port")
+                for handler in ("httpGet", "tcpSocket"):
+                    port = get(container, probe, handler, "port")
                     if not isinstance(port, str) or port.isdigit() or port in names:
                         continue
-                    says = f"{probe} of container {container.get('name', '')} of {one.words} asks the port named {port}, which the container does not have: {effect}"
-                    at = one.manifest.at(f"{path}.{probe}.{sort}.port")
+                    summary = (
+                        f"{probe} of container {container.get('name', '')} of {one.display_name} uses the port named "
+                        f"{port}, which the container does not have: {effect}"
+                    )
+                    at = one.manifest.at(f"{path}.{probe}.{handler}.port")
                     yield Note(
                         "KC318",
                         "warning" if hooked else level,
                         one.manifest.file,
                         at,
-                        says,
-                        _named(port, names, "port"),
+                        summary,
+                        _name_hint(port, names, "port"),
                         one.manifest.id,
                     )
 
 
-def _named(wanted: str, names: Sequence[str], what: str) -> str:
-    """Return a hint: what comes near, else what there is, else what to write."""
+def _name_hint(wanted: str, names: Sequence[str], what: str) -> str:
+    """Return a hint: a similar name, else the existing names, else how to add one."""
     names = list(dict.fromkeys(names))
     near = closest(wanted, names, cutoff=0.6)
     if near:
@@ -184,9 +196,9 @@ def _named(wanted: str, names: Sequence[str], what: str) -> str:
     return f"name the container's {what}: `ports: [{{name: {wanted}, containerPort: 8080}}]`, or write its number here"
 
 
-def _some(words: Sequence[str]) -> str:
-    words = list(dict.fromkeys(words))
-    return " or ".join(words[:2]) + (f" or {len(words) - 2} more" if len(words) > 2 else "")
+def _some(names: Sequence[str]) -> str:
+    names = list(dict.fromkeys(names))
+    return " or ".join(names[:2]) + (f" or {len(names) - 2} more" if len(names) > 2 else "")
 
 
 # -- objects -----------------------------------------------------------------------------------------------------------
@@ -194,19 +206,19 @@ def _some(words: Sequence[str]) -> str:
 
 def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterator[Note]:
     found = [obj for obj in [*(m.obj for m in manifests), *context] if obj["kind"] == "Service"]
-    services, said = [(_space(obj), _name(obj)) for obj in found], b""
+    services, all_json = [(_space(obj), _name(obj)) for obj in found], b""
     for one in manifests:
         wanted = get(one.obj, "spec", "serviceName") if one.obj["kind"] == "StatefulSet" else None
         space = _space(one.obj)
         if not wanted or (space, wanted) in services:
             continue
         labels = get(one.obj, "spec", "template", "metadata", "labels", default={})
-        own = [
+        selecting = [
             _name(obj)
             for obj in found
             if _space(obj) == space and from_map(get(obj, "spec", "selector", default={}))(labels)
         ]
-        near = closest(wanted, own, cutoff=0.75)
+        near = closest(wanted, selecting, cutoff=0.75)
         elsewhere = next((where for where, name in services if name == wanted), "")
         if near:
             hint = f"did you mean {near}?"
@@ -214,23 +226,26 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
             hint = f"there is one in namespace {elsewhere}: it must be in {space}"
         else:
             hint = f"add a headless Service {wanted} (clusterIP: None) that selects its pods, or give it with --context"
-        says = f"the Service {wanted} that StatefulSet {_name(one.obj)} names is not in these files: without it its pods get no DNS names"
-        said = said or b"\n".join(encode(m.obj) for m in manifests)
-        asked = f".{wanted}".encode() in said  # as in web-0.wanted.namespace.svc
-        slip = bool(near) and abs(len(near) - len(wanted)) <= 2  # rather than another Service of the same chart
+        summary = (
+            f"the Service {wanted} that StatefulSet {_name(one.obj)} names is not in these files: "
+            f"without it its pods get no DNS names"
+        )
+        all_json = all_json or b"\n".join(encode(m.obj) for m in manifests)
+        looked_up = f".{wanted}".encode() in all_json  # as in web-0.wanted.namespace.svc
+        typo = bool(near) and abs(len(near) - len(wanted)) <= 2  # rather than another Service of the same chart
         yield Note(
             "KC320",
-            "warning" if slip or elsewhere or asked else "info",
+            "warning" if typo or elsewhere or looked_up else "info",
             one.file,
             one.at("spec.serviceName"),
-            says,
+            summary,
             hint,
             one.id,
         )
 
 
 def _needs(one: Pods) -> Iterator[Need]:
-    """Yield what pods can't start without: what is marked optional is left out."""
+    """Yield the objects that pods need in order to start. Optional references are skipped."""
     spec = one.spec
     account = spec.get("serviceAccountName") or spec.get("serviceAccount")
     if isinstance(account, str) and account:
@@ -240,14 +255,14 @@ def _needs(one: Pods) -> Iterator[Need]:
     templates = [get(claim, "metadata", "name") for claim in get(one.owner, "spec", "volumeClaimTemplates", default=())]
     for index, volume in enumerate(volumes if isinstance(volumes, list) else ()):
         at = f"{one.path}.volumes[{index}]"
-        yield from _of_source(volume, "configMap", "name", at)
-        yield from _of_source(volume, "secret", "secretName", at)
+        yield from _volume_needs(volume, "configMap", "name", at)
+        yield from _volume_needs(volume, "secret", "secretName", at)
         claim = get(volume, "persistentVolumeClaim", "claimName")
         if claim and get(volume, "name") not in templates:
             yield Need(CLAIM, claim, f"{at}.persistentVolumeClaim.claimName", "claim")
         for number, source in enumerate(get(volume, "projected", "sources", default=())):
-            yield from _of_source(source, "configMap", "name", f"{at}.projected.sources[{number}]")
-            yield from _of_source(source, "secret", "name", f"{at}.projected.sources[{number}]")
+            yield from _volume_needs(source, "configMap", "name", f"{at}.projected.sources[{number}]")
+            yield from _volume_needs(source, "secret", "name", f"{at}.projected.sources[{number}]")
     for path, container in one.containers():
         for group, below in (("envFrom", ()), ("env", ("valueFrom",))):
             found = container.get(group)
@@ -260,7 +275,7 @@ def _needs(one: Pods) -> Iterator[Need]:
                         yield Need(kind, source["name"], at, "variable", source.get("key", "") if below else "")
 
 
-def _of_source(volume: Any, field: str, name: str, at: str) -> Iterator[Need]:
+def _volume_needs(volume: Any, field: str, name: str, at: str) -> Iterator[Need]:
     source = get(volume, field, default={})
     if not source.get(name) or source.get("optional"):
         return
@@ -271,7 +286,7 @@ def _of_source(volume: Any, field: str, name: str, at: str) -> Iterator[Need]:
             yield Need(kind, source[name], f"{at}.{field}.items[{index}].key", "volume", item["key"])
 
 
-class _Gap(NamedTuple):
+class _MissingObject(NamedTuple):
     space: str
     first: Need
     users: list[Pods]
@@ -280,30 +295,32 @@ class _Gap(NamedTuple):
 def _missing(
     loaded: Loaded, manifests: Sequence[Manifest], context: Sequence[Obj], pods: Sequence[Pods]
 ) -> Iterator[Note]:
-    there: dict[tuple[str, str], dict[str, Obj]] = {}
+    existing: dict[tuple[str, str], dict[str, Obj]] = {}
     for obj in [*context, *(m.obj for m in manifests)]:
         if obj["kind"] in ("ConfigMap", "Secret", "ServiceAccount", CLAIM):
-            there.setdefault((obj["kind"], _space(obj)), {})[_name(obj)] = obj
-    gaps: dict[tuple[str, str, str], _Gap] = {}
-    said: dict[tuple[str, str, str, str], None] = {}
-    made = made_claims([*context, *(m.obj for m in manifests)])
+            existing.setdefault((obj["kind"], _space(obj)), {})[_name(obj)] = obj
+    gaps: dict[tuple[str, str, str], _MissingObject] = {}
+    reported: dict[tuple[str, str, str, str], None] = {}
+    generated = made_claims([*context, *(m.obj for m in manifests)])
     for one in pods:
         if one.manifest is None:
             continue
         for need in _needs(one):
-            found = there.get((need.kind, one.space), {}).get(need.name)
+            found = existing.get((need.kind, one.space), {}).get(need.name)
             if found is None:
                 if need.name not in ALWAYS.get(need.kind, ()) and not (
-                    need.kind == CLAIM and made.fullmatch(f"{one.space}/{need.name}")
+                    need.kind == CLAIM and generated.fullmatch(f"{one.space}/{need.name}")
                 ):
-                    gaps.setdefault((need.kind, one.space, need.name), _Gap(one.space, need, [])).users.append(one)
-            elif need.key and (need.kind, one.space, need.name, need.key) not in said:
-                said[need.kind, one.space, need.name, need.key] = None
+                    gaps.setdefault(
+                        (need.kind, one.space, need.name), _MissingObject(one.space, need, [])
+                    ).users.append(one)
+            elif need.key and (need.kind, one.space, need.name, need.key) not in reported:
+                reported[need.kind, one.space, need.name, need.key] = None
                 yield from _key(one, need, found)
-    makers = _makers(loaded, manifests)
-    open_: dict[str, list[tuple[_Gap, Note]]] = {}
+    creators = _creators(loaded, manifests)
+    open_: dict[str, list[tuple[_MissingObject, Note]]] = {}
     for (kind, _, _), gap in gaps.items():
-        note = _gap(gap, there, makers, loaded.encrypted if kind == "Secret" else ())
+        note = _missing_note(gap, existing, creators, loaded.encrypted if kind == "Secret" else ())
         if note.level == "info":
             yield note
         else:
@@ -313,16 +330,17 @@ def _missing(
         if len(rows) > LISTED:
             names = ", ".join(gap.first.name for gap, _ in rows[LISTED:])
             note = rows[LISTED][1]
-            says = f"{len(rows) - LISTED} more {kind}s that pods need are not in these files: {names}"
-            yield note._replace(message=says, hint="give them with --context, or add them")
+            summary = f"{len(rows) - LISTED} more {kind}s that pods need are not in these files: {names}"
+            yield note._replace(message=summary, hint="give them with --context, or add them")
 
 
 def _key(one: Pods, need: Need, found: Obj) -> Iterator[Note]:
     keys = [key for part in ("data", "binaryData", "stringData") for key in get(found, part, default={})]
     if need.key in keys or one.manifest is None:
         return
-    says = (
-        f"{one.words} needs the key {need.key} of {need.kind} {need.name}, which has no such key: its pods can't start"
+    summary = (
+        f"{one.display_name} needs the key {need.key} of {need.kind} {need.name}, which has no such key: "
+        f"its pods can't start"
     )
     near = closest(need.key, keys, cutoff=0.6)
     if not keys:  # something may fill it
@@ -332,17 +350,17 @@ def _key(one: Pods, need: Need, found: Obj) -> Iterator[Note]:
     else:
         level, hint = "warning", f"its keys are {', '.join(keys[:8])}"
     path = need.path.removesuffix(".name") + ".key" if need.path.endswith("KeyRef.name") else need.path
-    yield Note("KC319", level, one.manifest.file, one.manifest.at(path), says, hint, one.manifest.id)
+    yield Note("KC319", level, one.manifest.file, one.manifest.at(path), summary, hint, one.manifest.id)
 
 
-def _gap(
-    gap: _Gap,
-    there: dict[tuple[str, str], dict[str, Obj]],
-    makers: Sequence[tuple[str, str, str]],
+def _missing_note(
+    gap: _MissingObject,
+    existing: dict[tuple[str, str], dict[str, Obj]],
+    creators: Sequence[tuple[str, str, str]],
     encrypted: Sequence[str],
 ) -> Note:
-    """Say of one missing object what comes of that. ``encrypted``: files that may hold it."""
-    need, users = gap.first, list(dict.fromkeys(one.words for one in gap.users))
+    """Return the note for one missing object. ``encrypted`` lists files that may contain it."""
+    need, users = gap.first, list(dict.fromkeys(one.display_name for one in gap.users))
     first = gap.users[0]
     manifest = first.manifest
     assert manifest is not None
@@ -350,23 +368,26 @@ def _gap(
     ident = f"{need.kind}/{gap.space}/{need.name}"
     line = manifest.at(need.path)
     what = f"{need.kind} {need.name}"
-    maker = ""
+    creator = ""
     hidden = (hashed(need.name), hashed(f"{gap.space}/{need.name}"))  # the loader hides what follows --secret-name
-    for text, who, words in makers:
+    for text, who, explanation in creators:
         release = (
             need.kind == CLAIM and who.endswith(f" {text}") and text in need.name
         )  # data-postgres-0 of HelmRelease postgres
         fits = need.name == text or (len(need.name) > 5 and need.name in text) or any(one in text for one in hidden)
         if who not in users and (fits or release):
-            maker = f"{who} {words}"
+            creator = f"{who} {explanation}"
             break
-    if not maker and encrypted:
-        maker = f"it may be in {encrypted[0]}, which is encrypted"
-    if maker or (need.kind == "Secret" and _TOKEN.search(need.name)):
-        says = f"{what} is not in these files ({users[0]}{more} needs it): {maker or 'it looks like a token that Kubernetes makes'}"
-        return Note("KC319", "info", manifest.file, line, says, "", ident)
-    verb, effect = _HOW[need.how]
-    names = [*there.get((need.kind, gap.space), {})]
+    if not creator and encrypted:
+        creator = f"it may be in {encrypted[0]}, which is encrypted"
+    if creator or (need.kind == "Secret" and _TOKEN.search(need.name)):
+        summary = (
+            f"{what} is not in these files ({users[0]}{more} needs it): "
+            f"{creator or 'it looks like a token that Kubernetes creates'}"
+        )
+        return Note("KC319", "info", manifest.file, line, summary, "", ident)
+    verb, effect = _EFFECTS[need.how]
+    names = [*existing.get((need.kind, gap.space), {})]
     if need.kind == CLAIM and (meant := near_claim(need.name, names)):  # its pods wait, and that is a finding already
         return Note(
             "KC319",
@@ -378,28 +399,30 @@ def _gap(
             ident,
         )
     near = closest(need.name, names, cutoff=0.8)
-    elsewhere = next((space for (kind, space), table in there.items() if kind == need.kind and need.name in table), "")
+    elsewhere = next(
+        (space for (kind, space), table in existing.items() if kind == need.kind and need.name in table), ""
+    )
     hint = (
         f"did you mean {near}?"
         if near
         else f"there is one in namespace {elsewhere}: it must be in {gap.space}"
         if elsewhere
-        else _GIVE
+        else _CONTEXT_HINT
     )
-    says = f"{users[0]}{more} {verb} {what}, which is not in these files: without it {effect}; assumed to exist"
-    return Note("KC319", "warning", manifest.file, line, says, hint, ident)
+    summary = f"{users[0]}{more} {verb} {what}, which is not in these files: without it {effect}; assumed to exist"
+    return Note("KC319", "warning", manifest.file, line, summary, hint, ident)
 
 
-def _makers(loaded: Loaded, manifests: Sequence[Manifest]) -> list[tuple[str, str, str]]:
-    """Return texts that may hold the names of objects which something in the input makes, and who that is."""
+def _creators(loaded: Loaded, manifests: Sequence[Manifest]) -> list[tuple[str, str, str]]:
+    """Return (text, object, explanation) for each text that may name something that the object creates."""
     out: list[tuple[str, str, str]] = []
     for one in loaded.custom:
         who = f"{one.obj['kind']} {_name(one.obj)}"
-        out += [(text, who, "may make it") for text in (_name(one.obj), *_texts(one.obj.get("spec")))]
+        out += [(text, who, "may create it") for text in (_name(one.obj), *_texts(one.obj.get("spec")))]
     for pods in pods_of([(one.obj, one) for one in manifests]):
         for _, container in pods.containers():
             out += [
-                (text, pods.words, "names it in its arguments and may make it")
+                (text, pods.display_name, "names it in its arguments and may create it")
                 for text in _texts([container.get("command"), container.get("args")])
             ]
     return out

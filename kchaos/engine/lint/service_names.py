@@ -1,8 +1,8 @@
-"""Which Services a workload names in its environment and its arguments: whom its pods will surely ask.
+"""Find the Services that a workload is sure to call, from its environment variables and arguments.
 
-Only what can hardly mean anything else counts: a Service's name with one of its ports (``redis:6379``), in a URL, with its namespace and
-``svc``, or alone in a variable that is called so (``DB_HOST``). Values of variables are kept as hashes (redact.py), so of those only whole
-values are known again: an address, with or without a scheme before it.
+Only clear cases count: a Service name with one of its ports (``redis:6379``), in a URL, with its namespace and ``svc``,
+or alone in a variable with a name like ``DB_HOST``. Variable values are stored as hashes (models/manifests/redact.py),
+so only a whole value can match: an address, with or without a scheme.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from kchaos.models.manifests.redact import hashed
 _HOST = re.compile(
     r"(?P<scheme>://(?:[^/@\s]*@)?)?(?<![\w.-])(?P<name>[a-z0-9](?:[-a-z0-9.]*[a-z0-9])?)(?::(?P<port>\d{1,5}))?(?![\w.-])"
 )
-_CALLED_SO = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|SERVER|ENDPOINT|SERVICE)$", re.IGNORECASE)
+_HOST_VARIABLE = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|SERVER|ENDPOINT|SERVICE)$", re.IGNORECASE)
 SCHEMES = ("http", "https", "tcp", "udp", "grpc", "redis", "amqp", "mongodb", "mysql", "postgres", "postgresql", "nats")
 Services = Mapping[str, Obj]
 """By namespace/name."""
@@ -26,16 +26,16 @@ Address = tuple[str, int | None]
 """A Service (namespace/name) and one of its ports, or None for any."""
 
 
-class Named(NamedTuple):
-    """A Service that pods name, with the port (None: any of its ports), and where they do."""
+class ServiceRef(NamedTuple):
+    """A reference from pods to a Service, with the port (None for any) and the path of the field."""
 
     service: str
     port: int | None
     path: str
 
 
-class Hidden(NamedTuple):
-    """Addresses by their hash: ``whole`` can mean nothing else, ``bare`` is a Service's name alone."""
+class HashedAddresses(NamedTuple):
+    """Addresses by hash. Those in ``whole`` are unambiguous; those in ``bare`` are only a Service name."""
 
     whole: Mapping[str, Address]
     bare: Mapping[str, Address]
@@ -45,8 +45,8 @@ def _numbers(service: Obj) -> list[int]:
     return [one["port"] for one in get(service, "spec", "ports", default=()) or () if isinstance(one.get("port"), int)]
 
 
-def hidden_in(space: str, services: Services) -> Hidden:
-    """Return what pods of a namespace may call the Services."""
+def hashed_addresses(space: str, services: Services) -> HashedAddresses:
+    """Return the hashes of all addresses by which pods in a namespace can reach the Services."""
     whole: dict[str, Address] = {}
     bare: dict[str, Address] = {}
     for key, service in services.items():
@@ -64,26 +64,26 @@ def hidden_in(space: str, services: Services) -> Hidden:
             whole[hashed(host)] = (key, None)
         for host in hosts[:-2]:
             bare[hashed(host)] = (key, None)
-    return Hidden(whole, bare)
+    return HashedAddresses(whole, bare)
 
 
-def named_services(pods: Pods, services: Services, hidden: Hidden) -> list[Named]:
-    """Return the Services that pods name, each port once, in the order of the text. ``hidden``: of the pods' namespace."""
-    found: dict[Address, Named] = {}
+def named_services(pods: Pods, services: Services, hashes: HashedAddresses) -> list[ServiceRef]:
+    """Return the Services that pods name, each port once, in order. ``hashes`` is for the pods' namespace."""
+    found: dict[Address, ServiceRef] = {}
     for path, container in pods.containers():
-        for at, address in (*_variables(path, container, hidden), *_arguments(path, container, pods.space, services)):
-            found.setdefault(address, Named(*address, at))
+        for at, address in (*_variables(path, container, hashes), *_arguments(path, container, pods.space, services)):
+            found.setdefault(address, ServiceRef(*address, at))
     return list(found.values())
 
 
-def _variables(path: str, container: Obj, hidden: Hidden) -> Iterator[tuple[str, Address]]:
+def _variables(path: str, container: Obj, hashes: HashedAddresses) -> Iterator[tuple[str, Address]]:
     for index, one in enumerate(get(container, "env", default=()) or ()):
         value = one.get("value") if isinstance(one, dict) else None
         if not isinstance(value, str):
             continue
-        address = hidden.whole.get(value)
-        if address is None and _CALLED_SO.search(str(one.get("name") or "")):
-            address = hidden.bare.get(value)
+        address = hashes.whole.get(value)
+        if address is None and _HOST_VARIABLE.search(str(one.get("name") or "")):
+            address = hashes.bare.get(value)
         if address is not None:
             yield f"{path}.env[{index}].value", address
 
@@ -98,7 +98,7 @@ def _arguments(path: str, container: Obj, space: str, services: Services) -> Ite
 
 
 def _address(match: re.Match[str], space: str, services: Services) -> Address | None:
-    """Return what a host name in a text stands for; a pod's own name before it (``db-0.db``) may be there."""
+    """Return the Service that a host name refers to. It may start with a pod name (``db-0.db``)."""
     parts = match["name"].split(".")
     port = int(match["port"]) if match["port"] else None
     for first in range(min(2, len(parts))):

@@ -14,11 +14,11 @@ from kchaos.properties.user.expression import compiled, keys_of
 from kchaos.properties.user.state import State
 
 KNOWN = 6
-"""Names that are told of what there is."""
+"""How many existing names a hint lists."""
 
 
 def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
-    """Raise InvalidScenario if an expression names a workload or a Service that is not in the input: it could never be evaluated."""
+    """Raise InvalidScenario if an expression names a workload or Service that is not in the input."""
     state = State(Context(View(booted.image.store.tables)))
     what = {"workloads": "workload", "endpoints": "Service"}
     state.need(what)
@@ -30,12 +30,12 @@ def refuse_unknown_keys(declared: Sequence[Declared], booted: Boot) -> None:
                 if key in names:
                     continue
                 near = closest(key, names)
-                there = (
+                listing = (
                     f"known: {', '.join(names[:KNOWN])}{' …' if len(names) > KNOWN else ''}"
                     if names
                     else "the input has none"
                 )
-                hint = f"did you mean {near}?" if near else there
+                hint = f"did you mean {near}?" if near else listing
                 raise InvalidScenario(
                     f"{one.id}: no {what[table]} {key} in the input", location=Location(one.file, one.line), hint=hint
                 )

@@ -1,4 +1,4 @@
-"""The webhooks that the files configure: which of them are asked, and what kchaos.yaml says of ones that are not there."""
+"""Report webhooks whose response is unknown, and kchaos.yaml entries that do not match a webhook in the input."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from kchaos.models.manifests.notes import Note
 from kchaos.models.security.webhooks import place_of
 from kchaos.models.webhookbackends import backed
 
-Said = Mapping[str, Mapping[str, Any]]
-"""What kchaos.yaml says, by the name of a webhook or of its configuration."""
+WebhookSettings = Mapping[str, Mapping[str, Any]]
+"""The entries of kchaos.yaml, by the name of a webhook or of its configuration."""
 
 
 def _hooks(manifests: Iterable[Manifest]) -> Iterator[tuple[Manifest, int, Obj]]:
@@ -25,9 +25,9 @@ def _hooks(manifests: Iterable[Manifest]) -> Iterator[tuple[Manifest, int, Obj]]
                 yield one, index, hook
 
 
-def _known(one: Manifest, hook: Obj, objects: Sequence[Obj], said: Said) -> bool:
-    """Tell whether it is known what a webhook answers: kchaos.yaml says it, or pods of the files stand behind it."""
-    if hook.get("name") in said or one.obj["metadata"].get("name") in said:
+def _known(one: Manifest, hook: Obj, objects: Sequence[Obj], entries: WebhookSettings) -> bool:
+    """Return whether a webhook's response is known: kchaos.yaml specifies it, or pods in the input serve it."""
+    if hook.get("name") in entries or one.obj["metadata"].get("name") in entries:
         return True
     place = place_of(hook)
     owners = [obj for obj in objects if obj["kind"] in ANSWERING]
@@ -40,27 +40,33 @@ def _known(one: Manifest, hook: Obj, objects: Sequence[Obj], said: Said) -> bool
     return False
 
 
-def unknown_answers(manifests: Sequence[Manifest], context: Sequence[Obj], said: Said) -> Iterator[Note]:
-    """Yield a note for each configuration with a webhook that fails closed, may change the answer, and of which nothing is known."""
+def unknown_webhooks(manifests: Sequence[Manifest], context: Sequence[Obj], entries: WebhookSettings) -> Iterator[Note]:
+    """Yield a note for each configuration with an unknown webhook that fails closed and may affect the verdict."""
     objects = [*(one.obj for one in manifests), *context]
-    told: dict[str, None] = {}
+    reported: dict[str, None] = {}
     for one, index, hook in _hooks(manifests):
-        rules = [rule for rule in hook.get("rules") or () if _matters(rule)]
+        rules = [rule for rule in hook.get("rules") or () if _covers_workloads(rule)]
         if (
             not rules
             or hook.get("failurePolicy", "Fail") != "Fail"
-            or one.id in told
-            or _known(one, hook, objects, said)
+            or one.id in reported
+            or _known(one, hook, objects, entries)
         ):
             continue
-        told[one.id] = None
+        reported[one.id] = None
         name = hook.get("name", "")
-        text = f"{one.obj['kind']} {one.obj['metadata'].get('name', '')}: webhook {name} may refuse or change workloads, and fails closed"
-        hint = f"say in kchaos.yaml what it answers: `webhooks: {{{name}: {{answers: allow}}}}`; kchaos runs as if it allowed everything"
+        text = (
+            f"{one.obj['kind']} {one.obj['metadata'].get('name', '')}: webhook {name} may refuse or change workloads, "
+            f"and fails closed"
+        )
+        hint = (
+            f"set its response in kchaos.yaml: `webhooks: {{{name}: {{answers: allow}}}}`; "
+            f"kchaos runs as if it allowed everything"
+        )
         yield Note("KC311", "unknown", one.file, one.at(f"webhooks[{index}]"), text, hint, one.id)
 
 
-def _matters(rule: Obj) -> bool:
+def _covers_workloads(rule: Obj) -> bool:
     groups, resources = rule.get("apiGroups") or (), rule.get("resources") or ()
     core = any(g in ("", "*", "apps", "batch") for g in groups)
     return core and any(
@@ -69,53 +75,59 @@ def _matters(rule: Obj) -> bool:
     )
 
 
-def not_asked(loaded: Loaded, said: Said) -> Iterator[str]:
-    """Return in words which webhooks are not asked."""
+def not_called(loaded: Loaded, entries: WebhookSettings) -> Iterator[str]:
+    """Describe the webhooks that are not called."""
     objects = [one.obj for one in loaded.manifests]
     for kind in CONFIGURATIONS:
         names = [
             hook.get("name", "")
             for one, _, hook in _hooks(loaded.manifests)
-            if one.obj["kind"] == kind and not _known(one, hook, objects, said)
+            if one.obj["kind"] == kind and not _known(one, hook, objects, entries)
         ]
         if names:
             more = f" and {len(names) - 3} more" if len(names) > 3 else ""
-            yield f"{kind}: webhooks {', '.join(names[:3])}{more} are not asked, for nobody in these files answers them"
+            yield (
+                f"{kind}: webhooks {', '.join(names[:3])}{more} are not called, "
+                f"because no pod in these files serves them"
+            )
 
 
 def unfit_answers(settings: Settings, manifests: Sequence[Manifest]) -> Iterator[Note]:
-    """Say which webhooks of kchaos.yaml are not in the input, or can't be what it says."""
+    """Report webhook entries in kchaos.yaml that are not in the input or contradict it."""
     mutating: dict[str, bool] = {}
     for one, _, hook in _hooks(manifests):
         for name in (hook.get("name", ""), one.obj["metadata"].get("name", "")):
             mutating[name] = mutating.get(name, False) or one.obj["kind"] == "MutatingWebhookConfiguration"
     workloads = [one.id for one in manifests if one.obj["kind"] in ANSWERING]
 
-    def note(name: str, field: str, says: str, hint: str) -> Note:
+    def note(name: str, field: str, message: str, hint: str) -> Note:
         at = settings.at(f'webhooks["{name}"]{field and "." + field}')
         return Note(
             "KC315",
             "warning",
             at.file,
             at.line,
-            says,
+            message,
             hint,
             f"webhook/{name}" + ("/down_with" if field == "down_with" else ""),
         )
 
-    for name, own in settings.webhooks.items():
+    for name, entry in settings.webhooks.items():
         if name not in mutating:
-            hint = did_you_mean(name, mutating, "write the name of a webhook or of its configuration, or take it out")
+            hint = did_you_mean(name, mutating, "write the name of a webhook or of its configuration, or remove it")
             yield note(name, "", f"kchaos.yaml names the webhook {name}, which is not in the input", hint)
-        elif own.get("patch") and not mutating[name]:
+        elif entry.get("patch") and not mutating[name]:
             yield note(
                 name,
                 "patch",
                 f"kchaos.yaml gives the webhook {name} a patch, but a validating webhook changes nothing",
-                "take the patch out",
+                "remove the patch",
             )
-        backing = own.get("down_with", "")
+        backing = entry.get("down_with", "")
         if backing and backing not in workloads:
             hint = did_you_mean(backing, workloads, "write Kind/namespace/name of a workload in the input")
-            says = f"kchaos.yaml lets the webhook {name} be answered by {backing}, which is not in the input: it is never answered"
-            yield note(name, "down_with", says, hint)
+            message = (
+                f"kchaos.yaml says that the webhook {name} is served by {backing}, which is not in the input: "
+                f"it never responds"
+            )
+            yield note(name, "down_with", message, hint)

@@ -1,4 +1,4 @@
 """Deals with the operating system: signals (Ctrl-C), worker processes and output folders.
 
-It may import nothing else of the engine.
+It may import no other part of the engine.
 """

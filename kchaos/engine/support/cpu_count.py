@@ -1,4 +1,4 @@
-"""How many processors this process may use: those that the system lets it run on, and what its container is allowed."""
+"""Count the processors that this process may use, given its CPU affinity and its container's quota."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 
 CGROUPS = Path("/sys/fs/cgroup")
-OWN = Path("/proc/self/cgroup")
-"""Which control groups this process is in (cgroups(7)): ``0::/path`` of version 2, ``4:cpu,cpuacct:/path`` of version 1."""
+MEMBERSHIP = Path("/proc/self/cgroup")
+"""Lists this process's control groups (cgroups(7)): ``0::/path`` in v2, ``4:cpu,cpuacct:/path`` in v1."""
 
 
-def processors(root: Path = CGROUPS, own: Path = OWN) -> int:
+def processors(root: Path = CGROUPS, membership: Path = MEMBERSHIP) -> int:
     """Return how many processes can work at the same time, at least 1."""
-    return max(1, min([_schedulable(), *(math.ceil(one) for one in quotas(root, own))]))
+    return max(1, min([_schedulable(), *(math.ceil(one) for one in quotas(root, membership))]))
 
 
 def _schedulable() -> int:
@@ -24,11 +24,11 @@ def _schedulable() -> int:
     return os.cpu_count() or 1
 
 
-def quotas(root: Path, own: Path) -> Iterator[float]:
-    """Yield the processor time per second that each control group above this process allows; groups without a limit yield nothing."""
+def quotas(root: Path, membership: Path) -> Iterator[float]:
+    """Yield the CPU quota, in processors, of each control group above this process that has one."""
     try:
-        rows = own.read_text(encoding="utf-8").splitlines()
-    except OSError:  # no Linux, or /proc is hidden
+        rows = membership.read_text(encoding="utf-8").splitlines()
+    except OSError:  # not Linux, or /proc is hidden
         return
     for row in rows:
         _, _, rest = row.partition(":")
@@ -38,18 +38,18 @@ def quotas(root: Path, own: Path) -> Iterator[float]:
         base = root / "cpu" if controllers else root
         place = PurePosixPath(path.strip("/"))
         for group in dict.fromkeys((base / place, *(base / above for above in place.parents), base)):
-            found = _quota(group) if controllers else _maximum(group)
+            found = _quota_v1(group) if controllers else _quota_v2(group)
             if found is not None:
                 yield found
 
 
-def _maximum(group: Path) -> float | None:
-    """Return what version 2 says: ``150000 100000`` are one and a half processors, ``max 100000`` is no limit."""
+def _quota_v2(group: Path) -> float | None:
+    """Return a cgroup v2 quota: ``150000 100000`` is 1.5 processors, and ``max 100000`` is no limit."""
     words = _read(group / "cpu.max").split()
     return int(words[0]) / int(words[1]) if len(words) == 2 and words[0] != "max" else None
 
 
-def _quota(group: Path) -> float | None:
+def _quota_v1(group: Path) -> float | None:
     quota, period = _read(group / "cpu.cfs_quota_us"), _read(group / "cpu.cfs_period_us")
     return int(quota) / int(period) if quota and period and int(quota) > 0 else None
 

@@ -1,4 +1,4 @@
-"""A folder that one run at a time writes its results to: two would overwrite and mix each other's."""
+"""Lock an output folder, so that two runs cannot overwrite or mix each other's results."""
 
 from __future__ import annotations
 
@@ -12,32 +12,33 @@ from kchaos.errors import InvalidScenario
 
 @contextmanager
 def claimed(folder: Path) -> Iterator[None]:
-    """Hold a folder, made if need be, by an flock on itself: no file is left in it, and the kernel lets go however the run ends.
+    """Create the folder if needed and flock it. Raises InvalidScenario if another run holds the lock.
 
-    Raises InvalidScenario if another run holds it. A folder that can't be made, read or locked (some network file systems) is not held;
-    where one can't be written, results go elsewhere (:func:`kchaos.engine.support.output.write_all`).
+    There is no lock file, and the kernel releases the lock however the run ends. If the folder cannot be created, read
+    or locked (some network file systems), the run continues without a lock. If it cannot be written, results go
+    elsewhere (:func:`kchaos.engine.support.output.write_all`).
     """
-    made = [one for one in (folder, *folder.parents) if not one.exists()]
+    created = [one for one in (folder, *folder.parents) if not one.exists()]
     try:
         handle = _locked(folder)
     except BlockingIOError as error:
         raise InvalidScenario(
-            f"another run is writing to {folder}", hint="wait until it has ended, or name another folder by --out"
+            f"another run is writing to {folder}", hint="wait until it has ended, or choose another folder with --out"
         ) from error
-    except OSError:  # nothing to hold: the run goes on without, as its results will
+    except OSError:  # continue without a lock
         handle = None
     try:
         yield
     finally:
-        for one in made:
-            with suppress(OSError):  # not empty, as it should be
+        for one in created:
+            with suppress(OSError):  # normally it holds results and stays
                 one.rmdir()
         if handle is not None:
             os.close(handle)
 
 
 def _locked(folder: Path) -> int:
-    """Return a handle of the folder with a lock on it. Raises BlockingIOError if another has it, OSError if there can't be any."""
+    """Return a locked file descriptor of the folder. Raises BlockingIOError if it is held, OSError on failure."""
     import fcntl
 
     while True:
@@ -47,7 +48,7 @@ def _locked(folder: Path) -> int:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
             if os.path.samestat(os.fstat(handle), folder.stat()):
                 return handle
-        except FileNotFoundError:  # its last holder has removed it in this moment, as here above: make it anew
+        except FileNotFoundError:  # the previous holder has just removed the empty folder: recreate it
             pass
         except BaseException:
             os.close(handle)

@@ -1,4 +1,4 @@
-"""Where results go: a folder that can be written, or a temporary one; a full disk or read-only folder loses no verdict."""
+"""Write result files. If the disk is full or the folder is read-only, a temporary folder is used instead."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from kchaos.models.manifests.load import visible
 
 FOLDER = ".kchaos"
 PATCH = "fix.patch"
-"""What to change, as a diff."""
+"""The suggested changes, as a diff."""
 UNFINISHED = "unfinished.json"
-"""The result so far: all that a run leaves that is killed, beside its scenarios."""
+"""The result so far. A killed run leaves only this file and its scenarios."""
 _RUN = re.compile(r"[A-Za-z][A-Za-z0-9._-]*-[0-9a-f]{8}\.run\.jsonl")
 
 
 def harmless(text: object) -> str:
-    """Return text for a terminal: names of the user's files can't steer it. Line ends stay."""
+    """Replace control characters except newlines, so that file names cannot control the terminal."""
     return "\n".join(visible(line) for line in str(text).replace("\r\n", "\n").split("\n"))
 
 
 def mute() -> None:
-    """Let what is still to be written to standard output go nowhere."""
+    """Discard everything that is still written to standard output."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
@@ -37,11 +37,11 @@ def name_of(paths: tuple[str, ...]) -> str:
 
 
 Files = Mapping[str, Callable[[Path], object]]
-"""File name -> what writes it to a path."""
+"""File name -> a function that writes the file to a given path."""
 
 
 def whole(path: Path, write: Callable[[Path], object]) -> None:
-    """Write a file whole or not at all: a full disk leaves no half of one."""
+    """Write a file atomically, so that a full disk leaves no partial file."""
     part = path.with_name(path.name + ".part")
     try:
         write(part)
@@ -51,21 +51,21 @@ def whole(path: Path, write: Callable[[Path], object]) -> None:
 
 
 def unwritable(folder: Path) -> str:
-    """Return why files can't be made in a folder, or it can't be made itself, before there is anything to lose; empty if they can."""
-    there = next(one for one in (folder, *folder.absolute().parents) if one.exists())
+    """Return why the folder cannot be created or written to, or "" if it can. Used before a run starts."""
+    existing = next(one for one in (folder, *folder.absolute().parents) if one.exists())
     try:
-        with tempfile.TemporaryFile(dir=there):
+        with tempfile.TemporaryFile(dir=existing):
             return ""
     except OSError as error:
         return error.strerror or str(error)
 
 
 def write_all(folder: Path, files_at: Callable[[Path], Files], keep: bool = False) -> tuple[Path | None, list[str]]:
-    """Write the files that belong into a folder; if that can't be written, into a temporary one.
+    """Write files to a folder, or else to a temporary one. Return the folder used (None if both failed) and errors.
 
-    ``files_at`` gets the folder, so that files can name each other. Runs, the patch and the unfinished result that an earlier run left there are taken away first,
-    unless they are to be kept: they belong to other findings. Scenarios stay: tests, corpora and other results may name them, and runs can be
-    made of them again. Return where the files are (None: nowhere) and what went wrong.
+    ``files_at`` receives the folder, so that files can refer to each other. Unless ``keep`` is set, run files, the
+    patch and the unfinished result of an earlier run are deleted first: they belong to other findings. Scenarios stay,
+    because tests, corpora and other results may refer to them, and runs can be recreated from them.
     """
     problems: list[str] = []
     candidates: list[Callable[[], Path]] = [lambda: folder, lambda: Path(tempfile.mkdtemp(prefix="kchaos-"))]

@@ -1,4 +1,4 @@
-"""Ctrl-C and SIGTERM: the first ends what is being done early, and what is known is kept; those right after it mean the same."""
+"""Handle Ctrl-C and SIGTERM: the first signal stops the work and keeps the results; quick repeats are ignored."""
 
 from __future__ import annotations
 
@@ -19,24 +19,24 @@ if TYPE_CHECKING:
 
 
 class Terminated(KeyboardInterrupt):
-    """SIGTERM."""
+    """Raised on SIGTERM or SIGHUP."""
 
 
 INTERRUPTED, TERMINATED = 130, 143
-"""Exit codes of a process that Ctrl-C, or SIGTERM, has ended early."""
-AGAIN_S = 0.02
-"""After how long a signal comes again whose exception was lost."""
+"""Exit codes after Ctrl-C and after SIGTERM."""
+RESEND_S = 0.02
+"""The delay before a signal is sent again if its exception was lost."""
 
 
 SAME_S = 5.0
-"""For how long further signals are the same wish: people press Ctrl-C twice, CI systems send one signal after the other. Later ones count anew."""
+"""How long repeats are ignored: people press Ctrl-C twice, and CI systems send several signals in a row."""
 
 
-class _Ears:
-    """What hears signals. ``heard``: instead of an exception, the first is put here."""
+class _Listener:
+    """Signal handlers. If ``received`` is given, the first signal is appended to it instead of being raised."""
 
-    def __init__(self, heard: list[KeyboardInterrupt] | None = None) -> None:
-        self._heard = heard
+    def __init__(self, received: list[KeyboardInterrupt] | None = None) -> None:
+        self._received = received
         self._since = -math.inf
 
     def interrupted(self, _number: int, _frame: FrameType | None) -> None:
@@ -49,54 +49,53 @@ class _Ears:
         if time.monotonic() - self._since < SAME_S:
             return
         self._since = time.monotonic()
-        if self._heard is not None and not self._heard:
-            self._heard.append(error)
+        if self._received is not None and not self._received:
+            self._received.append(error)
             return
-        # a simulation that is broken off leaves coroutines that never began: nobody has to know
+        # An aborted simulation leaves coroutines that never started. That is harmless.
         warnings.filterwarnings("ignore", message="coroutine .* was never awaited", category=RuntimeWarning)
         raise error
 
-    def lost(self, unraisable: sys.UnraisableHookArgs) -> None:
-        """Send the signal again: an exception that a handler raises while Python runs a destructor, or a weak reference's callback, gets lost.
+    def resend_lost(self, unraisable: sys.UnraisableHookArgs) -> None:
+        """Resend a signal whose exception was lost because it was raised in a destructor or weakref callback.
 
-        It comes from a thread, a moment later: sent from here, it would be lost in the same destructor.
+        Another thread sends it a moment later. Sent from here, it would be lost in the same destructor.
         """
         if not issubclass(unraisable.exc_type, KeyboardInterrupt):
             sys.__unraisablehook__(unraisable)
         elif not sys.is_finalizing():
             self._since = -math.inf
             again = threading.Timer(
-                AGAIN_S, _send, [signal.SIGTERM if issubclass(unraisable.exc_type, Terminated) else signal.SIGINT]
+                RESEND_S, _send, [signal.SIGTERM if issubclass(unraisable.exc_type, Terminated) else signal.SIGINT]
             )
             again.daemon = True
             again.start()
 
 
 def _send(number: signal.Signals) -> None:
-    if hasattr(signal, "pthread_kill"):  # to the thread that handles it, so that a sleep or a read of it ends, too
+    if hasattr(signal, "pthread_kill"):  # signal the main thread, so that a sleep or read there is interrupted
         signal.pthread_kill(threading.main_thread().ident or 0, number)
     else:
         _thread.interrupt_main(number)
 
 
 @contextmanager
-def listening(heard: list[KeyboardInterrupt] | None = None) -> Iterator[None]:
-    """Raise KeyboardInterrupt on Ctrl-C and Terminated on SIGTERM and SIGHUP, within; a shell that asks to ignore one is obeyed.
+def listening(received: list[KeyboardInterrupt] | None = None) -> Iterator[None]:
+    """Raise KeyboardInterrupt on Ctrl-C, and Terminated on SIGTERM and SIGHUP. Ignored signals stay ignored.
 
-    ``heard``: the first is put there instead, for what must not be broken off, as the writing of files. Only the main thread hears signals.
+    If ``received`` is given, the first signal is appended to it instead, for work that must finish, such as writing
+    files. This has an effect only in the main thread.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    ears = _Ears(heard)
-    handlers = {signal.SIGINT: ears.interrupted, signal.SIGTERM: ears.terminated}
-    if hasattr(
-        signal, "SIGHUP"
-    ):  # the terminal is closed: what was started goes with it (not so under nohup, which ignores it)
-        handlers[signal.SIGHUP] = ears.terminated
+    listener = _Listener(received)
+    handlers = {signal.SIGINT: listener.interrupted, signal.SIGTERM: listener.terminated}
+    if hasattr(signal, "SIGHUP"):  # the terminal was closed (nohup ignores this signal)
+        handlers[signal.SIGHUP] = listener.terminated
     before = {number: signal.getsignal(number) for number in handlers}
     hook = sys.unraisablehook
-    sys.unraisablehook = ears.lost
+    sys.unraisablehook = listener.resend_lost
     try:
         for number, handler in handlers.items():
             if before[number] is not signal.SIG_IGN:
@@ -111,18 +110,18 @@ def listening(heard: list[KeyboardInterrupt] | None = None) -> Iterator[None]:
 
 @contextmanager
 def cancelling(task: asyncio.Task[object]) -> Iterator[list[KeyboardInterrupt]]:
-    """Within, the first Ctrl-C, SIGTERM or SIGHUP cancels a task of the running loop, later ones do nothing; the list then holds what was asked.
+    """Cancel a task on the first Ctrl-C, SIGTERM or SIGHUP, and ignore later ones. The list records that signal.
 
-    An exception raised by a handler would come up in whatever task runs at that moment, and end the loop before the others are done.
+    An exception from a handler would surface in whichever task is running, and end the loop before the others finish.
     """
     import asyncio
 
     loop = asyncio.get_running_loop()
-    heard: list[KeyboardInterrupt] = []
+    received: list[KeyboardInterrupt] = []
 
-    def hear(error: KeyboardInterrupt) -> None:
-        if not heard:
-            heard.append(error)
+    def on_signal(error: KeyboardInterrupt) -> None:
+        if not received:
+            received.append(error)
             task.cancel()
 
     errors = {signal.SIGINT: KeyboardInterrupt(), signal.SIGTERM: Terminated()}
@@ -136,8 +135,8 @@ def cancelling(task: asyncio.Task[object]) -> Iterator[list[KeyboardInterrupt]]:
     taken = {number: old for number, old in before.items() if old is not signal.SIG_IGN}
     try:
         for number in taken:
-            loop.add_signal_handler(number, hear, errors[number])
-        yield heard
+            loop.add_signal_handler(number, on_signal, errors[number])
+        yield received
     finally:
         for number, old in taken.items():
             loop.remove_signal_handler(number)
@@ -146,6 +145,6 @@ def cancelling(task: asyncio.Task[object]) -> Iterator[list[KeyboardInterrupt]]:
 
 
 def deaf() -> None:
-    """Ignore Ctrl-C and SIGTERM from now on: all is said, the process is about to end."""
+    """Ignore Ctrl-C, SIGTERM and SIGHUP from now on, because the process is about to exit."""
     for number in (signal.SIGINT, signal.SIGTERM, *([signal.SIGHUP] if hasattr(signal, "SIGHUP") else [])):
         signal.signal(number, signal.SIG_IGN)

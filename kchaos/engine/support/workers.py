@@ -1,6 +1,7 @@
-"""Processes that work for this one: each is asked one thing after the other over its own pipe.
+"""Worker processes. Each handles one request after another over its own pipe.
 
-They never hear Ctrl-C or SIGTERM, which a terminal and some CI systems send to them too: their parent decides. They end when it does, however it ends.
+Terminals and some CI systems send Ctrl-C and SIGTERM to workers too. They ignore both, and leave the decision to their
+parent. They exit when it does, however it exits.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ from typing import Any
 from kchaos.errors import HarnessError
 
 AHEAD = 2
-"""Questions that one worker is sent before it has answered the first."""
+"""The most requests in flight per worker."""
 BUFFERED = 4
-"""Answers per worker that wait for an earlier one, at most."""
-UNHEARD = tuple(getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name))
+"""The most responses per worker that can wait for an earlier one."""
+IGNORED_SIGNALS = tuple(getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name))
 
 
 class WorkerGone(HarnessError):
-    """A worker process ended by itself: the system ended it, as it does when memory is short."""
+    """A worker process died, for example because the system ran out of memory."""
 
 
 def _until_parent_ends() -> None:
@@ -40,18 +41,18 @@ def _until_parent_ends() -> None:
 
 
 def seldom_collect() -> None:
-    """Let Python look for garbage in cycles seldom: what a simulation makes is large, and nearly all of it lives until its run is over.
+    """Run the cyclic garbage collector less often: almost all objects of a simulation live until its run ends.
 
-    For processes that are ours alone: measured, a seventh of the time of an example.
+    Only for processes that kchaos owns. Measured: it saves a seventh of the time of an example.
     """
     gc.set_threshold(20_000, 20, 20)
 
 
 @contextmanager
 def not_collecting() -> Generator[None]:
-    """Let Python look for no garbage in cycles meanwhile: for what makes many objects, none of them in a cycle.
+    """Pause the cyclic garbage collector, for code that creates many objects without cycles.
 
-    Measured: a fifth of what it takes to judge a saved run of real etcd with 233,000 operations again.
+    Measured: it saves a fifth of the time to check a saved etcd run with 233,000 operations.
     """
     was = gc.isenabled()
     gc.disable()
@@ -63,15 +64,15 @@ def not_collecting() -> Generator[None]:
 
 
 def _serve(pipe: Connection, prepare: Callable[[Any], Callable[[Any], Any]]) -> None:
-    """Answer questions until the parent has no more. The first message is what to prepare with."""
-    for number in UNHEARD:
+    """Handle requests until the parent has no more. The first message is the argument for ``prepare``."""
+    for number in IGNORED_SIGNALS:
         signal.signal(number, signal.SIG_IGN)
     threading.Thread(target=_until_parent_ends, daemon=True).start()
     seldom_collect()
     try:
-        answer = prepare(pipe.recv())
-        while (question := pipe.recv()) is not None:
-            pipe.send((True, answer(question)))
+        handle = prepare(pipe.recv())
+        while (request := pipe.recv()) is not None:
+            pipe.send((True, handle(request)))
     except (EOFError, OSError):
         pass  # the parent is gone
     except BaseException:
@@ -80,15 +81,15 @@ def _serve(pipe: Connection, prepare: Callable[[Any], Callable[[Any], Any]]) -> 
 
 
 @contextmanager
-def _silent() -> Iterator[None]:
-    """Block Ctrl-C and its like: a process started meanwhile never hears them, from its very first instruction on."""
+def _signals_blocked() -> Iterator[None]:
+    """Block termination signals, so that a process started here is protected from its first instruction."""
     if not hasattr(signal, "pthread_sigmask"):
         yield
         return
     from multiprocessing import resource_tracker
 
     resource_tracker.ensure_running()  # it unblocks signals when it starts
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, UNHEARD)
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, IGNORED_SIGNALS)
     try:
         yield
     finally:
@@ -97,7 +98,7 @@ def _silent() -> Iterator[None]:
 
 @contextmanager
 def _no_main() -> Iterator[None]:
-    """Hide the program's main module: a new process would load it again, and run it if it is a script that does not guard against that."""
+    """Hide the main module. A spawned process would import it, and so rerun a script without a main guard."""
     main = sys.modules["__main__"]
     sys.modules["__main__"] = ModuleType("__main__")
     try:
@@ -107,13 +108,16 @@ def _no_main() -> Iterator[None]:
 
 
 class Workers:
-    """``count`` processes; ``prepare(first)`` returns in each what answers questions. Raises HarnessError if one fails, OSError if none starts."""
+    """A pool of ``count`` processes. Each calls ``prepare(first)`` to get its request handler.
+
+    Raises HarnessError if a worker fails, and OSError if none can start.
+    """
 
     def __init__(self, count: int, prepare: Callable[[Any], Callable[[Any], Any]], first: Any) -> None:
         self._pipes: dict[Connection, BaseProcess] = {}
         self._context = multiprocessing.get_context("spawn")
         try:
-            with _silent(), _no_main():
+            with _signals_blocked(), _no_main():
                 for _ in range(count):
                     self._start(prepare)
             for pipe in self._pipes:
@@ -139,42 +143,42 @@ class Workers:
         process = self._pipes[pipe]
         process.join(5.0)
         return WorkerGone(
-            f"a worker process ended by itself (exit code {process.exitcode}); with fewer -j there is more memory for each"
+            f"a worker process died (exit code {process.exitcode}); a lower -j leaves more memory for each"
         )
 
-    def answers(self, questions: Iterator[Any]) -> Generator[Any, None, None]:
-        """Yield the answers in the order of the questions."""
-        asked: dict[Connection, list[int]] = {pipe: [] for pipe in self._pipes}
+    def answers(self, requests: Iterator[Any]) -> Generator[Any, None, None]:
+        """Yield the responses in the order of the requests."""
+        pending: dict[Connection, list[int]] = {pipe: [] for pipe in self._pipes}
         found: dict[int, Any] = {}
-        number = given = 0
+        number = yielded = 0
         more = True
         while True:
-            while given in found:
-                yield found.pop(given)
-                given += 1
-            for pipe in sorted(asked, key=lambda one: len(asked[one])):
-                while more and len(asked[pipe]) < AHEAD and number - given < BUFFERED * len(asked):
-                    question = next(questions, None)
-                    if question is None:
+            while yielded in found:
+                yield found.pop(yielded)
+                yielded += 1
+            for pipe in sorted(pending, key=lambda one: len(pending[one])):
+                while more and len(pending[pipe]) < AHEAD and number - yielded < BUFFERED * len(pending):
+                    request = next(requests, None)
+                    if request is None:
                         more = False
                         break
-                    self._send(pipe, question)
-                    asked[pipe].append(number)
+                    self._send(pipe, request)
+                    pending[pipe].append(number)
                     number += 1
-            if given == number:
+            if yielded == number:
                 return
-            for ready in wait([pipe for pipe, numbers in asked.items() if numbers]):
+            for ready in wait([pipe for pipe, numbers in pending.items() if numbers]):
                 assert isinstance(ready, Connection)
                 try:
-                    good, answer = ready.recv()
+                    good, response = ready.recv()
                 except (EOFError, OSError) as error:
                     raise self._ended(ready) from error
                 if not good:
-                    raise HarnessError(f"a worker process failed:\n{answer}")
-                found[asked[ready].pop(0)] = answer
+                    raise HarnessError(f"a worker process failed:\n{response}")
+                found[pending[ready].pop(0)] = response
 
     def kill(self) -> None:
-        """End all of them at once."""
+        """Kill all workers."""
         for process in self._pipes.values():
             process.kill()
         for pipe, process in self._pipes.items():

@@ -1,4 +1,4 @@
-"""What belongs to the cluster: classes and claims that nobody gives are taken to exist; what a topology shows to be missing is missing."""
+"""Missing classes and claims are assumed to exist, unless a topology file shows that they do not."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def objects_of(text: str) -> list[dict[str, Any]]:
 
 
 def booted(text: str, context: Sequence[dict[str, Any]] = ()) -> tuple[dict[str, int], list[tuple[str, str]]]:
-    """Boot a text. Return how many pods of each workload are ready, and what is said of classes: level and message."""
+    """Boot a text. Return counts of pods and rejected objects, and (level, message) of the notes on classes."""
     loaded = load([Text("app.yaml", text.encode())])
     objects = [one.obj for one in loaded.manifests]
     machines = msgspec.to_builtins(of_numbers(3, 3, objects).topology)
@@ -87,38 +87,38 @@ def booted(text: str, context: Sequence[dict[str, Any]] = ()) -> tuple[dict[str,
         ("rook-cephfs", Sort.SHARED),
     ],
 )
-def test_what_a_name_says(name: str, sort: Sort) -> None:
-    """A disk of one zone, unless the name says otherwise."""
+def test_volume_type_from_class_name(name: str, sort: Sort) -> None:
+    """A class is a zonal disk unless its name suggests another type."""
     found = {one["metadata"]["name"]: one for one in assumed(objects_of(STATEFUL.format(name=name)), [])}
     assert list(found) == ["standard", name] and sort_given(found[name]) is sort
 
 
 @pytest.mark.parametrize("name", ["managed-csi", "local-path", "azurefile-csi", "longhorn"])
-def test_faults_meet_a_pod_that_runs(name: str) -> None:
-    """The claim gets its volume, and that is said once."""
-    pods, said = booted(STATEFUL.format(name=name))
+def test_pod_with_an_assumed_class_runs(name: str) -> None:
+    """The claim gets its volume, and one note reports the assumption."""
+    pods, reported = booted(STATEFUL.format(name=name))
     assert pods == {"placed": 1, "of": 1, "refused": 0}
-    assert [level for level, _ in said] == ["info"] and f"StorageClass {name} (" in said[0][1]
+    assert [level for level, _ in reported] == ["info"] and f"StorageClass {name} (" in reported[0][1]
 
 
-def test_what_the_topology_shows_to_be_missing() -> None:
-    """Then the cluster has no such class, and the pod waits."""
+def test_class_missing_from_the_topology() -> None:
+    """The class is not assumed, and the pod stays Pending."""
     shown = {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
         "provisioner": "ebs.csi.aws.com",
         "metadata": {"name": "gp3", "annotations": {SHOWN: "true"}},
     }
-    pods, said = booted(STATEFUL.format(name="gp2"), [shown])
-    assert pods["placed"] == 0 and [level for level, _ in said] == ["error"]
+    pods, reported = booted(STATEFUL.format(name="gp2"), [shown])
+    assert pods["placed"] == 0 and [level for level, _ in reported] == ["error"]
     assert booted(STATEFUL.format(name="gp3"), [shown]) == ({"placed": 1, "of": 1, "refused": 0}, [])
 
 
 def test_priority_classes() -> None:
-    """One that is not given has the priority of pods without one; one that the topology does not show is refused."""
+    """A missing class gets the default priority. If the topology lists only others, the pods are rejected."""
     job = JOB.format(more="priorityClassName: batch")
-    pods, said = booted(job)
-    assert pods["placed"] == 1 and "PriorityClass batch (no higher than other pods)" in said[0][1]
+    pods, reported = booted(job)
+    assert pods["placed"] == 1 and "PriorityClass batch (no higher than other pods)" in reported[0][1]
     shown = {
         "apiVersion": "scheduling.k8s.io/v1",
         "kind": "PriorityClass",
@@ -132,15 +132,18 @@ def test_priority_classes() -> None:
     ("claim", "is_there"), [("data-postgres-0", True), ("data-db-0", False), ("shared-cahe", False)]
 )
 def test_claims_of_others(claim: str, is_there: bool) -> None:
-    """The claim of a StatefulSet that a HelmRelease makes exists; one that is made here comes by itself, and a mistyped one is a mistake."""
-    own = "---\napiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: shared-cache}\nspec: {accessModes: [ReadWriteOnce]}\n"
-    text = JOB.format(more=MOUNT.format(name=claim)) + own + "---\n" + STATEFUL.format(name="gp3")
+    """A foreign claim is assumed to exist. One that a StatefulSet here creates, or a mistyped one, is not."""
+    cache = (
+        "---\napiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: shared-cache}\n"
+        "spec: {accessModes: [ReadWriteOnce]}\n"
+    )
+    text = JOB.format(more=MOUNT.format(name=claim)) + cache + "---\n" + STATEFUL.format(name="gp3")
     found = [one["metadata"]["name"] for one in assumed(objects_of(text), []) if one["kind"] == "PersistentVolumeClaim"]
     assert found == ([claim] if is_there else [])
 
 
-def test_a_job_that_mounts_it_runs() -> None:
-    """It is placed, as it is in a cluster."""
+def test_job_with_an_assumed_claim_runs() -> None:
+    """Its pod is scheduled, as in a real cluster."""
     assert booted(JOB.format(more=MOUNT.format(name="data-postgres-0")))[0] == {"placed": 1, "of": 1, "refused": 0}
 
 
@@ -150,18 +153,18 @@ RELEASE = (
 
 
 @pytest.mark.parametrize(
-    ("more", "level", "says"),
-    [(RELEASE, "info", "HelmRelease postgres may make it"), ("", "warning", "assumed to exist")],
+    ("more", "level", "expected_text"),
+    [(RELEASE, "info", "HelmRelease postgres may create it"), ("", "warning", "assumed to exist")],
 )
-def test_whose_claim_it_is(more: str, level: str, says: str) -> None:
-    """What a release of the files may make is no more than a remark."""
+def test_level_of_a_missing_claim(more: str, level: str, expected_text: str) -> None:
+    """A claim that a release in the input may create is only info."""
     loaded = load([Text("app.yaml", (JOB.format(more=MOUNT.format(name="data-postgres-0")) + more).encode())])
     found = list(references(loaded, [], []))
-    assert [(one.rule, one.level) for one in found] == [("KC319", level)] and says in found[0].message
+    assert [(one.rule, one.level) for one in found] == [("KC319", level)] and expected_text in found[0].message
 
 
 def test_a_secret_may_be_encrypted() -> None:
-    """Nobody can tell without the key: a remark."""
+    """A missing Secret is only info if an encrypted file may contain it."""
     loaded = load([Text("app.yaml", JOB.format(more="volumes: [{name: v, secret: {secretName: token}}]").encode())])
     found = list(references(loaded._replace(encrypted=("secrets.enc.yaml",)), [], []))
     assert [(one.rule, one.level) for one in found] == [

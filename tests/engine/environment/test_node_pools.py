@@ -1,4 +1,4 @@
-"""Nodes that workloads select by labels of their cluster's own are taken to exist; what no node can be is not."""
+"""Nodes that workloads select by custom labels are assumed to exist, unless no node could match."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ import pytest
 from kchaos.engine.environment.nodes import Machines, of_numbers
 
 
-def machines(*selections: dict[str, Any]) -> Machines:
-    """Return machines for one Deployment with each of these in its pod's spec."""
+def nodes_for(*selections: dict[str, Any]) -> Machines:
+    """Return the nodes for one Deployment per given pod spec fragment."""
     objects = []
     for index, spec in enumerate(selections):
         template = {"spec": {"containers": [{"name": "c", "image": "i"}], **spec}}
@@ -31,7 +31,7 @@ def affinity(*terms: list[dict[str, Any]]) -> dict[str, Any]:
     return {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": found}}}
 
 
-def more(found: Machines) -> list[tuple[str, str, dict[str, str]]]:
+def extra_nodes(found: Machines) -> list[tuple[str, str, dict[str, str]]]:
     """Return (name, zone, labels) of the nodes beyond the usual six."""
     return [(node.name, node.zone, node.labels) for node in found.topology.nodes[6:]]
 
@@ -44,7 +44,7 @@ IN_DB = [{"key": "pool", "operator": "In", "values": ["db", "db2"]}]
     [
         ({}, []),
         ({"nodeSelector": {"kubernetes.io/os": "linux"}}, []),
-        ({"nodeSelector": {"kubernetes.io/os": "linus"}}, []),  # a mistake: a kubelet says what it is
+        ({"nodeSelector": {"kubernetes.io/os": "linus"}}, []),  # a typo in a label that the kubelet sets
         (
             {"nodeSelector": {"pool": "db"}},
             [(f"node-{7 + i}", f"zone-{zone}", {"pool": "db"}) for i, zone in enumerate("abc")],
@@ -63,48 +63,48 @@ IN_DB = [{"key": "pool", "operator": "In", "values": ["db", "db2"]}]
         ({"nodeSelector": {"kubernetes.io/hostname": "Worker_1"}}, []),  # no node can have this name
     ],
 )
-def test_what_is_selected_is_there(selection: dict[str, Any], expected: list[Any]) -> None:
-    assert more(machines(selection)) == expected
+def test_selected_nodes_exist(selection: dict[str, Any], expected: list[Any]) -> None:
+    assert extra_nodes(nodes_for(selection)) == expected
 
 
 def test_a_pool_of_one_zone_is_more_than_one_node() -> None:
-    """Nobody said that it is: a finding about its only node would be about a guess."""
+    """Otherwise a finding about its only node would rest on a guess."""
     spec = {"containers": [], "nodeSelector": {"pool": "db"}}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}
     assert [node.labels for node in of_numbers(1, 1, [pod]).topology.nodes] == [{}, *[{"pool": "db"}] * 3]
 
 
 def test_one_pool_for_all_who_select_it() -> None:
-    found = machines({"nodeSelector": {"pool": "db"}}, affinity(IN_DB), {"nodeSelector": {"pool": "web"}})
-    assert [labels["pool"] for _, _, labels in more(found)] == ["db"] * 3 + ["web"] * 3
+    found = nodes_for({"nodeSelector": {"pool": "db"}}, affinity(IN_DB), {"nodeSelector": {"pool": "web"}})
+    assert [labels["pool"] for _, _, labels in extra_nodes(found)] == ["db"] * 3 + ["web"] * 3
     assert (
-        "nodes taken to exist: 3 with pool=db (for Deployment w0); 3 with pool=web (for Deployment w2)" in found.words
+        "nodes assumed to exist: 3 with pool=db (for Deployment w0); 3 with pool=web (for Deployment w2)" in found.words
     )
 
 
 def test_a_node_that_several_select_by_name_has_the_labels_of_all() -> None:
     name = "kubernetes.io/hostname"
-    found = machines(
+    found = nodes_for(
         {"nodeSelector": {name: "pi4"}},
         {"nodeSelector": {name: "pi4", "disk": "ssd"}},
         {"nodeSelector": {name: "node-1", "gpu": "a"}},
     )
-    assert more(found) == [("pi4", "zone-a", {"disk": "ssd"})] and found.topology.nodes[0].labels == {"gpu": "a"}
+    assert extra_nodes(found) == [("pi4", "zone-a", {"disk": "ssd"})] and found.topology.nodes[0].labels == {"gpu": "a"}
 
 
 def test_a_node_that_all_select_by_name_has_room_for_all() -> None:
-    """Whoever has one large machine ties everything to it."""
+    """Users with one large node pin everything to it."""
     spec = {
         "nodeSelector": {"kubernetes.io/hostname": "big"},
         "containers": [{"name": "c", "resources": {"requests": {"cpu": "1"}}}],
     }
-    found = machines(*[spec] * 20, {"nodeSelector": {"kubernetes.io/hostname": "big", "disk": "ssd"}}).topology.nodes
+    found = nodes_for(*[spec] * 20, {"nodeSelector": {"kubernetes.io/hostname": "big", "disk": "ssd"}}).topology.nodes
     assert [(node.name, int(node.cpu) >= 20, node.labels) for node in found if node.labels] == [
         ("big", True, {"disk": "ssd"})
     ]
 
 
-def test_a_pool_holds_what_autoscalers_make() -> None:
+def test_a_pool_fits_autoscaled_replicas() -> None:
     pod = {"nodeSelector": {"pool": "db"}, "containers": [{"name": "c", "resources": {"requests": {"cpu": "3"}}}]}
     web = {
         "apiVersion": "apps/v1",
@@ -148,12 +148,12 @@ def keeps_apart(name: str, replicas: int, *others: str) -> dict[str, Any]:
         ([keeps_apart("a", 4, "b"), keeps_apart("b", 4)], 9),
     ],
 )
-def test_pods_that_keep_apart_have_nodes_enough(objects: list[dict[str, Any]], nodes: int) -> None:
+def test_enough_nodes_for_anti_affinity(objects: list[dict[str, Any]], nodes: int) -> None:
     assert len(of_numbers(None, None, objects).topology.nodes) == nodes
 
 
 def test_ports_of_the_host_keep_pods_apart() -> None:
-    """With hostNetwork each port is one of the node's."""
+    """With hostNetwork, every container port is a host port."""
     found = keeps_apart("a", 6)
     found["spec"]["template"]["spec"] = {
         "containers": [{"name": "c", "ports": [{"containerPort": 80}]}],

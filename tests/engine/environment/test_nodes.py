@@ -1,4 +1,4 @@
-"""Which machines: sized by the requests, by two numbers, from kchaos' own topology file, from what kubectl prints."""
+"""Nodes sized by requests, given as counts, or read from a topology file or kubectl output."""
 
 from __future__ import annotations
 
@@ -31,7 +31,8 @@ spec:
   - {key: node.kubernetes.io/unreachable, effect: NoExecute}
 status:
   capacity: {cpu: "8", memory: 16Gi, pods: "110"}
-  allocatable: {cpu: 3920m, memory: 8155344Ki, pods: "58", ephemeral-storage: "95551679124", nvidia.com/gpu: "1", hugepages-2Mi: "0"}
+  allocatable: {cpu: 3920m, memory: 8155344Ki, pods: "58", ephemeral-storage: "95551679124", \
+nvidia.com/gpu: "1", hugepages-2Mi: "0"}
 """
 MASTER = NODE.replace("key: gpu, value: a", "key: node-role.kubernetes.io/control-plane")
 ONE = NODE % ("a", "z1", "a")
@@ -55,7 +56,7 @@ status: {used: {pods: "3"}}
 
 
 def workload(replicas: int = 1, cpu: str = "", memory: str = "", **spec: Any) -> dict[str, Any]:
-    """Return a Deployment that requests that much a pod."""
+    """Return a Deployment with these requests per pod."""
     requests = {key: value for key, value in (("cpu", cpu), ("memory", memory)) if value}
     template = {"spec": {"containers": [{"name": "c", "image": "i", "resources": {"requests": requests}}], **spec}}
     return {
@@ -87,7 +88,7 @@ def shape(found: Machines) -> tuple[int, int, str, str]:
     ],
 )
 def test_sized_by_the_requests(objects: list[dict[str, Any]], expected: tuple[int, int, str, str]) -> None:
-    """Three zones, two or more nodes each, room for all requests at half load; the words say that it was chosen."""
+    """There are three zones of at least two nodes, at half load. The description says how they were sized."""
     found = of_numbers(None, None, objects)
     assert shape(found) == expected
     assert (
@@ -114,13 +115,13 @@ def test_two_numbers(nodes: int | None, zones: int | None, expected: tuple[int, 
 
 
 def test_more_zones_than_nodes() -> None:
-    """Refused with the number that would do."""
+    """The error suggests a node count that works."""
     with pytest.raises(InvalidScenario, match=r"4 zones need at least 4 nodes, not 3 \(write --nodes 4\)"):
         of_numbers(3, 4, [])
 
 
 def test_workloads_that_select_the_control_plane() -> None:
-    """Then there are such nodes, with label and taint, and the words say why."""
+    """Control-plane nodes are added with label and taint, and the description says why."""
     found = of_numbers(3, 3, [workload(nodeSelector={"node-role.kubernetes.io/control-plane": ""})])
     masters = [node for node in found.topology.nodes if node.name.startswith("control-plane")]
     assert len(masters) == 3 and all(one.taints[0]["effect"] == "NoSchedule" for one in masters)
@@ -129,13 +130,13 @@ def test_workloads_that_select_the_control_plane() -> None:
 
 @pytest.fixture
 def file(tmp_path: Path) -> Path:
-    """Where the topology stands."""
+    """The path of the topology file."""
     return tmp_path / "mine.yaml"
 
 
 @pytest.mark.parametrize("form", ["documents", "list", "json"])
 def test_what_kubectl_prints(form: str, file: Path) -> None:
-    """Zones, capacity, taints and labels of each node; classes, priorities and quotas come along, without what a server adds."""
+    """Nodes keep their zone, capacity, taints and labels. Classes and quotas are kept without server-set fields."""
     texts = [ONE, NODE % ("b", "z2", "b"), OTHERS]
     if form == "documents":
         text = "---\n".join(texts)
@@ -175,7 +176,7 @@ def test_what_kubectl_prints(form: str, file: Path) -> None:
 
 
 def test_nodes_without_zones_stay_without(file: Path) -> None:
-    """A zone that is made up would let pods be spread over it that stay Pending in the real cluster."""
+    """Invented zones would let pods run that stay Pending in the real cluster."""
     rows = "".join(f"- {{apiVersion: v1, kind: Node, metadata: {{name: {name}, labels: {{a: b}}}}}}\n" for name in "ab")
     file.write_text(f"apiVersion: v1\nkind: List\nitems:\n{rows}", encoding="utf-8")
     found = of_file(file)
@@ -185,7 +186,7 @@ def test_nodes_without_zones_stay_without(file: Path) -> None:
 
 @pytest.mark.parametrize(("masters", "servers"), [(0, 1), (1, 1), (3, 3)])
 def test_masters_stay_masters(masters: int, servers: int, file: Path) -> None:
-    """Their taint keeps all pods away but those that tolerate it, as there; three of them are three API servers."""
+    """They keep their taint, and three of them mean three API servers."""
     file.write_text("---\n".join([ONE, *(MASTER % (f"m{n}", "z1", f"m{n}") for n in range(masters))]), encoding="utf-8")
     found = of_file(file).topology
     assert ([node.name for node in found.nodes], found.masters) == (["a", *(f"m{n}" for n in range(masters))], servers)
@@ -204,22 +205,23 @@ def test_a_cluster_of_masters_only(file: Path) -> None:
         ("nodes: 4\n", 4, 3, 1),
         ("nodes: 4\nzones: 2\nmasters: 3\ncpu: '4'\nmemory: 8Gi\n", 4, 2, 3),
         (
-            "nodes:\n- {name: a, zone: z1}\n- {name: b, zone: z2, cpu: '2', taints: [{key: k, effect: NoExecute}], labels: {l: m}}\n",
+            "nodes:\n- {name: a, zone: z1}\n- {name: b, zone: z2, cpu: '2', taints: [{key: k, effect: NoExecute}], "
+            "labels: {l: m}}\n",
             2,
             2,
             1,
         ),
     ],
 )
-def test_the_own_form(text: str, nodes: int, zones: int, masters: int, file: Path) -> None:
-    """Numbers, or nodes one by one."""
+def test_the_native_format(text: str, nodes: int, zones: int, masters: int, file: Path) -> None:
+    """The file gives counts or a list of nodes."""
     file.write_text(text, encoding="utf-8")
     found = of_file(file).topology
     assert (len(found.nodes), len(found.zones), found.masters) == (nodes, zones, masters)
 
 
 @pytest.mark.parametrize(
-    ("text", "line", "says", "hint"),
+    ("text", "line", "expected_text", "hint"),
     [
         ("", 1, "no nodes in the topology", "kubectl get nodes,sc,pc,pv,quota -o yaml"),
         ("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n", 1, "no nodes in the topology", "nodes: 6"),
@@ -227,37 +229,37 @@ def test_the_own_form(text: str, nodes: int, zones: int, masters: int, file: Pat
         ("nodes: 3\nzones: 5\n", 1, "at most as many zones", "zones: 3"),
         ("nodes: 3\nmasters: 2\n", 2, "masters must be 1 or 3", "masters: 1"),
         ("nodes: 3\ncpu: 8\n", 2, "Expected `str`, got `int`", "quotes"),
-        ("nodes: 3\ncpu: lots\n", 2, "cpu 'lots' is no amount", 'cpu: "8"'),
+        ("nodes: 3\ncpu: lots\n", 2, "cpu 'lots' is not a positive quantity", 'cpu: "8"'),
         ("nodes: 3\nfoo: 1\n", 2, "unknown field `foo`", "nodes: 6"),
         ('nodes: "3"\n', 1, "not a topology", "nodes: 6"),
         ("nodes: []\n", 1, "no nodes", "nodes: 6"),
         ("nodes:\n- {name: a}\n- {name: a}\n", 3, "two nodes are named a", "own name"),
         ("nodes:\n- name: a\n  zon: b\n", 3, "unknown field zon of a node", "did you mean zone?"),
         ("nodes:\n- zone: a\n", 2, "missing required field `name`", "name and zone"),
-        ("nodes:\n- name: A_b\n", 2, "'A_b' can't name a node", "small letters"),
-        ("nodes:\n- name: a\n  zone: -x\n", 3, "'-x' can't name a zone", "letters"),
-        ("nodes:\n- name: a\n  memory: 4Gx\n", 3, "memory '4Gx' is no amount", "32Gi"),
+        ("nodes:\n- name: A_b\n", 2, "'A_b' is not a valid node name", "lowercase letters"),
+        ("nodes:\n- name: a\n  zone: -x\n", 3, "'-x' is not a valid zone name", "letters"),
+        ("nodes:\n- name: a\n  memory: 4Gx\n", 3, "memory '4Gx' is not a positive quantity", "32Gi"),
         ("nodes:\n- name: a\n  taints:\n  - key: x\n", 4, "a taint needs its key and effect", "NoSchedule"),
         ("nodes: [\n", 1, "a [ that is not closed", "]"),
         (ONE.replace('pods: "58"', "pods: 1k"), 18, "pods of a node must be a whole number", "110"),
         (ONE.replace("cpu: 3920m", "cpu: abc"), 18, "cpu is 'abc', which is no quantity", "500m"),
-        (ONE.replace("cpu: 3920m", "cpu: 0"), 18, "cpu '0' is no amount", 'cpu: "8"'),
+        (ONE.replace("cpu: 3920m", "cpu: 0"), 18, "cpu '0' is not a positive quantity", 'cpu: "8"'),
         (ONE.replace("key: gpu, ", ""), 14, "a taint needs its key and effect", "NoSchedule"),
         (ONE.replace("kind: Node", "kind: Nod"), 2, "v1 has no kind Nod", "did you mean Node?"),
         (ONE.replace("  taints:", "  taints: {}\n  x:"), 13, "spec.taints must be a list", "- "),
     ],
 )
-def test_mistakes(text: str, line: int, says: str, hint: str, file: Path) -> None:
-    """File, line, what is wrong, what to write."""
+def test_mistakes(text: str, line: int, expected_text: str, hint: str, file: Path) -> None:
+    """The error has a file, line, message and hint."""
     file.write_text(text, encoding="utf-8")
     with pytest.raises(InvalidScenario) as caught:
         of_file(file)
     assert str(caught.value.location) == f"{file}:{line}"
-    assert says in caught.value.message and hint in caught.value.hint
+    assert expected_text in caught.value.message and hint in caught.value.hint
 
 
 def test_a_file_that_is_not_there(file: Path) -> None:
-    """It is named."""
+    """The error names the file."""
     with pytest.raises(InvalidScenario, match=r"mine\.yaml: can't read the topology: No such file"):
         of_file(file)
 

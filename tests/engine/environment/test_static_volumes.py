@@ -1,4 +1,4 @@
-"""Volumes that an administrator makes by hand: taken to exist, unless the files or the topology bring some that do not fit."""
+"""Static volumes are assumed to exist, unless the input or the topology provides some that do not fit."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Text, load
 from tests.engine.lint.test_manifests import result_of
 
-CLAIM = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: media}\nspec: {accessModes: [%s], resources: {requests: {storage: 5Gi}}, %s}\n"
+CLAIM = (
+    "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: media}\n"
+    "spec: {accessModes: [%s], resources: {requests: {storage: 5Gi}}, %s}\n"
+)
 WEB = """---
 apiVersion: apps/v1
 kind: Deployment
@@ -47,11 +50,14 @@ spec:
   - metadata: {name: data}
     spec: {accessModes: [ReadWriteOnce], storageClassName: fast-local, resources: {requests: {storage: 1Gi}}}
 """
-VOLUME = "---\napiVersion: v1\nkind: PersistentVolume\nmetadata: {name: %s}\nspec: {capacity: {storage: %s}, accessModes: [%s], %s nfs: {server: nfs.example, path: /}}\n"
+VOLUME = (
+    "---\napiVersion: v1\nkind: PersistentVolume\nmetadata: {name: %s}\n"
+    "spec: {capacity: {storage: %s}, accessModes: [%s], %s nfs: {server: nfs.example, path: /}}\n"
+)
 
 
 def booted(text: str, context: Sequence[Obj] = ()) -> tuple[Boot, list[tuple[str, str]]]:
-    """Boot a text. Return that and what is said of classes and volumes: level and message."""
+    """Boot a text. Return the boot, and (level, message) of the notes on classes and volumes."""
     loaded = load([Text("app.yaml", text.encode())])
     objects = [one.obj for one in loaded.manifests]
     machines = msgspec.to_builtins(of_numbers(3, 3, objects).topology)
@@ -60,13 +66,13 @@ def booted(text: str, context: Sequence[Obj] = ()) -> tuple[Boot, list[tuple[str
 
 
 def all_placed(found: Boot) -> bool:
-    """Tell whether each pod has a node."""
+    """Return whether every pod has a node."""
     pods = found.image.store.tables["pods"].values()
     return bool(pods) and all(get(pod, "spec", "nodeName") for pod in pods)
 
 
 @pytest.mark.parametrize(
-    ("claim", "says"),
+    ("claim", "expected_text"),
     [
         (
             CLAIM % ("ReadWriteMany", 'storageClassName: ""'),
@@ -84,17 +90,17 @@ def all_placed(found: Boot) -> bool:
         ),
     ],
 )
-def test_it_belongs_to_the_cluster(claim: str, says: str) -> None:
+def test_a_missing_volume_is_assumed(claim: str, expected_text: str) -> None:
     """The pod runs, and one remark says what was assumed."""
-    found, said = booted(claim + WEB)
+    found, reported = booted(claim + WEB)
     assert all_placed(found)
-    assert [level for level, _ in said] == ["info"] and says in said[0][1]
+    assert [level for level, _ in reported] == ["info"] and expected_text in reported[0][1]
 
 
 def test_local_disks() -> None:
     """Each pod has a disk of its own node; a class without provisioner gets none by itself."""
-    found, said = booted(LOCAL)
-    assert all_placed(found) and "claim data of StatefulSet db (a disk of one node)" in said[0][1]
+    found, reported = booted(LOCAL)
+    assert all_placed(found) and "claim data of StatefulSet db (a disk of one node)" in reported[0][1]
     volumes = [
         one for one in found.image.store.tables["persistentvolumes"].values() if one["status"]["phase"] == "Bound"
     ]
@@ -111,22 +117,22 @@ def test_local_disks() -> None:
         (
             'storageClassName: ""',
             ("nfs", "1Gi", "ReadWriteMany", ""),
-            "PersistentVolume nfs does not fit: it has 1Gi, the claim asks for 5Gi",
+            "PersistentVolume nfs does not fit: it has 1Gi, the claim requests 5Gi",
         ),
         (
             'storageClassName: ""',
             ("nfs", "9Gi", "ReadWriteOnce", ""),
-            "its accessModes are ReadWriteOnce, the claim asks for ReadWriteMany",
+            "its accessModes are ReadWriteOnce, the claim requests ReadWriteMany",
         ),
         (
             'storageClassName: ""',
             ("nfs", "9Gi", "ReadWriteMany", "storageClassName: manual,"),
-            'its storageClassName is manual, that of the claim ""',
+            'its storageClassName is manual, the claim\'s is ""',
         ),
         (
             "storageClassName: manual",
             ("nfs", "1Gi", "ReadWriteMany", "storageClassName: manual,"),
-            "it has 1Gi, the claim asks for 5Gi",
+            "it has 1Gi, the claim requests 5Gi",
         ),
         (
             "volumeName: media-disk",
@@ -135,39 +141,39 @@ def test_local_disks() -> None:
         ),
     ],
 )
-def test_one_that_was_meant_does_not_fit(asks: str, volume: tuple[str, ...], why: str) -> None:
-    """Then nothing is assumed: the claim waits in a cluster, too."""
-    found, said = booted(CLAIM % ("ReadWriteMany", asks) + WEB + VOLUME % volume)
+def test_the_given_volume_does_not_fit(fields: str, volume: tuple[str, ...], why: str) -> None:
+    """No volume is assumed: the claim would stay Pending in a real cluster too."""
+    found, reported = booted(CLAIM % ("ReadWriteMany", fields) + WEB + VOLUME % volume)
     assert not all_placed(found)
-    assert [level for level, _ in said] == ["error"] and why in said[0][1]
+    assert [level for level, _ in reported] == ["error"] and why in reported[0][1]
 
 
-def test_one_cause_is_told_once() -> None:
-    """That pods wait for the claim follows from it."""
+def test_one_cause_is_reported_once() -> None:
+    """The Pending pods are only a consequence of the unbound claim."""
     volume = VOLUME % ("nfs", "1Gi", "ReadWriteMany", "")
     found = result_of(CLAIM % ("ReadWriteMany", 'storageClassName: ""') + WEB + volume)
     assert [one.id for one in found.findings if one.severity is Severity.ERROR] == ["KC314"]
 
 
 def test_one_volume_for_two_pods() -> None:
-    """The files bring the volumes of this class, and one too few."""
+    """The input provides volumes of this class, but one too few."""
     text = LOCAL + VOLUME % ("one", "1Gi", "ReadWriteOnce", "storageClassName: fast-local,")
-    found, said = booted(text)
-    assert not all_placed(found) and [level for level, _ in said] == ["error"]
-    assert "has another claim" in said[0][1]
+    found, reported = booted(text)
+    assert not all_placed(found) and [level for level, _ in reported] == ["error"]
+    assert "has another claim" in reported[0][1]
 
 
-def test_volumes_of_others_say_nothing() -> None:
+def test_volumes_of_other_claims_are_ignored() -> None:
     """A volume that another claim names was not meant for this one."""
     other = CLAIM.replace("media", "logs") % ("ReadWriteOnce", 'volumeName: logs, storageClassName: ""')
-    found, said = booted(
+    found, reported = booted(
         CLAIM % ("ReadWriteMany", 'storageClassName: ""')
         + WEB
         + "---\n"
         + other
         + VOLUME % ("logs", "5Gi", "ReadWriteOnce", "")
     )
-    assert all_placed(found) and [level for level, _ in said] == ["info"]
+    assert all_placed(found) and [level for level, _ in reported] == ["info"]
 
 
 @pytest.mark.parametrize("notes", ["", ", annotations: {pv.kubernetes.io/bind-completed: 'yes'}"])
@@ -175,7 +181,7 @@ def test_volumes_of_others_say_nothing() -> None:
 def test_volumes_of_the_topology(
     tmp_path_factory: pytest.TempPathFactory, named: str, placed: bool, notes: str
 ) -> None:
-    """They are all there are; one that is bound to the claim in the cluster is its volume here, too."""
+    """No others are assumed. A volume that is bound to the claim in the real cluster is bound to it here too."""
     node = "apiVersion: v1\nkind: Node\nmetadata: {name: n1}\n"
     bound = VOLUME.replace(
         "spec: {", "spec: {claimRef: {kind: PersistentVolumeClaim, namespace: default, name: media, uid: 1-2}, "
@@ -183,6 +189,6 @@ def test_volumes_of_the_topology(
     file = tmp_path_factory.mktemp("topology") / "mine.yaml"
     file.write_text(node + bound % ("data-1", "5Gi", "ReadWriteOnce", 'storageClassName: "",'))
     claim = CLAIM.replace("media}", f"media{notes}}}") % ("ReadWriteOnce", f'volumeName: {named}, storageClassName: ""')
-    found, said = booted(claim + WEB, of_file(file).objects)
+    found, reported = booted(claim + WEB, of_file(file).objects)
     assert all_placed(found) is placed
-    assert said == [] if placed else "which it names, is not in the topology" in said[0][1]
+    assert reported == [] if placed else "which it names, is not in the topology" in reported[0][1]

@@ -1,4 +1,4 @@
-"""Paths to texts: files, folders, globs, standard input, charts and kustomizations; and what bad input says and exits with."""
+"""Reading files, folders, globs, standard input, charts and kustomizations, and the errors for bad input."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def tree(folder: Path, files: dict[str, str]) -> Path:
 
 @pytest.fixture
 def app(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder with manifests, and things beside them; it is the current folder."""
+    """The current folder, with manifests and unrelated files."""
     names = (
         "b.yaml",
         "a.yml",
@@ -68,18 +68,18 @@ def app(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     ],
 )
 def test_paths(app: Path, paths: list[str], found: list[str]) -> None:
-    """The files behind them, in a fixed order; hidden ones and kchaos.yaml stay out of folders."""
+    """Files are read in a fixed order. In folders, hidden files and kchaos.yaml are skipped."""
     assert [text.name for text in read_paths(paths)] == found
 
 
 def test_a_file_with_brackets_in_its_name(app: Path) -> None:
-    """A file that exists is no pattern."""
+    """The name of an existing file is not treated as a pattern."""
     tree(app, {"a[1].yaml": POD})
     assert [text.name for text in read_paths(["a[1].yaml"])] == ["a[1].yaml"]
 
 
 def test_standard_input(app: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A dash, beside files."""
+    """A dash can be combined with files."""
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(POD.encode("utf-8")), encoding="utf-8"))
     texts = read_paths(["-", "b.yaml"])
     assert [text.name for text in texts] == ["-", "b.yaml"]
@@ -87,7 +87,7 @@ def test_standard_input(app: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(
-    ("path", "says", "hint"),
+    ("path", "expected_text", "hint"),
     [
         ("b.yml", "b.yml: no such file or folder", "did you mean b.yaml?"),
         ("nowhere/x.yaml", "nowhere/x.yaml: no such file or folder", "nowhere does not exist either"),
@@ -95,32 +95,34 @@ def test_standard_input(app: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         ("empty", "empty: no .yaml, .yml or .json file in this folder", ""),
     ],
 )
-def test_paths_that_lead_nowhere(app: Path, path: str, says: str, hint: str) -> None:
-    """Which path, what is wrong, and what comes close."""
+def test_missing_paths(app: Path, path: str, expected_text: str, hint: str) -> None:
+    """The error names the path and suggests a similar one."""
     (app / "empty").mkdir()
     with pytest.raises(InvalidScenario) as caught:
         read_paths([path])
-    assert str(caught.value).startswith(says) and hint in str(caught.value)
+    assert str(caught.value).startswith(expected_text) and hint in str(caught.value)
 
 
 @pytest.mark.parametrize(
-    ("files", "says"),
+    ("files", "expected_text"),
     [
         (CHART, "helm is not installed"),
         ({"kustomization.yaml": "resources: []\n"}, "neither kubectl nor kustomize is installed"),
     ],
 )
-def test_a_missing_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], says: str) -> None:
-    """It is named, with another way to the same end."""
+def test_a_missing_tool(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], expected_text: str
+) -> None:
+    """The error names the tool and an alternative."""
     monkeypatch.setattr(shutil, "which", lambda name: None)
-    with pytest.raises(InvalidScenario, match=says) as caught:
+    with pytest.raises(InvalidScenario, match=expected_text) as caught:
         read_paths([str(tree(tmp_path, files))])
     assert "render it elsewhere and give the output" in caught.value.hint
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="a shell script stands for helm")
-def test_what_helm_is_asked_and_what_it_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """All options reach it; its error is the message."""
+def test_helm_arguments_and_errors(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """All options reach helm, and its error becomes the message."""
     script = tmp_path / "bin" / "helm"
     tree(
         tmp_path,
@@ -141,7 +143,10 @@ def test_what_helm_is_asked_and_what_it_says(tmp_path: Path, monkeypatch: pytest
 
 def test_sources_are_locations() -> None:
     """`helm template` says which template each object is from; findings then name it."""
-    rendered = f"---\n# Source: shop/templates/a.yaml\n{POD}---\n# Source: shop/charts/db/templates/b.yaml\n{POD}---\n# Source: shop/templates/a.yaml\n"
+    rendered = (
+        f"---\n# Source: shop/templates/a.yaml\n{POD}---\n# Source: shop/charts/db/templates/b.yaml\n{POD}---\n"
+        f"# Source: shop/templates/a.yaml\n"
+    )
     rendered += POD.replace("{name: a}", "{name: b}")
     texts = list(split_sources(rendered.encode("utf-8"), Path("charts/shop")))
     assert [text.name for text in texts] == [
@@ -175,7 +180,7 @@ def test_a_chart(tmp_path: Path) -> None:
 
 @pytest.mark.needs("kubectl")
 def test_a_kustomization(tmp_path: Path) -> None:
-    """Rendered by kubectl; what it says about a mistake is the message."""
+    """kubectl renders it, and its error becomes the message."""
     folder = tree(tmp_path, {"kustomization.yaml": "namePrefix: x-\nresources: [pod.yaml]\n", "pod.yaml": POD})
     assert [one.id for one in load(read_paths([str(folder)])).manifests] == ["Pod/default/x-a"]
     tree(tmp_path, {"kustomization.yaml": "resources: [gone.yaml]\n"})
@@ -201,7 +206,7 @@ BROKEN = {
 def test_bad_input_alone_exits_2(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """Nothing can be run: file (and line), what is wrong; no traceback."""
+    """The error gives the file, line and problem, without a traceback."""
     monkeypatch.chdir(tree(tmp_path, {"app.yaml": BROKEN[name]}))
     assert run_cli(["run", "app.yaml"]) == 2
     printed = capfd.readouterr().err
@@ -211,7 +216,7 @@ def test_bad_input_alone_exits_2(
 
 @pytest.mark.parametrize("name", BROKEN)
 def test_bad_input_beside_good_is_a_finding(name: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The good objects are run, and an error is an error: exit code 1; an empty file is no mistake."""
+    """The valid objects run, and the exit code is 1. An empty file is not an error."""
     folder = tree(tmp_path / "app", {"bad.yaml": BROKEN[name], "good.yaml": POD})
     code = run_cli(["run", str(folder), "--faults", "none", "--out", str(tmp_path / "out")])
     printed = capfd.readouterr()
@@ -219,8 +224,8 @@ def test_bad_input_beside_good_is_a_finding(name: str, tmp_path: Path, capfd: py
     assert "bad.yaml" in printed.out and "Traceback" not in printed.out + printed.err
 
 
-def test_a_link_that_leads_nowhere(tmp_path: Path) -> None:
-    """Repositories have some, to what is checked out elsewhere: the others are read."""
+def test_a_broken_link(tmp_path: Path) -> None:
+    """Repositories contain links to other checkouts. The remaining files are still read."""
     folder = tree(tmp_path, {"good.yaml": POD})
     (folder / "gone.yaml").symlink_to("nowhere.yaml")
     assert [bool(text.skipped) for text in read_paths([str(folder)])] == [True, False]

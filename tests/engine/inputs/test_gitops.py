@@ -1,4 +1,4 @@
-"""Folders as people deploy from them: kustomizations with bases, variants and patches, Flux and Argo CD objects, encrypted Secrets, charts."""
+"""GitOps folders: kustomizations with variants and patches, Flux and Argo CD objects, encrypted Secrets, charts."""
 
 from __future__ import annotations
 
@@ -30,15 +30,23 @@ spec:
         envFrom: [{configMapRef: {name: web}}, {secretRef: {name: db}}]
         readinessProbe: {tcpSocket: {port: 8080}}
 """
-RELEASE = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: cache, namespace: shop}\nspec: {chart: {spec: {chart: redis}}}\n"
-DEPLOYS = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: apps, namespace: flux-system}\nspec: {path: ./apps/%s}\n"
+RELEASE = (
+    "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: cache, namespace: shop}\n"
+    "spec: {chart: {spec: {chart: redis}}}\n"
+)
+DEPLOYS = (
+    "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: apps, namespace: flux-system}\n"
+    "spec: {path: ./apps/%s}\n"
+)
 PATCH = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, namespace: shop}\nspec: {replicas: %d}\n"
 FLEET = {
     "apps/base/kustomization.yaml": KUSTOMIZATION + "namespace: shop\nresources: [space.yaml, web.yaml, db.sops.yaml]\n"
     "configMapGenerator: [{name: web, literals: [A=b]}]\n",
     "apps/base/space.yaml": "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n",
     "apps/base/web.yaml": WEB,
-    "apps/base/db.sops.yaml": f"apiVersion: v1\nkind: Secret\nmetadata: {{name: db}}\nstringData: {{PASSWORD: '{ENC % 'str'}'}}\n{SOPS}",
+    "apps/base/db.sops.yaml": (
+        f"apiVersion: v1\nkind: Secret\nmetadata: {{name: db}}\nstringData: {{PASSWORD: '{ENC % 'str'}'}}\n{SOPS}"
+    ),
     "apps/base/draft.yaml": WEB.replace("name: web}", "name: draft}"),
     **{
         f"apps/{name}/kustomization.yaml": KUSTOMIZATION
@@ -62,24 +70,24 @@ def read(folder: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str]) -
 
 @pytest.fixture
 def _no_tools(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Neither kubectl nor helm is there."""
+    """Neither kubectl nor helm is installed."""
     monkeypatch.setattr(shutil, "which", lambda name: None)
 
 
 @pytest.mark.needs("kubectl")
 def test_variants(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Production is read with its patches, what it generates included; patches are no objects; all that Flux deploys is there."""
+    """Only production is read, with its patches and generated objects. Patches are not read as objects."""
     found = read(tmp_path, monkeypatch, FLEET)
     (web,) = (one for one in found.manifests if one.obj["kind"] == "Deployment")
     assert (web.id, web.obj["spec"]["replicas"], web.file) == ("Deployment/shop/web", 3, "apps/production")
     assert [one.id for one in found.custom if one.pods] == ["HelmRelease/shop/cache"]
     assert [note.level for note in found.notes if note.level != "info"] == []
-    assert any("another variant of what is in apps/production" in note.message for note in found.notes)
+    assert any("another variant of apps/production" in note.message for note in found.notes)
 
 
 @pytest.mark.usefixtures("_no_tools")
 def test_without_a_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Files are read with their own lines, in the namespace that the kustomization gives them; that patches are missing is told."""
+    """Files are read one by one, in the kustomization's namespace. A note reports the missing patches."""
     found = read(tmp_path, monkeypatch, FLEET)
     assert sorted(one.id for one in found.manifests) == [
         "ConfigMap/shop/web",
@@ -94,7 +102,7 @@ def test_without_a_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None
 
 @pytest.mark.usefixtures("_no_tools")
 def test_a_list_of_files_needs_no_tool(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What it does not list is not deployed."""
+    """Files that the kustomization does not list are not deployed."""
     files = {
         "app/kustomization.yaml": KUSTOMIZATION + "resources: [web.yaml]\n",
         "app/web.yaml": WEB,
@@ -107,7 +115,7 @@ def test_a_list_of_files_needs_no_tool(tmp_path: Path, monkeypatch: pytest.Monke
 
 @pytest.mark.usefixtures("_no_tools")
 @pytest.mark.parametrize(
-    ("files", "says"),
+    ("files", "expected_text"),
     [
         (
             {"charts/a/Chart.yaml": "name: a\nversion: 1.0.0\n", "charts/a/templates/a.yaml": "a: {{ .Values.a }}\n"},
@@ -119,20 +127,20 @@ def test_a_list_of_files_needs_no_tool(tmp_path: Path, monkeypatch: pytest.Monke
         ),
     ],
 )
-def test_what_nobody_can_know(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], says: str
+def test_unrendered_parts_are_unknown(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str], expected_text: str
 ) -> None:
-    """Only that is unknown."""
+    """Only the part that cannot be rendered is unknown."""
     found = read(tmp_path, monkeypatch, {**files, "web.yaml": WEB})
     assert [one.id for one in found.manifests] == ["Deployment/default/web"]
-    assert [says in note.message for note in found.notes if note.level == "unknown"] == [True]
+    assert [expected_text in note.message for note in found.notes if note.level == "unknown"] == [True]
 
 
 @pytest.mark.usefixtures("_no_tools")
 def test_a_verdict_on_a_repository(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """What can be judged is judged; the only doubt is what a chart from elsewhere deploys."""
+    """The remote chart is the only reason for the unknown verdict."""
     monkeypatch.chdir(tree(tmp_path, FLEET))
     assert run_cli(["run", ".", "--faults", "none", "--out", str(tmp_path / "out")]) == 3
     printed = capfd.readouterr().out

@@ -1,4 +1,4 @@
-"""Charts of the repository are rendered as their HelmRelease or Application says; what comes of charts from elsewhere is not known."""
+"""Charts in the repository are rendered as their HelmRelease or Application specifies. Remote charts are unknown."""
 
 from __future__ import annotations
 
@@ -60,7 +60,8 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ .Release.Name }}
-  annotations: {is: "{{ .Values.replicas }} {{ .Values.size }} {{ .Values.port }} {{ .Values.host }} {{ .Values.image.tag }}"}
+  annotations: {is: "{{ .Values.replicas }} {{ .Values.size }} {{ .Values.port }} \
+{{ .Values.host }} {{ .Values.image.tag }}"}
 spec: {containers: [{name: c, image: "example.com/web:1"}]}
 """
 FILES = {
@@ -72,8 +73,8 @@ FILES = {
 }
 
 
-def test_what_flux_says(tmp_path: Path) -> None:
-    """Name, namespace, files, values of ConfigMaps in their order, its own values last."""
+def test_flux_release(tmp_path: Path) -> None:
+    """Values from ConfigMaps apply in order, and inline values last."""
     found = releases([Text(f"{tree(tmp_path, FILES).as_posix()}/apps/web.yaml", FLUX.encode())])
     (one,) = found
     chart = tmp_path / "charts/web"
@@ -97,8 +98,8 @@ def test_values_in_a_secret(tmp_path: Path, secret: str, port: int | None) -> No
     assert one.values.get("port") == port
 
 
-def test_what_argo_cd_says(tmp_path: Path) -> None:
-    """Parameters count more than values, and these more than files."""
+def test_argo_cd_release(tmp_path: Path) -> None:
+    """Parameters override values, which override files."""
     (one,) = releases([Text(f"{tree(tmp_path, FILES).as_posix()}/apps/api.yaml", ARGO.encode())])
     assert (one.name, one.namespace, one.files) == ("api-prod", "backend", (tmp_path / "charts/web/big.yaml",))
     assert (one.values, one.strings, one.sets) == ({"replicas": 5, "port": 90}, ("image.tag=1.10",), ("host=a\\,b",))
@@ -111,8 +112,8 @@ def test_values_are_those_of_its_namespace(tmp_path: Path) -> None:
     assert one.values["image"] == {"tag": "7"}
 
 
-def test_helm_takes_what_is_said(tmp_path: Path) -> None:
-    """Flux cuts long names; a parameter that is no text is written as in YAML."""
+def test_names_and_parameters_are_valid_for_helm(tmp_path: Path) -> None:
+    """Flux shortens long names. Parameters that are not strings use YAML notation."""
     folder = tree(tmp_path, FILES).as_posix()
     (flux,) = releases(
         [
@@ -129,8 +130,8 @@ def test_helm_takes_what_is_said(tmp_path: Path) -> None:
     assert argo.sets == ("host=false",)
 
 
-def test_a_chart_from_elsewhere(tmp_path: Path) -> None:
-    """A chart of a registry is none of the repository's, even if a folder has its name."""
+def test_a_remote_chart(tmp_path: Path) -> None:
+    """A chart from a registry is remote, even if a local folder has its name."""
     text = Text(
         f"{tree(tmp_path, {**FILES, 'redis/Chart.yaml': 'name: redis'}).as_posix()}/apps/cache.yaml", REMOTE.encode()
     )
@@ -146,8 +147,8 @@ def replaced(value: Any, by: Any) -> Iterator[Any]:
 
 
 @pytest.mark.parametrize("bad", [[], {}, "text", None, 3, [3]], ids=repr)
-def test_what_is_no_such_thing_is_left_out(tmp_path: Path, bad: Any) -> None:
-    """The answer goes on: whoever deploys it refuses it."""
+def test_fields_of_the_wrong_type_are_ignored(tmp_path: Path, bad: Any) -> None:
+    """They raise no error here: Flux or Argo CD reject them."""
     folder = tree(tmp_path, FILES).as_posix()
     for text in (FLUX, ARGO):
         objects = [one.value for one in parse(text) if isinstance(one, Document)]
@@ -157,14 +158,14 @@ def test_what_is_no_such_thing_is_left_out(tmp_path: Path, bad: Any) -> None:
 
 
 def test_maps_are_merged() -> None:
-    """Lists are not."""
+    """Mappings are merged, and lists are replaced."""
     assert merged({"a": {"b": 1, "c": [1]}}, {"a": {"c": [2]}, "d": None}) == {"a": {"b": 1, "c": [2]}, "d": None}
 
 
 @pytest.mark.needs("helm")
 @pytest.mark.parametrize("start", [".", "apps", "apps/*.yaml"])
 def test_a_repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, start: str) -> None:
-    """One chart, deployed twice; it may lie beside the folder that is given. Only the chart from elsewhere is unknown."""
+    """One chart is deployed twice, even from outside the given folder. Only the remote chart is unknown."""
     monkeypatch.chdir(
         tree(tmp_path, {**FILES, "apps/web.yaml": FLUX, "apps/api.yaml": ARGO, "apps/cache.yaml": REMOTE})
     )
@@ -188,9 +189,12 @@ def test_a_repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, start: st
 @pytest.mark.needs("helm")
 @pytest.mark.needs("kubectl")
 def test_values_of_a_variant(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A patch of a kustomization changes what a HelmRelease says, and so what comes of its chart."""
+    """A kustomization patch changes a HelmRelease's values, and so the rendered chart."""
     base = FLUX.partition("---")[0].replace("  valuesFrom:", "  interval: 1m #").replace("${DOMAIN}", "a")
-    patch = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\nspec: {values: {port: 8, image: {tag: new}}}\n"
+    patch = (
+        "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\n"
+        "spec: {values: {port: 8, image: {tag: new}}}\n"
+    )
     files = {
         "apps/base/kustomization.yaml": "resources: [web.yaml]\n",
         "apps/base/web.yaml": base,

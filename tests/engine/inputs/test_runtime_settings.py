@@ -1,4 +1,4 @@
-"""What kchaos.yaml tells of applications at run time: labels of leaders, a quorum over several workloads, starts by hand."""
+"""Run-time behaviour set in kchaos.yaml: leader labels, a quorum across workloads, and manual starts."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def _app(name: str, replicas: int = 1, kind: str = "Deployment") -> str:
 
 
 def test_another_pod_leads_when_the_leader_is_lost() -> None:
-    """One pod has the leader's labels; some time after it has ceased to serve another one takes them."""
+    """One pod has the leader labels. Another gets them ``takeover_s`` after it stops serving."""
     own: dict[str, Any] = {
         "leader_labels": {"role": "master"},
         "follower_labels": {"role": "replica"},
@@ -57,7 +57,7 @@ def test_another_pod_leads_when_the_leader_is_lost() -> None:
     assert taken == [("default/db-1", 30)]
 
 
-def test_what_is_started_by_hand_waits_until_somebody_comes() -> None:
+def test_manual_start_waits_for_healing() -> None:
     """A drained vault is sealed until the drain is over; without the setting it is back after a few seconds."""
     for by_hand, words in ((True, "until the fault is healed"), (False, "for")):
         system = system_of(_app("vault"), settings=Settings(workloads={"default/vault": {"manual_start": by_hand}}))
@@ -72,7 +72,7 @@ def test_what_is_started_by_hand_waits_until_somebody_comes() -> None:
 
 
 def test_a_quorum_of_several_workloads() -> None:
-    """One of three is nothing to tell; two of three are told as the group."""
+    """Losing one of three is not reported. Losing two is reported for the group."""
     text = "---\n".join(_app(name) for name in ("a", "b", "c"))
     system = system_of(text, settings=Settings(workloads={"default/a": {"quorum_with": ["default/b", "default/c"]}}))
     booted = boot(system, 0)

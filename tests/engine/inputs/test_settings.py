@@ -1,4 +1,4 @@
-"""kchaos.yaml: what it may say, and where and how a mistake is told; its JSON Schema agrees with the parser."""
+"""Valid and invalid kchaos.yaml files, and a JSON Schema that agrees with the parser."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import pytest
 
 from kchaos.cli import run_cli
 from kchaos.engine.inputs.settings import Settings, load_settings, schema
+from kchaos.engine.inputs.settings_docs import DESCRIPTIONS
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.yamltree import Document, parse
 from tests.support import ROOT, SITUATIONS, ask
@@ -23,29 +24,39 @@ GOOD = [
     "defaults: {start_s: 10, memory: 1Gi}\n",
     "workloads: {}\n",
     "workloads: {shop/web: {}}\n",
-    "workloads: {shop/web: {start_s: 3, outage_s: 30.5, requests_per_s: 50, quorum: 2, memory: 512Mi, exit_after_s: 0}}\n",
+    "workloads: {shop/web: {start_s: 3, outage_s: 30.5, requests_per_s: 50, quorum: 2, memory: 512Mi, exit_after_s: "
+    "0}}\n",
     "workloads: {shop/web: {quorum: null, memory: null}}\n",
     "defaults: {calls: []}\n",
     "workloads: {a/b: {calls: [{verb: list, resource: pods}, {verb: watch, resource: nodes, needed: true}]}}\n",
-    "workloads: {a/b: {calls: [{verb: get, resource: pods, subresource: log, name: x, namespace: kube-system, every_s: 1}]}}\n",
+    "workloads: {a/b: {calls: [{verb: get, resource: pods, subresource: log, name: x, namespace: kube-system, "
+    "every_s: 1}]}}\n",
     "workloads: {a/b: {calls: [{verb: list, resource: certificates, apiGroup: cert-manager.io, namespace: '*'}]}}\n",
-    "workloads: {a/b: {calls: [{verb: create, resource: leases, apiGroup: coordination.k8s.io}, {verb: deletecollection, resource: pods}]}}\n",
-    "defaults: {calls: [{verb: create, resource: pods, subresource: eviction, namespace: a-1}, {verb: patch, resource: deployments, subresource: scale, name: a}]}\n",
-    "defaults: {calls: [{verb: update, resource: certificates, subresource: status, apiGroup: cert-manager.io, name: a}]}\n",
+    "workloads: {a/b: {calls: [{verb: create, resource: leases, apiGroup: coordination.k8s.io}, {verb: "
+    "deletecollection, resource: pods}]}}\n",
+    "defaults: {calls: [{verb: create, resource: pods, subresource: eviction, namespace: a-1}, {verb: patch, "
+    "resource: deployments, subresource: scale, name: a}]}\n",
+    "defaults: {calls: [{verb: update, resource: certificates, subresource: status, apiGroup: cert-manager.io, name: "
+    "a}]}\n",
     "webhooks: {}\n",
     "workloads: {a/vault: {manual_start: true}}\n",
     "workloads: {a/db: {leader_labels: {role: master}, follower_labels: {x.example.com/role: ''}, takeover_s: 30}}\n",
     "workloads: {a/b: {quorum: 2, quorum_with: [a/c, a/d]}}\n",
     "custom_resources: {example.com/Shop: true, x.example.com/ReportV2: false}\n",
     "webhooks: {a.example.com: {}, b: {answers: timeout, latency_s: 1, down_with: Deployment/a/b}}\n",
-    "webhooks: {a: {patch: [{op: add, path: /a, value: null}, {op: remove, path: ''}, {op: move, path: /a, from: /b}]}}\n",
+    "webhooks: {a: {patch: [{op: add, path: /a, value: null}, {op: remove, path: ''}, {op: move, path: /a, from: "
+    "/b}]}}\n",
     "properties: []\n",
-    "properties:\n- {id: A.1, title: t, always: pods.size() > 1, for_s: 5, severity: warning, source: SLO, except_during: [drain], faults_at_once: 1}\n",
-    "properties:\n- {id: a-1, title: t, never: pods.size() > 9, when: phase == 'chaos'}\n- {id: b, title: t, eventually: 'true', within_s: 10}\n",
+    "properties:\n- {id: A.1, title: t, always: pods.size() > 1, for_s: 5, severity: warning, source: SLO, "
+    "except_during: [drain], faults_at_once: 1}\n",
+    "properties:\n- {id: a-1, title: t, never: pods.size() > 9, when: phase == 'chaos'}\n"
+    "- {id: b, title: t, eventually: 'true', within_s: 10}\n",
     "properties:\n- {id: SHOP-1, title: t, eventually: pods.size() > 1, when: pods.size() < 2, within_s: 1200}\n",
-    "properties:\n- {id: SHOP-1, title: t, eventually: pods.size() > 1}\naccept: [{id: SHOP-1, reason: x, date: 2026-02-28}]\n",
+    "properties:\n- {id: SHOP-1, title: t, eventually: pods.size() > 1}\n"
+    "accept: [{id: SHOP-1, reason: x, date: 2026-02-28}]\n",
     "accept: []\n",
-    "accept:\n- {id: KC202, object: Deployment/shop/batch, reason: at night, date: 2026-11-01}\n- {fingerprint: 0a1b2c3d, reason: x, date: 2026-02-28}\n",
+    "accept:\n- {id: KC202, object: Deployment/shop/batch, reason: at night, date: 2026-11-01}\n"
+    "- {fingerprint: 0a1b2c3d, reason: x, date: 2026-02-28}\n",
 ]
 BAD: list[tuple[str, int, str, str]] = [
     ("version: 2\n", 1, "version is not known", "version: 1"),
@@ -57,7 +68,7 @@ BAD: list[tuple[str, int, str, str]] = [
     ('# a\nkubernetes: "9.9"\n', 2, "Kubernetes 9.9 is not modelled", "1.34"),
     ("accept:\n- id: KC999\n  reason: x\n  date: 2026-11-01\n", 2, "no rule has the id KC999", "kchaos properties"),
     ("accept:\n- id: kc202\n  reason: x\n  date: 2026-11-01\n", 2, "no rule has the id kc202", "did you mean KC202?"),
-    ("accept:\n- id: KC202\n  reason: x\n  date: 2026-13-45\n", 4, "'2026-13-45' is no date", "2026-11-01"),
+    ("accept:\n- id: KC202\n  reason: x\n  date: 2026-13-45\n", 4, "'2026-13-45' is not a date", "2026-11-01"),
     ("defaults:\n  strt_s: 1\n", 2, "unknown setting strt_s", "did you mean start_s?"),
     ('defaults:\n  start_s: "1"\n', 2, "defaults.start_s: must be a number, not text", ""),
     ("defaults:\n  outage_s: 1\n  start_s: yes\n", 3, "defaults.start_s: must be a number, not true or false", ""),
@@ -74,14 +85,14 @@ BAD: list[tuple[str, int, str, str]] = [
     ("workloads:\n  a/b:\n    quorum: 0\n", 3, "quorum must be 1 or more", "default"),
     ("workloads:\n  a/b:\n    quorum: 1.5\n", 3, "workloads.a/b.quorum: must be a whole number", ""),
     ("workloads:\n  a/b:\n    memory: 5\n", 3, "workloads.a/b.memory: must be text", "quotes"),
-    ("workloads:\n  a/b:\n    memory: 5Gx\n", 3, "memory '5Gx' is no quantity", "512Mi"),
+    ("workloads:\n  a/b:\n    memory: 5Gx\n", 3, "memory '5Gx' is not a quantity", "512Mi"),
     ("defaults:\n  calls: {verb: list}\n", 2, "defaults.calls: must be a list, not a mapping", ""),
     ("defaults:\n  calls:\n  - list pods\n", 3, "defaults.calls[0]: must be a mapping, not text", ""),
     ("defaults:\n  calls:\n  - verb: list\n", 3, "missing required field resource", "write resource:"),
     (
         "defaults:\n  calls:\n  - resource: pods\n    verb: lst\n",
         4,
-        "defaults.calls[0].verb: lst is none of them",
+        "defaults.calls[0].verb: lst is not a valid choice",
         "did you mean list?",
     ),
     (
@@ -115,8 +126,8 @@ BAD: list[tuple[str, int, str, str]] = [
     (
         "defaults:\n  calls:\n  - verb: list\n    resource: pods\n    namespace: Shop\n",
         5,
-        "'Shop' can't name a namespace",
-        "small letters",
+        "'Shop' is not a valid namespace name",
+        "lowercase letters",
     ),
     (
         "defaults:\n  calls:\n  - {verb: get, name: a, resource: pods/log}\n",
@@ -130,17 +141,17 @@ BAD: list[tuple[str, int, str, str]] = [
         "of group extensions",
         "apps",
     ),
-    ("defaults:\n  calls:\n  - verb: get\n    resource: pods\n", 3, "get asks for one object", "name"),
+    ("defaults:\n  calls:\n  - verb: get\n    resource: pods\n", 3, "get applies to one object", "name"),
     (
         "defaults:\n  calls:\n  - verb: list\n    resource: nodes\n    namespace: a\n",
         5,
-        "nodes are in no namespace",
+        "nodes are not namespaced",
         "leave it out",
     ),
     (
         "defaults:\n  calls:\n  - {verb: create, resource: pods, namespace: '*'}\n",
         3,
-        "create asks in one namespace",
+        "create applies to one namespace",
         "pod's own",
     ),
     (
@@ -159,15 +170,15 @@ BAD: list[tuple[str, int, str, str]] = [
         "custom_resources.example.com/Shop: must be true or false",
         "",
     ),
-    ("custom_resources:\n  Shop: true\n", 2, "not a kind of custom resources: Shop", "example.com/Shop"),
-    ("custom_resources:\n  example.com/v1/Shop: true\n", 2, "not a kind of custom resources", "example.com/Shop"),
+    ("custom_resources:\n  Shop: true\n", 2, "not a custom resource kind: Shop", "example.com/Shop"),
+    ("custom_resources:\n  example.com/v1/Shop: true\n", 2, "not a custom resource kind", "example.com/Shop"),
     ("webhooks: []\n", 1, "webhooks: must be a mapping, not a list", ""),
     ("webhooks:\n  a.b.c:\n", 2, "webhooks.a.b.c: must be a mapping, not null", ""),
     ("webhooks:\n  a.b.c:\n    answer: deny\n", 3, "unknown setting answer", "did you mean answers?"),
     (
         "webhooks:\n  a.b.c:\n    answers: refuse\n",
         3,
-        "answers: refuse is none of them",
+        "answers: refuse is not a valid choice",
         "write one of allow, deny, timeout",
     ),
     ("webhooks:\n  a.b.c:\n    latency_s: -1\n", 3, "latency_s: must be 0 or more", ""),
@@ -196,8 +207,8 @@ BAD: list[tuple[str, int, str, str]] = [
     ("properties: {}\n", 1, "properties: must be a list, not a mapping", ""),
     ("properties:\n- pods.size() > 1\n", 2, "properties[0]: must be a mapping, not text", ""),
     ("properties:\n- title: t\n  always: 'true'\n", 2, "a property needs an id", "SHOP-1"),
-    ("properties:\n- title: t\n  id: KC202\n  always: 'true'\n", 3, "ids that begin with KC are kchaos' own", "SHOP-1"),
-    ("properties:\n- title: t\n  id: a b\n  always: 'true'\n", 3, "'a b' can't be an id", "SHOP-1"),
+    ("properties:\n- title: t\n  id: KC202\n  always: 'true'\n", 3, "ids that begin with KC are reserved", "SHOP-1"),
+    ("properties:\n- title: t\n  id: a b\n  always: 'true'\n", 3, "'a b' is not a valid id", "SHOP-1"),
     ("properties:\n- id: A\n  always: 'true'\n", 2, "A has no title", "in words"),
     ("properties:\n- id: A\n  title: t\n", 2, "A has none of always, never and eventually", "one of them"),
     (
@@ -230,14 +241,14 @@ BAD: list[tuple[str, int, str, str]] = [
     (
         "properties:\n- id: A\n  title: t\n  eventually: 'true'\n  within_s: 5000\n",
         5,
-        "longer than a run has to come to rest",
+        "longer than a run may take to settle",
         "1200 or less",
     ),
     ("properties:\n- id: A\n  title: t\n  always: 'true'\n  for_s: -1\n", 5, "must be 0 or more", ""),
     (
         "properties:\n- id: A\n  title: t\n  always: 'true'\n  severity: eror\n",
         5,
-        "eror is none of them",
+        "eror is not a valid choice",
         "did you mean error?",
     ),
     (
@@ -246,7 +257,7 @@ BAD: list[tuple[str, int, str, str]] = [
         "no fault is called drian",
         "did you mean drain?",
     ),
-    ("properties:\n- python: a.py\n  id: A\n", 3, "id stands beside python", "leave it out"),
+    ("properties:\n- python: a.py\n  id: A\n", 3, "id can't be combined with python", "remove it"),
     ("- a\n", 1, "not a mapping", "workloads:"),
     ("hello\n", 1, "not a mapping", "workloads:"),
 ]
@@ -282,17 +293,17 @@ ONLY_TEXT: list[tuple[str, int, str, str]] = [
     (
         "properties:\n- {id: A, title: t, always: 'true'}\n- {id: A, title: u, never: 'true'}\n",
         3,
-        "the id A stands twice",
-        "of its own",
+        "the id A is used twice",
+        "a unique id",
     ),
     ("properties:\n- python: none.py\n", 2, "no such file: none.py", "folder"),
 ]
-"""What a schema can't know."""
+"""Errors that a schema cannot detect."""
 
 
 @pytest.fixture
 def file(tmp_path: Path) -> Path:
-    """Where the file stands."""
+    """The path of the settings file."""
     return tmp_path / "kchaos.yaml"
 
 
@@ -309,14 +320,14 @@ def test_good(text: str, file: Path) -> None:
     jsonschema.Draft202012Validator(schema()).validate(value_of(text))
 
 
-@pytest.mark.parametrize(("text", "line", "says", "hint"), BAD + ONLY_TEXT)
-def test_bad(text: str, line: int, says: str, hint: str, file: Path) -> None:
-    """File, line, what is wrong, what to write."""
+@pytest.mark.parametrize(("text", "line", "expected_text", "hint"), BAD + ONLY_TEXT)
+def test_bad(text: str, line: int, expected_text: str, hint: str, file: Path) -> None:
+    """The error has a file, line, message and hint."""
     file.write_text(text, encoding="utf-8")
     with pytest.raises(InvalidScenario) as caught:
         load_settings(file)
     assert str(caught.value.location) == f"{file}:{line}"
-    assert says in caught.value.message and hint in caught.value.hint and caught.value.hint
+    assert expected_text in caught.value.message and hint in caught.value.hint and caught.value.hint
 
 
 @pytest.mark.parametrize("text", [row[0] for row in BAD])
@@ -325,7 +336,7 @@ def test_the_schema_refuses_it_too(text: str) -> None:
     assert not jsonschema.Draft202012Validator(schema()).is_valid(value_of(text))
 
 
-def test_the_schema_is_one() -> None:
+def test_the_schema_is_valid_and_documented() -> None:
     """Valid draft 2020-12, and it knows every assumption that the page about kchaos.yaml lists."""
     found = schema()
     jsonschema.Draft202012Validator.check_schema(found)
@@ -338,8 +349,21 @@ def test_the_schema_is_one() -> None:
     )
 
 
-def test_what_it_means(file: Path) -> None:
-    """Workloads begin from the defaults; expectations are what properties look at."""
+def test_every_key_has_a_description() -> None:
+    """Editors and the generated reference show it. No description is left over from a removed key."""
+    definitions = schema()["$defs"]
+    found = {
+        name: {key: field["description"] for key, field in one["properties"].items() if field["description"]}
+        for name, one in definitions.items()
+        if "properties" in one
+    }
+    assert found == DESCRIPTIONS
+    operations = definitions["WebhookTable"]["properties"]["patch"]["items"]["anyOf"]
+    assert all(field["description"] for one in operations for field in one["properties"].values())
+
+
+def test_assumptions_and_expectations(file: Path) -> None:
+    """Workloads inherit the defaults, and properties get their expectations."""
     file.write_text(
         "defaults: {start_s: 9, outage_s: 2}\nworkloads: {a/b: {quorum: 2, exit_after_s: 3}}\n", encoding="utf-8"
     )
@@ -351,21 +375,21 @@ def test_what_it_means(file: Path) -> None:
 
 
 def test_as_windows_writes_it(file: Path) -> None:
-    """UTF-16 with its mark, and line ends of two characters."""
+    """The file may be UTF-16 with a byte order mark and CRLF line endings."""
     file.write_bytes("version: 1\r\ndefaults: {start_s: 9}\r\n".encode("utf-16"))
     assert load_settings(file).default().start_s == 9
 
 
 @pytest.mark.parametrize("data", [b"\x00\x01\x02\x03", b"a: \xe4\n"])
 def test_no_text(data: bytes, file: Path) -> None:
-    """Bytes that are no text, or of another encoding."""
+    """Binary data and other encodings are rejected."""
     file.write_bytes(data)
     with pytest.raises(InvalidScenario, match="can't read it"):
         load_settings(file)
 
 
 def test_the_command_exits_2(file: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
-    """Found beside the input or in the current folder; named by --config; missing."""
+    """An invalid file next to the input and a missing --config file are both usage errors."""
     (file.parent / "app.yaml").write_text("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n", encoding="utf-8")
     file.write_text("version: 1\nfoo: 1\n", encoding="utf-8")
     assert run_cli(["run", str(file.parent / "app.yaml")]) == 2
@@ -375,8 +399,8 @@ def test_the_command_exits_2(file: Path, monkeypatch: pytest.MonkeyPatch, capfd:
     assert "none.yaml: can't read it" in printed and "Traceback" not in printed
 
 
-def test_an_outage_that_is_borne_by_all() -> None:
-    """`defaults` count for workloads that are not named; what a workload says of itself counts more."""
+def test_default_outage_tolerance() -> None:
+    """`defaults` apply to all workloads, and a workload's entry overrides them."""
 
     def found(settings: Settings) -> list[str]:
         result = ask([SITUATIONS / "one-replica.yaml"], faults="drain", budget="4", settings=settings).result

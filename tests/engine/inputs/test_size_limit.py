@@ -1,4 +1,4 @@
-"""What is too large to simulate is refused at once, with the line that says so."""
+"""Input that is too large to simulate is rejected at once, with the responsible line."""
 
 from __future__ import annotations
 
@@ -17,11 +17,14 @@ def workload(kind: str, fields: str = "", more: str = "", requests: str = "", na
     template = TEMPLATE.format(more=more, requests=requests)
     version = "batch/v1" if kind == "Job" else "apps/v1"
     selector = "" if kind == "Job" else "  selector: {matchLabels: {a: b}}\n"
-    return f"apiVersion: {version}\nkind: {kind}\nmetadata: {{name: {name}}}\nspec:\n{selector}{fields}  template: {template}\n"
+    return (
+        f"apiVersion: {version}\nkind: {kind}\nmetadata: {{name: {name}}}\nspec:\n"
+        f"{selector}{fields}  template: {template}\n"
+    )
 
 
 def refused(text: str, folder: Path, **options: int) -> str:
-    """Return what is said, which must take no time."""
+    """Return the error message, and assert that it comes quickly."""
     file = folder / "input.yaml"
     file.write_text(text, encoding="utf-8")
     begun = time.monotonic()
@@ -50,15 +53,17 @@ def test_a_number_that_no_int32_holds(value: str, bound: str) -> None:
 @pytest.mark.parametrize("replicas", [20_001, 100_000, 2147483647])
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "ReplicaSet"])
 def test_too_many_replicas(kind: str, replicas: int, tmp_path: Path) -> None:
-    says = refused(workload(kind, f"  replicas: {replicas}\n"), tmp_path)
-    assert says == f"input.yaml:6: {replicas:,} pods are more than kchaos simulates (limit 20,000) (lower replicas)"
+    error_text = refused(workload(kind, f"  replicas: {replicas}\n"), tmp_path)
+    assert (
+        error_text == f"input.yaml:6: {replicas:,} pods are more than kchaos simulates (limit 20,000) (lower replicas)"
+    )
 
 
 def test_many_workloads_together(tmp_path: Path) -> None:
     """The largest is named."""
     text = "---\n".join(workload("Deployment", f"  replicas: {count}\n", name=f"w{count}") for count in (9000, 12000))
-    says = refused(text, tmp_path)
-    assert says.startswith("input.yaml:14: 21,000 pods") and "12,000 of them of Deployment w12000" in says
+    error_text = refused(text, tmp_path)
+    assert error_text.startswith("input.yaml:14: 21,000 pods") and "12,000 of them from Deployment w12000" in error_text
 
 
 def test_a_job_counts_what_runs_at_once(tmp_path: Path) -> None:
@@ -71,8 +76,8 @@ def test_a_job_counts_what_runs_at_once(tmp_path: Path) -> None:
 def test_daemon_sets_count_on_each_node(tmp_path: Path) -> None:
     """Only on nodes that they select."""
     text = "---\n".join(workload("DaemonSet", name=f"d{index}") for index in range(5))
-    says = refused(text, tmp_path, nodes=5000)
-    assert "25,000 pods" in says and "use fewer nodes" in says
+    error_text = refused(text, tmp_path, nodes=5000)
+    assert "25,000 pods" in error_text and "use fewer nodes" in error_text
     selects = "---\n".join(
         workload("DaemonSet", name=f"d{index}", more='nodeSelector: {"kubernetes.io/os": windows}, ')
         for index in range(5)
@@ -83,8 +88,8 @@ def test_daemon_sets_count_on_each_node(tmp_path: Path) -> None:
 
 
 def test_more_nodes_than_can_be_simulated(tmp_path: Path) -> None:
-    """The default topology is sized by requests: what they add up to is said."""
-    says = refused(
+    """The default topology is sized by the pods' requests, and has a limit too."""
+    error_text = refused(
         workload("Deployment", "  replicas: 15000\n", requests=', resources: {requests: {cpu: "60"}}'), tmp_path
     )
-    assert "more than kchaos simulates (limit 5,000)" in says and "--nodes" in says
+    assert "more than kchaos simulates (limit 5,000)" in error_text and "--nodes" in error_text

@@ -1,4 +1,4 @@
-"""What no pod comes of is told with its reason: refused pods, paused Deployments, objects exported from another cluster."""
+"""Workloads without pods are reported with the reason: rejected pods, a pause, or an export from another cluster."""
 
 from __future__ import annotations
 
@@ -8,31 +8,34 @@ from tests.engine.lint.test_manifests import APP, result_of
 
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: x}\nspec: {nodeName: gone, containers: [{name: c, image: a}]}\n"
 QUOTA = "---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: q}\nspec: {hard: {pods: %d}}\n"
-STRICT = "---\napiVersion: v1\nkind: Namespace\nmetadata: {name: %s, labels: {pod-security.kubernetes.io/enforce: restricted}}\n"
+STRICT = (
+    "---\napiVersion: v1\nkind: Namespace\n"
+    "metadata: {name: %s, labels: {pod-security.kubernetes.io/enforce: restricted}}\n"
+)
 OWNED = APP.replace(
     "{name: web}", "{name: web, ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: shop, uid: a-b}]}"
 )
 
 
 @pytest.mark.parametrize(
-    ("text", "level", "line", "says"),
+    ("text", "level", "line", "expected_text"),
     [
         (APP.replace("spec:\n", "spec:\n  paused: true\n", 1), "info", 5, "Deployment web is paused"),
-        (APP.replace("spec:\n", "spec:\n  replicas: 0\n", 1), "info", 5, "Deployment web asks for 0 replicas"),
+        (APP.replace("spec:\n", "spec:\n  replicas: 0\n", 1), "info", 5, "Deployment web has 0 replicas"),
         (OWNED, "warning", 3, "names an owner by its uid, Deployment shop, which is not in the cluster"),
         (POD, "warning", 4, "Pod x is bound to node gone, which is not in the cluster"),
     ],
 )
-def test_nothing_comes_of_it(text: str, level: str, line: int, says: str) -> None:
+def test_a_workload_without_pods(text: str, level: str, line: int, expected_text: str) -> None:
     """The verdict is unknown, and says why."""
     result = result_of(text)
     assert [(n.rule, n.level, n.line) for n in result.notes] == [("KC323", level, line)]
-    assert says in result.notes[0].message and says in result.reasons[0]
+    assert expected_text in result.notes[0].message and expected_text in result.reasons[0]
     assert result.verdict == "unknown"
 
 
 def test_an_export_of_another_cluster() -> None:
-    """What a Deployment of the input makes by itself is no finding."""
+    """A deleted ReplicaSet is not a finding if a Deployment in the input recreates it."""
     owner = "ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: web, uid: a-b, controller: true}]"
     old = APP.replace("kind: Deployment", "kind: ReplicaSet").replace("{name: web}", "{name: web-abc, %s}" % owner)  # noqa: UP031
     result = result_of(APP + "---\n" + old)
@@ -41,7 +44,7 @@ def test_an_export_of_another_cluster() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "space", "says"),
+    ("text", "space", "expected_text"),
     [
         (APP + QUOTA % 0, "default", "0 of 1 pods are made, without any fault: exceeded quota: q"),
         (
@@ -53,17 +56,17 @@ def test_an_export_of_another_cluster() -> None:
         (APP + STRICT % "default", "default", "violates PodSecurity"),
     ],
 )
-def test_pods_that_are_refused(text: str, space: str, says: str) -> None:
+def test_pods_that_are_refused(text: str, space: str, expected_text: str) -> None:
     """A workload without its pods is an error, also where the retries never end."""
     result = result_of(text)
     assert [(f.id, f.severity.value, f.object) for f in result.findings] == [
         ("KC206", "error", f"Deployment/{space}/web")
     ]
-    assert says in result.findings[0].summary and result.findings[0].advice
-    assert (result.verdict, result.reasons) == ("fail", ()) or "no pod comes" in result.reasons[0]
+    assert expected_text in result.findings[0].summary and result.findings[0].advice
+    assert (result.verdict, result.reasons) == ("fail", ()) or "create no pods" in result.reasons[0]
 
 
-def test_a_namespace_that_can_not_be() -> None:
+def test_an_invalid_namespace() -> None:
     """Each object in it is refused, at the line that names it."""
     result = result_of(APP.replace("{name: web}", "{name: web, namespace: Prod_1}"))
     assert [(f.id, f.line) for f in result.findings] == [("KC309", 3)]
@@ -71,10 +74,10 @@ def test_a_namespace_that_can_not_be() -> None:
 
 
 def test_a_rollout_without_room_for_its_replica_set() -> None:
-    """The old pods are all up to date with the old template: that the new one was never taken up is what counts."""
+    """The rollout is stuck, although all pods are up to date with the old template."""
     quota = "---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: q}\nspec: {hard: {count/replicasets.apps: 1}}\n"
     result = result_of(APP + quota, "rollout", budget="2")
     assert [(f.id, f.severity.value) for f in result.findings if f.severity.value == "error"] == [("KC204", "error")]
-    told = result.findings[0]
-    assert "no ReplicaSet of the new template is made" in told.summary and "exceeded quota: q" in told.summary
-    assert "revisionHistoryLimit" in told.advice
+    finding = result.findings[0]
+    assert "no ReplicaSet of the new template is made" in finding.summary and "exceeded quota: q" in finding.summary
+    assert "revisionHistoryLimit" in finding.advice

@@ -1,4 +1,4 @@
-"""Findings about the input: selectors that match nothing, requests that fit nowhere; fingerprints that stay when lines move."""
+"""Findings about the input, such as unmatched selectors and impossible requests, and their stable fingerprints."""
 
 from __future__ import annotations
 
@@ -24,14 +24,20 @@ spec:
     metadata: {labels: {app: web, tier: front}}
     spec: {containers: [{name: c, image: nginx, ports: [{containerPort: 80}]}]}
 """
-SERVICE = "---\napiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec:\n  ports: [{port: 80}]\n  selector: {app: %s, tier: front}\n"
-BUDGET = "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: b}\nspec:\n  minAvailable: 1\n  selector: {matchLabels: {app: %s}}\n"
+SERVICE = (
+    "---\napiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec:\n  ports: [{port: 80}]\n"
+    "  selector: {app: %s, tier: front}\n"
+)
+BUDGET = (
+    "---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: b}\nspec:\n  minAvailable: 1\n"
+    "  selector: {matchLabels: {app: %s}}\n"
+)
 
 
 def result_of(
     text: str, faults: str = "none", budget: str | None = None, name: str = "app.yaml", settings: Settings | None = None
 ) -> Result:
-    """Ask about one file."""
+    """Run kchaos on one file and return the result."""
     question = Question(
         texts=[Text(name, text.encode("utf-8"))],
         machines=lambda objects: of_numbers(6, 3, objects),
@@ -43,7 +49,7 @@ def result_of(
 
 
 @pytest.mark.parametrize(
-    ("text", "ident", "severity", "line", "says", "advice"),
+    ("text", "ident", "severity", "line", "expected_text", "advice"),
     [
         (
             SERVICE % "wbe",
@@ -51,7 +57,7 @@ def result_of(
             "error",
             15,
             "Service web selects no pod",
-            "Deployment web has app: web, the selector asks for app: wbe",
+            "Deployment web has app: web, the selector requires app: wbe",
         ),
         (
             SERVICE.replace("app: %s, tier: front", "x: other"),
@@ -75,7 +81,7 @@ def result_of(
             "error",
             15,
             "it never has an endpoint",
-            "has app: web, the selector asks for app: wbe",
+            "has app: web, the selector requires app: wbe",
         ),
         (
             BUDGET % "wbe",
@@ -87,27 +93,29 @@ def result_of(
         ),
     ],
 )
-def test_what_can_never_work(text: str, ident: str, severity: str, line: int, says: str, advice: str) -> None:
-    """One finding at the line of the field, with what comes near."""
+def test_selectors_that_match_nothing(
+    text: str, ident: str, severity: str, line: int, expected_text: str, advice: str
+) -> None:
+    """There is one finding, at the line of the selector, with the closest match."""
     found = [f for f in result_of(APP + text).findings if f.id == ident]
     assert [(f.severity.value, f.file, f.line) for f in found] == [(severity, "app.yaml", line)]
-    assert says in found[0].summary and advice in found[0].advice
+    assert expected_text in found[0].summary and advice in found[0].advice
 
 
-def test_a_budget_of_pods_that_an_operator_makes() -> None:
-    """Nobody can tell from these files that it protects nothing."""
+def test_a_pdb_for_pods_of_an_operator() -> None:
+    """The input does not show whether the PDB protects any pods."""
     custom = "---\napiVersion: kafka.strimzi.io/v1beta2\nkind: Kafka\nmetadata: {name: b}\nspec: {}\n"
     found = result_of(APP + BUDGET % "broker" + custom)
     assert [f.id for f in found.findings if f.severity.value != "info"] == []
-    assert any("an operator may make them" in note.message for note in found.notes)
+    assert any("an operator may create them" in note.message for note in found.notes)
 
 
 @pytest.mark.parametrize(
     ("custom", "rule"),
     [("example.org/v1\nkind: Broker", "KC311"), ("monitoring.coreos.com/v1\nkind: ServiceMonitor", "KC310")],
 )
-def test_a_budget_with_the_name_of_a_custom_resource(custom: str, rule: str) -> None:
-    """Operators put that name on the pods that they make; a monitor has none."""
+def test_a_pdb_with_the_name_of_a_custom_resource(custom: str, rule: str) -> None:
+    """Operators put that name on the pods that they create. A ServiceMonitor has no pods."""
     found = result_of(APP + BUDGET % "mail" + f"---\napiVersion: {custom}\nmetadata: {{name: mail}}\nspec: {{}}\n")
     assert rule in [note.rule for note in found.notes if "selects no pod" in note.message]
 
@@ -142,27 +150,29 @@ EVERYWHERE = ROLE.replace("kind: Role", "kind: ClusterRole").replace("name: web}
 
 
 @pytest.mark.parametrize(
-    ("more", "says"),
+    ("more", "expected_text"),
     [
-        (DEFINED, "the operator of Kafka may make them"),
-        (ROLE % ("apps", "statefulsets", "'*'"), "Deployment web may make them"),
-        (ROLE % ("''", "pods", "get, patch"), "Deployment web may give its pods such labels"),
+        (DEFINED, "the operator of Kafka may create them"),
+        (ROLE % ("apps", "statefulsets", "'*'"), "Deployment web may create them"),
+        (ROLE % ("''", "pods", "get, patch"), "Deployment web may set these labels at run time"),
         (ROLE % ("''", "pods", "get, list"), ""),
-        (EVERYWHERE % ("batch", "jobs", "create"), "Deployment web may make them"),
+        (EVERYWHERE % ("batch", "jobs", "create"), "Deployment web may create them"),
     ],
 )
-def test_pods_and_labels_that_a_program_makes(more: str, says: str) -> None:
-    """Who installs an operator, or elects a leader by labels, has made no mistake; a letter off is one all the same."""
+def test_pods_and_labels_created_at_run_time(more: str, expected_text: str) -> None:
+    """Operators and leader labels explain an unmatched selector, but a typo is still reported."""
     app = APP.replace("spec: {containers", "spec: {serviceAccountName: web, containers")
     leader = SERVICE.replace("app: %s", "app: web, role: leader")
     found = [note for note in result_of(app + leader + more).notes if "selects no pod" in note.message]
-    assert [note.level for note in found] == (["info"] if says else ["error"]) and says in found[0].message
-    slip = [
+    assert [note.level for note in found] == (["info"] if expected_text else ["error"]) and expected_text in found[
+        0
+    ].message
+    typos = [
         note
         for note in result_of(app + SERVICE % "wbe" + BUDGET % "wbe" + more).notes
         if "selects no pod" in note.message
     ]
-    assert [note.level for note in slip] == ["error", "warning"]
+    assert [note.level for note in typos] == ["error", "warning"]
 
 
 def test_what_could_not_be_read_may_have_the_labels() -> None:
@@ -173,7 +183,7 @@ def test_what_could_not_be_read_may_have_the_labels() -> None:
 
 
 @pytest.mark.parametrize(
-    ("spec", "says"),
+    ("spec", "expected_text"),
     [
         (
             "nodeSelector: {node-role.kubernetes.io/master: ''}, containers: [{name: c, image: a}]",
@@ -183,26 +193,29 @@ def test_what_could_not_be_read_may_have_the_labels() -> None:
         ("containers: [{name: c, image: a}]", ""),
     ],
 )
-def test_a_daemon_set_that_fits_no_node(spec: str, says: str) -> None:
-    """No pod comes of it, and no event tells."""
-    daemon = "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: agent}\nspec:\n  selector: {matchLabels: {app: agent}}\n"
+def test_a_daemon_set_that_fits_no_node(spec: str, expected_text: str) -> None:
+    """It creates no pods, and Kubernetes records no event about that."""
+    daemon = (
+        "---\napiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: agent}\nspec:\n"
+        "  selector: {matchLabels: {app: agent}}\n"
+    )
     text = APP + daemon + "  template:\n    metadata: {labels: {app: agent}}\n    spec: {" + spec + "}\n"
     found = [f for f in result_of(text).findings if f.id == "KC322"]
-    assert [(f.severity.value, f.line) for f in found] == ([("warning", 17)] if says else [])
-    assert all(says in f.advice for f in found)
+    assert [(f.severity.value, f.line) for f in found] == ([("warning", 17)] if expected_text else [])
+    assert all(expected_text in f.advice for f in found)
 
 
 @pytest.mark.parametrize(
     "text", [SERVICE % "web", BUDGET % "web", SERVICE.replace("  selector: {app: %s, tier: front}\n", "")]
 )
-def test_what_works(text: str) -> None:
-    """No remark."""
+def test_valid_selectors(text: str) -> None:
+    """There are no findings."""
     result = result_of(APP + text)
     assert [f.id for f in result.findings] == [] and result.verdict == "pass"
 
 
 @pytest.mark.parametrize(
-    ("resources", "ident", "says"),
+    ("resources", "ident", "expected_text"),
     [
         ('{requests: {cpu: "1000"}}', "KC201", "Insufficient cpu"),
         ("{requests: {memory: 4Ti}}", "KC201", "Insufficient memory"),
@@ -211,16 +224,16 @@ def test_what_works(text: str) -> None:
         ("{requests: {cpu: -1}}", "KC309", "must be greater than or equal to 0"),
     ],
 )
-def test_impossible_requests(resources: str, ident: str, says: str) -> None:
+def test_impossible_requests(resources: str, ident: str, expected_text: str) -> None:
     """A pod that no node can hold, or that the API server refuses: an error."""
     result = result_of(APP.replace("image: nginx", f"image: nginx, resources: {resources}"))
     assert [(f.id, f.severity.value) for f in result.findings] == [(ident, "error")]
-    assert says in result.findings[0].summary
+    assert expected_text in result.findings[0].summary
     assert (result.verdict, result.exit_code) == ("fail", 1)
 
 
 def prints(result: Result) -> dict[str, str]:
-    """Return fingerprints and what they are of."""
+    """Return the rule and object of each fingerprint."""
     return {f.fingerprint: f"{f.id} {f.object}" for f in result.findings}
 
 
@@ -249,7 +262,7 @@ BROKEN = [
 
 @pytest.mark.parametrize("text", BROKEN)
 def test_fingerprints_of_remarks_stay_when_lines_move(text: str) -> None:
-    """The same for what the loader says, whose words may name lines."""
+    """This also holds for the loader's notes, whose text may mention lines."""
     one, other = result_of(text), result_of("# new\n\n" + text)
     assert prints(one) == prints(other)
     assert len(prints(one)) == 1
@@ -257,7 +270,7 @@ def test_fingerprints_of_remarks_stay_when_lines_move(text: str) -> None:
 
 
 def test_an_accepted_finding_stays_accepted() -> None:
-    """By fingerprint, though lines moved; the verdict follows."""
+    """Its fingerprint still matches after lines move, so the run passes."""
     text = APP + SERVICE % "wbe"
     (finding,) = result_of(text).findings
     accept = Accept(fingerprint=finding.fingerprint[:8], reason="known", date="2026-11-01")
@@ -267,7 +280,7 @@ def test_an_accepted_finding_stays_accepted() -> None:
 
 
 def test_settings_that_fit_nothing() -> None:
-    """A quorum that no workload can have, an accepted object that is not there."""
+    """An impossible quorum and a missing accepted object are warnings."""
     accept = [
         Accept(id="KC202", object=one, reason="x", date="2026-11-01")
         for one in ("Deployment/default/wbe", "Deployment/default/web", "default/web")
@@ -282,17 +295,19 @@ def test_settings_that_fit_nothing() -> None:
 
 
 def test_the_same_file_under_its_folder(tmp_path: Path) -> None:
-    """What has an object keeps its fingerprint wherever the file stands."""
+    """A finding about an object keeps its fingerprint when the file moves."""
     text = APP + SERVICE % "wbe"
     assert prints(result_of(text)) == prints(result_of(text, name="other/folder/app.yaml"))
 
 
 def test_lines_of_kchaos_yaml(tmp_path: Path) -> None:
-    """What it names and is not in the input is told with the file's real path and the line."""
+    """Entries that match nothing in the input are reported with the file's real path and line."""
     file = tmp_path / "mine.yaml"
     file.write_text(
-        "workloads:\n  shop/web: {}\n  default/wbe:\n    calls:\n    - verb: list\n      resource: pods\n      namespace: kube-sistem\n"
-        "webhooks:\n  a.b.c: {}\naccept:\n- id: KC202\n  reason: x\n  date: 2026-11-01\n  object: Deployment/default/wbe\n",
+        "workloads:\n  shop/web: {}\n  default/wbe:\n    calls:\n    - verb: list\n      resource: pods\n"
+        "      namespace: kube-sistem\n"
+        "webhooks:\n  a.b.c: {}\naccept:\n- id: KC202\n  reason: x\n  date: 2026-11-01\n"
+        "  object: Deployment/default/wbe\n",
         encoding="utf-8",
     )
     result = result_of(SERVICE % "web", settings=load_settings(file))

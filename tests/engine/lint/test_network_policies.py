@@ -1,4 +1,4 @@
-"""NetworkPolicies that keep the application from what it needs are told at their line; what may be meant so, or may lie elsewhere, is no alarm."""
+"""NetworkPolicies that block the application are reported at their line, without false alarms."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.engine.lint.network_policies import policy_notes
 from kchaos.engine.lint.references import pods_of
-from kchaos.engine.lint.service_names import hidden_in, named_services
+from kchaos.engine.lint.service_names import hashed_addresses, named_services
 from kchaos.models.manifests.load import Text, load
 from kchaos.models.manifests.notes import Note
 from tests.engine.lint.test_manifests import result_of
@@ -54,13 +54,13 @@ def notes(*policies: str, app: str = APP) -> list[Note]:
 
 
 @pytest.mark.parametrize(
-    ("policies", "says"),
+    ("policies", "expected_text"),
     [
         (
             [_policy(DB, "policyTypes: [Ingress]")],
-            "Service db admits no client: NetworkPolicy p lets nobody in to port 5433",
+            "Service db admits no client: NetworkPolicy p blocks all traffic to port 5433",
         ),
-        ([_policy(DB, FROM_WEB.replace("PORT", "5432"))], "lets nobody in to port 5433"),
+        ([_policy(DB, FROM_WEB.replace("PORT", "5432"))], "blocks all traffic to port 5433"),
         (
             [_policy(DB, FROM_WEB.replace("PORT", "5433").replace("app: web", "app: webb"))],
             "admits only pods labelled app=webb",
@@ -71,7 +71,7 @@ def notes(*policies: str, app: str = APP) -> list[Note]:
                 _policy(ALL, "policyTypes: [Ingress]", "all"),
                 _policy(DB, "ingress: [{from: [{podSelector: {matchLabels: {app: db}}}]}]"),
             ],
-            "Deployment web asks Service db:5432 (app.yaml:22), and NetworkPolicies all, p keep it out",
+            "Deployment web calls Service db:5432 (app.yaml:22), and NetworkPolicies all, p block it",
         ),
         (
             [
@@ -80,17 +80,17 @@ def notes(*policies: str, app: str = APP) -> list[Note]:
                     "policyTypes: [Egress], egress: [{to: [{podSelector: {matchLabels: {app: cache}}}]}, " + DNS + "]",
                 )
             ],
-            "asks Service db:5432 (app.yaml:22), and NetworkPolicy p keeps it out",
+            "calls Service db:5432 (app.yaml:22), and NetworkPolicy p blocks it",
         ),
-        ([_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}]")], "no DNS question out (UDP 53)"),
+        ([_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}]")], "blocks DNS queries (UDP 53)"),
         (
             [_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {ports: [{port: 53}]}]")],
-            "no DNS question out",
+            "blocks DNS queries",
         ),
     ],
 )
-def test_what_is_kept_out_is_told(policies: list[str], says: str) -> None:
-    found = [one for one in notes(*policies) if says in one.message]
+def test_blocked_traffic_is_reported(policies: list[str], expected_text: str) -> None:
+    found = [one for one in notes(*policies) if expected_text in one.message]
     assert [(one.rule, one.level) for one in found] == [("KC330", "warning")]
     assert found[0].line > 22
 
@@ -107,7 +107,8 @@ def test_what_is_kept_out_is_told(policies: list[str], says: str) -> None:
         [
             _policy(
                 DB,
-                "ingress: [{from: [{namespaceSelector: {matchLabels: {team: x}}}, {podSelector: {matchLabels: {app: web}}}]}]",
+                "ingress: [{from: [{namespaceSelector: {matchLabels: {team: x}}}, {podSelector: {matchLabels: {app: "
+                "web}}}]}]",
             )
         ],
         [_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, " + DNS + "]")],
@@ -122,20 +123,23 @@ def test_what_is_kept_out_is_told(policies: list[str], says: str) -> None:
         [_policy(DB, "policyTypes: [Egress]")],
     ],
 )
-def test_what_gets_through_is_no_alarm(policies: list[str]) -> None:
-    """A database that may ask nobody names nobody; a namespace's labels may be any."""
+def test_allowed_traffic_is_not_reported(policies: list[str]) -> None:
+    """A database without egress names no Service, and an unknown namespace may have any labels."""
     assert notes(*policies) == []
 
 
-LABEL = "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {to: [{namespaceSelector: {%s}}], ports: [{port: 53, protocol: UDP}]}]"
+LABEL = (
+    "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {to: [{namespaceSelector: {%s}}], ports: [{port: 53, "
+    "protocol: UDP}]}]"
+)
 
 
 @pytest.mark.parametrize(
-    ("selector", "says", "hint"),
+    ("selector", "expected_text", "hint"),
     [
         (
             "matchLabels: {name: kube-system}",
-            "no namespace has the label name: kube-system by itself",
+            "no namespace has the label name: kube-system by default",
             "kubernetes.io/metadata.name: kube-system",
         ),
         (
@@ -146,12 +150,12 @@ LABEL = "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}, {to: [{names
         ("matchLabels: {k8s-app: kube-dns}", "the label k8s-app: kube-dns", "podSelector with k8s-app: kube-dns"),
     ],
 )
-def test_labels_that_no_namespace_has(selector: str, says: str, hint: str) -> None:
-    """A rule for DNS that leads nowhere, once, whatever the pods ask."""
+def test_labels_that_no_namespace_has(selector: str, expected_text: str, hint: str) -> None:
+    """A DNS rule that matches no namespace is reported once, whatever the pods look up."""
     for app in (APP, APP.replace("postgres://db:5432", "nothing")):
         (found,) = notes(_policy(ALL, LABEL % selector), app=app)
         assert (found.rule, found.level, found.line) == ("KC330", "warning", 27)
-        assert says in found.message and "no DNS question gets out" in found.message and hint in found.hint
+        assert expected_text in found.message and "DNS queries are blocked" in found.message and hint in found.hint
 
 
 @pytest.mark.parametrize(
@@ -182,13 +186,13 @@ def test_labels_that_the_files_give_a_namespace() -> None:
         ("args: [a]", ""),
     ],
 )
-def test_names_that_are_not_in_the_files(container: str, mute: str) -> None:
-    """Whoever looks one up needs DNS, too; its value is not shown."""
+def test_names_that_are_not_in_the_files(container: str, source: str) -> None:
+    """External names need DNS too. The message does not show the value."""
     app = APP.replace('env: [{name: DB_URL, value: "postgres://db:5432"}]', container)
     found = notes(_policy(WEB, "policyTypes: [Egress], egress: [{to: [{podSelector: {}}]}]"), app=app)
     assert [
-        f"Deployment web looks up names ({mute})" in one.message and "example" not in one.message for one in found
-    ] == [True] * bool(mute)
+        f"Deployment web looks up names ({source})" in one.message and "example" not in one.message for one in found
+    ] == [True] * bool(source)
 
 
 def test_clients_from_elsewhere_are_only_mentioned() -> None:
@@ -216,18 +220,20 @@ def test_clients_from_elsewhere_are_only_mentioned() -> None:
         ("args: [db-2.internal:5432]", 0),
     ],
 )
-def test_whom_a_workload_names(where: str, named: int | None) -> None:
-    """0: nobody."""
+def test_services_that_a_workload_names(where: str, named: int | None) -> None:
+    """A port of 0 means that no Service is named."""
     text = APP.replace('env: [{name: DB_URL, value: "postgres://db:5432"}]', where)
     loaded = load([Text("app.yaml", text.encode())])
     services = {"default/db": next(one.obj for one in loaded.manifests if one.obj["kind"] == "Service")}
-    web = next(one for one in pods_of([(one.obj, one) for one in loaded.manifests]) if one.words == "Deployment web")
-    found = named_services(web, services, hidden_in("default", services))
+    web = next(
+        one for one in pods_of([(one.obj, one) for one in loaded.manifests]) if one.display_name == "Deployment web"
+    )
+    found = named_services(web, services, hashed_addresses("default", services))
     assert [(one.service, one.port) for one in found] == ([] if named == 0 else [("default/db", named)])
 
 
 def test_no_requests_go_to_a_service_that_admits_nobody() -> None:
-    """In a run it has no traffic; the file's note says so, not a hundred findings."""
+    """It gets no traffic, so there is one note instead of many findings about lost requests."""
     closed = result_of(APP + _policy(DB, "policyTypes: [Ingress]"), "rollout,drain")
     assert ["admits no client" in one.summary for one in closed.findings if one.id == "KC330"] == [True]
     assert [one.id for one in closed.findings if "requests lost" in one.summary] == []

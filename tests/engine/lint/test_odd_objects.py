@@ -1,4 +1,4 @@
-"""Objects that the API server refuses, or that hardly say anything, are told of in its words: they never end a run."""
+"""Invalid or nearly empty objects never abort a run. Rejections carry the API server's message."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import pytest
 from kchaos.engine.simulation.boot import boot
 from tests.support import system_of
 
-AWAY = """apiVersion: apps/v1
+ANTI_AFFINITY = """apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}
 spec:
@@ -16,7 +16,8 @@ spec:
     metadata: {labels: {app: web}}
     spec:
       containers: [{name: web, image: a}]
-      affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: kubernetes.io/hostname, labelSelector: %s}]}}
+      affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: \
+[{topologyKey: kubernetes.io/hostname, labelSelector: %s}]}}
 """
 VOLUME = """apiVersion: v1
 kind: PersistentVolume
@@ -38,20 +39,23 @@ spec: {volumeName: disk, accessModes: [ReadWriteOnce], resources: {requests: {st
             "apiVersion: v1\nkind: Pod\nmetadata: {name: x, annotations: {kubernetes.io/config.source: file}}\n",
             "spec.containers: Required value",
         ),
-        (AWAY % "{matchExpressions: [{key: app, operator: in, values: [web]}]}", "not a valid selector operator"),
-        (AWAY % "null", ""),
+        (
+            ANTI_AFFINITY % "{matchExpressions: [{key: app, operator: in, values: [web]}]}",
+            "not a valid selector operator",
+        ),
+        (ANTI_AFFINITY % "null", ""),
         (VOLUME, ""),
         (CLAIM, ""),
     ],
 )
-def test_a_run_begins_all_the_same(text: str, refused: str) -> None:
-    said = [one.message for one in boot(system_of(text), 0).refused]
-    assert len(said) == bool(refused) and all(refused in one for one in said)
+def test_the_cluster_still_boots(text: str, refused: str) -> None:
+    messages = [one.message for one in boot(system_of(text), 0).refused]
+    assert len(messages) == bool(refused) and all(refused in one for one in messages)
 
 
 def test_a_node_may_be_named_as_a_host_of_the_control_plane() -> None:
-    """OpenShift does so: the kubelet and the API server share the machine."""
-    system = system_of(AWAY % "null")
+    """OpenShift does this: the kubelet and the API server share a host."""
+    system = system_of(ANTI_AFFINITY % "null")
     nodes = tuple(
         type(node)(name=f"master-{index}", zone=node.zone) for index, node in enumerate(system.topology.nodes[:3])
     )

@@ -1,4 +1,4 @@
-"""Roles and bindings as they stand: each mistake is told with its line and what to write, and its right twin is not."""
+"""Each RBAC mistake is reported with its line and a hint, and the corrected manifest is not."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def notes(text: str) -> list[tuple[str, int, str, str]]:
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "line", "says", "hint"),
+    ("old", "new", "line", "expected_text", "hint"),
     [
         (
             "name: reader\nsubj",
@@ -75,14 +75,14 @@ def notes(text: str) -> list[tuple[str, int, str, str]]:
         ("resources: [pods]", "resources: [pod]", 6, "names pod, which is a kind", "write pods"),
     ],
 )
-def test_a_mistake_and_its_right_twin(old: str, new: str, line: int, says: str, hint: str) -> None:
+def test_a_mistake_and_its_correction(old: str, new: str, line: int, expected_text: str, hint: str) -> None:
     """One warning, at the line; nothing without the mistake."""
     assert notes(GOOD) == []
     text = GOOD.replace(old, new)
     assert text != GOOD
     found = notes(text)
     assert [(one[0], one[1]) for one in found] == [("warning", line)]
-    assert says in found[0][2] and hint in found[0][3]
+    assert expected_text in found[0][2] and hint in found[0][3]
 
 
 @pytest.mark.parametrize(
@@ -96,27 +96,27 @@ def test_a_mistake_and_its_right_twin(old: str, new: str, line: int, says: str, 
         "apiGroups: [extensions, apps]\n  resources: [deployments, ingresses]",
     ],
 )
-def test_what_is_right(new: str) -> None:
+def test_valid_rules(new: str) -> None:
     """Several groups, custom groups, old groups beside new ones, subresources."""
     assert notes(GOOD.replace('apiGroups: [""]\n  resources: [pods]', new)) == []
 
 
 def test_accounts_of_others() -> None:
-    """A default account, one of another namespace than the files', a user."""
+    """Default accounts, accounts in unrelated namespaces, and users are not reported."""
     assert notes(GOOD.replace("name: robot\n", "name: default\n")) == []
     assert notes(GOOD.replace("  name: robot\n", "  name: other\n  namespace: elsewhere\n")) == []
     assert notes(GOOD.replace("kind: ServiceAccount\n  name: robot\n", "kind: User\n  name: jane\n")) == []
 
 
-def test_one_mistake_is_told_once() -> None:
+def test_one_mistake_is_reported_once() -> None:
     """All bindings that name a wrong namespace are one note."""
     wrong = BINDING.replace("name: robot\n", "name: robot\n  namespace: prod\n")
     found = notes(GOOD + "".join("---\n" + wrong.replace("name: b,", f"name: b{n},") for n in range(9)))
     assert len(found) == 1 and "(and 8 more)" in found[0][2]
 
 
-def test_wide_rights() -> None:
-    """One remark, of accounts that pods use."""
+def test_broad_permissions() -> None:
+    """There is one note, and only for accounts that pods use."""
     found = notes(WIDE % "robot")
     assert [one[0] for one in found] == ["info"] and "shop/robot may do everything in the cluster" in found[0][2]
     assert notes(WIDE % "default") == []

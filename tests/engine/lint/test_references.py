@@ -1,4 +1,4 @@
-"""What the objects name and is not there: found at its line, with what to write; what may come from elsewhere is no alarm."""
+"""Dangling references are reported with line and hint. Objects that may exist elsewhere do not fail a run."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ FOUND: dict[str, tuple[str, str, str, int, str, str]] = {
         "KC317",
         "error",
         24,
-        "nobody ever answers there",
+        "no request to it is ever served",
         "did you mean http?",
     ),
     "a targetPort of the other protocol": (
@@ -197,20 +197,23 @@ FOUND: dict[str, tuple[str, str, str, int, str, str]] = {
 
 
 def test_a_governing_service_of_another_application() -> None:
-    """A Service with a name that comes near, but with other pods, is not what was meant."""
+    """A Service with a similar name but other pods is not suggested."""
     lost = app().replace("Deployment", "StatefulSet").replace("replicas: 2", "serviceName: webs")
-    other = "---\napiVersion: v1\nkind: Service\nmetadata: {name: webx}\nspec: {selector: {app: other}, ports: [{port: 80}]}\n"
+    other = (
+        "---\napiVersion: v1\nkind: Service\nmetadata: {name: webx}\n"
+        "spec: {selector: {app: other}, ports: [{port: 80}]}\n"
+    )
     hints = [one.hint for one in notes(lost + other) if one.rule == "KC320"]
     assert len(hints) == 1 and "add a headless Service webs" in hints[0]
 
 
 @pytest.mark.parametrize("name", sorted(FOUND))
-def test_what_leads_nowhere(name: str) -> None:
-    """One remark: rule, level, line of the field, what comes of it, what to write."""
-    text, rule, level, line, says, hint = FOUND[name]
+def test_dangling_references(name: str) -> None:
+    """There is one note, with rule, level, line, consequence and hint."""
+    text, rule, level, line, expected_text, hint = FOUND[name]
     found = notes(text)
     assert [(one.rule, one.level, one.file, one.line) for one in found] == [(rule, level, "app.yaml", line)]
-    assert says in found[0].message and hint in found[0].hint
+    assert expected_text in found[0].message and hint in found[0].hint
 
 
 CERTIFICATE = (
@@ -222,7 +225,8 @@ JOB = """\
 apiVersion: batch/v1
 kind: Job
 metadata: {name: make}
-spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: x, args: [create, "--secret-name=keys-tls"]}]}}}
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: x, \
+args: [create, "--secret-name=keys-tls"]}]}}}
 """
 TLS = "volumes: [{name: v, secret: {secretName: keys-tls}}]"
 
@@ -236,7 +240,10 @@ TLS = "volumes: [{name: v, secret: {secretName: keys-tls}}]"
         app(service="name: web"),
         app(container="readinessProbe: {httpGet: {port: http}}\n          livenessProbe: {tcpSocket: {port: 8080}}"),
         app(
-            pod="volumes: [{name: v, configMap: {name: x, optional: true}}, {name: w, secret: {secretName: y, optional: true}}]"
+            pod=(
+                "volumes: [{name: v, configMap: {name: x, optional: true}}, {name: w, secret: {secretName: y, "
+                "optional: true}}]"
+            )
         ),
         app(pod="volumes: [{name: v, configMap: {name: kube-root-ca.crt}}]"),
         app(pod="serviceAccountName: default"),
@@ -248,23 +255,23 @@ TLS = "volumes: [{name: v, secret: {secretName: keys-tls}}]"
         ),
     ],
 )
-def test_what_is_there_or_need_not_be(text: str) -> None:
-    """No remark."""
+def test_existing_and_optional_references(text: str) -> None:
+    """There are no notes."""
     assert notes(text) == []
 
 
 @pytest.mark.parametrize(
     ("more", "who"), [(CERTIFICATE, "Certificate c"), (SEALED, "SealedSecret keys-tls"), (JOB, "Job make")]
 )
-def test_what_something_in_the_input_may_make(more: str, who: str) -> None:
-    """Information only."""
+def test_objects_that_the_input_may_create(more: str, who: str) -> None:
+    """The note is only info."""
     assert [(one.rule, one.level, who in one.message) for one in notes(app(pod=TLS, more=more))] == [
         ("KC319", "info", True)
     ]
 
 
 def test_token_secrets_and_context() -> None:
-    """Kubernetes makes the first, the user gave the second."""
+    """Kubernetes creates token Secrets, and objects in the context exist."""
     assert [one.level for one in notes(app(pod="volumes: [{name: v, secret: {secretName: default-token-x7k2p}}]"))] == [
         "info"
     ]
@@ -272,7 +279,7 @@ def test_token_secrets_and_context() -> None:
 
 
 def test_one_remark_for_each_missing_object() -> None:
-    """However many pods need it; of very many objects the last ones are put together."""
+    """The number of pods does not matter. A long list of objects is summarised."""
     two = app(pod=TLS) + "---\n" + app(pod=TLS).replace("name: web", "name: two")
     assert ["Deployment web (and 1 more) mounts Secret keys-tls" in one.message for one in notes(two)] == [True]
     many = ", ".join(f"{{secretRef: {{name: s{n}}}}}" for n in range(20))

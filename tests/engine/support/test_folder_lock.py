@@ -1,4 +1,4 @@
-"""One run at a time writes to a folder; nothing is left of the claim, however a run ends."""
+"""Only one run at a time writes to a folder, and the lock leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ with claimed(Path(sys.argv[1])):
 
 
 def test_a_folder_is_held_by_one(tmp_path: Path) -> None:
-    """The second is told in a sentence, and the first keeps what is there; afterwards anybody may have it."""
+    """The second run gets an error and changes nothing. Afterwards the folder is free."""
     out = tmp_path / "a" / "b"
     with claimed(out):
         with pytest.raises(InvalidScenario, match="another run is writing to "), claimed(out):
@@ -35,7 +35,7 @@ def test_a_folder_is_held_by_one(tmp_path: Path) -> None:
     assert [one.name for one in out.iterdir()] == ["result.json"]
 
 
-def test_what_was_made_for_nothing_goes(tmp_path: Path) -> None:
+def test_unused_folders_are_removed(tmp_path: Path) -> None:
     """A run that fails before it has results leaves no folder; one that was there before stays."""
     with pytest.raises(RuntimeError), claimed(tmp_path / "a" / "b"):
         raise RuntimeError
@@ -59,8 +59,8 @@ def test_a_killed_run_holds_nothing(tmp_path: Path) -> None:
         pass
 
 
-def test_a_folder_that_was_removed_in_between_is_made_anew(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its holder took it away after it was opened, before it was locked: the lock would be one of nothing."""
+def test_a_folder_removed_meanwhile_is_recreated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The previous holder removed it between open and flock, so the lock would protect nothing."""
     import fcntl
 
     out, real, calls = tmp_path / "out", fcntl.flock, []
@@ -78,8 +78,8 @@ def test_a_folder_that_was_removed_in_between_is_made_anew(tmp_path: Path, monke
             pytest.fail("held twice")
 
 
-def test_what_can_not_be_a_folder_is_not_held(tmp_path: Path) -> None:
-    """Results go elsewhere then, so there is nothing to hold."""
+def test_an_impossible_folder_is_not_locked(tmp_path: Path) -> None:
+    """Results then go elsewhere, so no lock is needed."""
     (tmp_path / "file").write_text("", encoding="utf-8")
     with claimed(tmp_path / "file" / "out"), claimed(tmp_path / "file" / "out"):
         pass

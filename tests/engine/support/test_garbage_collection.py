@@ -1,4 +1,4 @@
-"""While a run is judged Python looks for no garbage; afterwards it does as before, whatever came of it."""
+"""The garbage collector is paused while a run is checked, and restored afterwards, even after an error."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from kchaos.engine.support.workers import not_collecting
 
 
 @pytest.mark.parametrize("before", [True, False])
-def test_garbage_is_looked_for_as_before(before: bool) -> None:
+def test_the_collector_is_restored(before: bool) -> None:
     was = gc.isenabled()
     try:
         (gc.enable if before else gc.disable)()

@@ -1,4 +1,4 @@
-"""Custom resources: of which pods come, and which say nothing of pods."""
+"""Which custom resources create pods, and which do not."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def resource(kind: str, spec: str = "{}") -> str:
     ],
 )
 def test_resources_without_pods(kind: str) -> None:
-    """One remark, no more."""
+    """They get a single info note."""
     found = read(resource(kind))
     assert [one.pods for one in found.custom] == [False]
     assert [(note.rule, note.level) for note in found.notes] == [("KC311", "info")]
@@ -62,14 +62,14 @@ def test_resources_without_pods(kind: str) -> None:
     ],
 )
 def test_resources_with_pods(kind: str) -> None:
-    """They are handed on."""
+    """The loader marks them and leaves the report to the caller."""
     found = read(resource(kind))
     assert [one.pods for one in found.custom] == [True]
     assert found.notes == ()
 
 
 def test_built_in_kinds_in_wrong_groups() -> None:
-    """A slip, not a custom resource."""
+    """This is a typo, not a custom resource."""
     (note,) = read(resource("apps.k8s.io/v1/Deployment")).notes
     assert (note.rule, note.level) == ("KC303", "error") and "apps/v1" in note.hint
 
@@ -88,7 +88,7 @@ def test_built_in_kinds_in_wrong_groups() -> None:
         ("fleet.cattle.io/v1alpha1/GitRepo", "{paths: [%s]}"),
     ],
 )
-def test_what_deploys_a_folder(kind: str, spec: str) -> None:
+def test_resources_that_deploy_a_folder(kind: str, spec: str) -> None:
     """Nothing is unknown if the folder is read, too."""
     web = resource("example.org/v1/Thing")
     assert [one.pods for one in read(resource(kind, spec % "web"), web=web).custom] == [False, False]
@@ -96,11 +96,17 @@ def test_what_deploys_a_folder(kind: str, spec: str) -> None:
 
 
 def test_variables_of_flux() -> None:
-    """Values of the Kustomization, of ConfigMaps and defaults are filled in, in what it deploys alone; a Secret's stay names."""
-    builds = "{path: ./web, postBuild: {substitute: {SIZE: '3'}, substituteFrom: [{kind: ConfigMap, name: vars}, {kind: Secret, name: s}]}}"
+    """Variables are substituted only in the deployed folder. One from a Secret is replaced by its name."""
+    builds = (
+        "{path: ./web, postBuild: {substitute: {SIZE: '3'}, substituteFrom: [{kind: ConfigMap, name: vars}, {kind: "
+        "Secret, name: s}]}}"
+    )
     flux = resource("kustomize.toolkit.fluxcd.io/v1/Kustomization", builds)
     values = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: vars}\ndata: {ZONE: eu, SIZE: '9'}\n"
-    text = "apiVersion: v1\nkind: Service\nmetadata:\n  name: a\n  labels:\n    a: ${ZONE}-${SIZE}-${MORE:=x}-${HIDDEN_NAME}-$${ZONE}\n"
+    text = (
+        "apiVersion: v1\nkind: Service\nmetadata:\n  name: a\n  labels:\n"
+        "    a: ${ZONE}-${SIZE}-${MORE:=x}-${HIDDEN_NAME}-$${ZONE}\n"
+    )
     found = read(flux + "---\n" + values, web=text, other=text.replace("name: a", "name: b"))
     labels = {
         one.obj["metadata"]["name"]: one.obj["metadata"]["labels"]["a"]
@@ -114,18 +120,18 @@ def test_variables_of_flux() -> None:
     "text", ["kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: []\n", '{\n // words\n "a": 1}\n']
 )
 def test_files_of_other_tools(text: str) -> None:
-    """They lie in every repository, and are no mistake."""
+    """Every repository has some, and they are not errors."""
     found = read(text, "tool.json")
     assert found.custom == () and [(note.rule, note.level) for note in found.notes] == [("KC302", "info")]
 
 
 def test_what_kchaos_wrote() -> None:
-    """Reports and replays of earlier runs lie in the folder, too: not a word."""
+    """Reports and replays of earlier runs are skipped silently."""
     assert read('{"format": "kchaos-scenario", "version": 1}').notes == ()
 
 
-def test_the_users_word_counts() -> None:
-    """Whatever the table says."""
+def test_settings_override_the_table() -> None:
+    """The entries of kchaos.yaml win, in both directions."""
     text = resource("example.org/v1/Thing") + "---\n" + resource("kafka.strimzi.io/v1beta2/KafkaConnect")
     found = load(
         [Text("a", text.encode("utf-8"))], customs={"example.org/Thing": True, "kafka.strimzi.io/KafkaConnect": False}
@@ -140,10 +146,11 @@ def test_the_table() -> None:
 
 
 def test_a_scaled_object_is_simulated() -> None:
-    """Nobody is told that it is not."""
+    """The note does not call it "not modelled"."""
     found = read(
-        "apiVersion: keda.sh/v1alpha1\nkind: ScaledObject\nmetadata: {name: queue}\nspec: {scaleTargetRef: {name: web}}\n"
+        "apiVersion: keda.sh/v1alpha1\nkind: ScaledObject\nmetadata: {name: queue}\n"
+        "spec: {scaleTargetRef: {name: web}}\n"
     )
     assert [note.message for note in found.notes] == [
-        "ScaledObject queue: simulated as the autoscaler that KEDA makes of it"
+        "ScaledObject queue: simulated as the autoscaler that KEDA creates for it"
     ]

@@ -1,4 +1,4 @@
-"""Encrypted files are taken as they are: with their key they are right."""
+"""Encrypted files are not errors: they are valid once decrypted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def read(data: str | bytes) -> Loaded:
 
 @pytest.mark.parametrize("field", ["data", "stringData"])
 def test_secrets_with_readable_names(field: str) -> None:
-    """They are there with all their keys; one note tells of all of them."""
+    """They are loaded with all their keys, and share one note."""
     text = "".join(
         f"---\napiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\n{field}:\n  password: {ENC % 'str'}\n{SOPS}"
         for name in ("a", "b")
@@ -29,13 +29,13 @@ def test_secrets_with_readable_names(field: str) -> None:
     ]
     assert "sops" not in found.manifests[0].obj
     assert [(note.level, note.message) for note in found.notes] == [
-        ("info", "Secret a and 1 more: encrypted with SOPS, taken as decrypted")
+        ("info", "Secret a and 1 more: encrypted with SOPS, treated as decrypted")
     ]
     assert found.encrypted == ()
 
 
-def test_numbers_that_nobody_can_read() -> None:
-    """They count as left out."""
+def test_encrypted_numbers() -> None:
+    """They are treated as unset."""
     found = read(
         f"apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: a}}\nspec:\n  replicas: {ENC % 'int'}\n{SOPS}"
     )
@@ -44,7 +44,7 @@ def test_numbers_that_nobody_can_read() -> None:
 
 
 @pytest.mark.parametrize(
-    ("data", "says"),
+    ("data", "expected_text"),
     [
         (f"apiVersion: {ENC % 'str'}\nkind: {ENC % 'str'}\nmetadata:\n  name: {ENC % 'str'}\n{SOPS}", "SOPS"),
         (f"data: {ENC % 'str'}\n{SOPS}", "SOPS"),
@@ -53,15 +53,15 @@ def test_numbers_that_nobody_can_read() -> None:
         ("-----BEGIN AGE ENCRYPTED FILE-----\nYWdl\n-----END AGE ENCRYPTED FILE-----\n", "age"),
     ],
 )
-def test_files_that_are_encrypted_whole(data: str | bytes, says: str) -> None:
-    """No error: what they hold is taken to be there."""
+def test_files_that_are_encrypted_whole(data: str | bytes, expected_text: str) -> None:
+    """They are not errors, and their content is assumed to exist."""
     found = read(data)
     assert found.manifests == () and found.encrypted == ("db.yaml",)
     assert [(note.rule, note.level) for note in found.notes] == [("KC301", "info")]
-    assert says in found.notes[0].message
+    assert expected_text in found.notes[0].message
 
 
 def test_encrypted_values_of_a_chart() -> None:
-    """They are no objects, and nobody looks for Secrets in them."""
+    """They are not objects, and are not assumed to contain Secrets."""
     found = read(f"password: {ENC % 'str'}\n{SOPS}")
     assert found.encrypted == () and [note.rule for note in found.notes] == ["KC302"]

@@ -1,4 +1,4 @@
-"""Documents to objects: what is no object, what the API server does not serve, unknown fields, wrong types, duplicates, hooks, lists."""
+"""Loading objects: invalid documents, removed APIs, unknown fields, wrong types, duplicates, hooks and lists."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def swapped(old: str, new: str) -> str:
 
 
 @pytest.mark.parametrize(
-    ("text", "line", "rule", "says", "hint"),
+    ("text", "line", "rule", "expected_text", "hint"),
     [
         (swapped("kind: Deployment\n", ""), 1, "KC302", "kind is missing", "kind: Deployment"),
         (swapped("apiVersion: apps/v1\n", ""), 1, "KC302", "apiVersion is missing", "apiVersion: apps/v1"),
@@ -138,13 +138,13 @@ def swapped(old: str, new: str) -> str:
         ("apiVersion: v1\nkind: List\nitems: 5\n", 3, "KC302", "items of a List must be a list", "- "),
     ],
 )
-def test_refused(text: str, line: int, rule: str, says: str, hint: str) -> None:
-    """One error with line, words and advice; the good object beside it is read."""
+def test_refused(text: str, line: int, rule: str, expected_text: str, hint: str) -> None:
+    """There is one error with line, message and hint. The valid object next to it is read."""
     found = read(text + "---\n" + POD)
     assert [one.id for one in found.manifests] == ["Pod/default/a"]
     notes = [note for note in found.notes if note.level == "error"]
     assert [(note.rule, note.file, note.line) for note in notes] == [(rule, "app.yaml", line)]
-    assert says in notes[0].message
+    assert expected_text in notes[0].message
     assert hint in notes[0].hint
 
 
@@ -188,13 +188,13 @@ def test_unknown_fields() -> None:
 
 
 def test_nulls_in_lists() -> None:
-    """They are empty things, as the API server reads them, and told by its validation."""
+    """They become empty values, as in the API server, whose validation reports them."""
     found = read(POD.replace("[{name: c, image: nginx}]", "[null]"))
     assert [one.obj["spec"] for one in found.manifests] == [{"containers": [{}]}]
 
 
 def test_declared_twice() -> None:
-    """The later one counts, and the note says where both stand."""
+    """The later one wins, and the note gives both locations."""
     other = DEPLOYMENT.replace("replicas: 2", "replicas: 3")
     found = load([Text("a.yaml", DEPLOYMENT.encode("utf-8")), Text("b.yaml", b"# moved\n" + other.encode("utf-8"))])
     assert [(one.file, one.line, one.obj["spec"]["replicas"]) for one in found.manifests] == [("b.yaml", 2, 3)]
@@ -231,7 +231,7 @@ def test_lists(kind: str, items: list[str], ids: list[str]) -> None:
 
 
 def test_odd_lists() -> None:
-    """No items: told; an item that is no object: an error at its line, the others are read."""
+    """An empty list gets a note. An invalid item is an error at its line, and the others are read."""
     assert [(n.level, n.line) for n in read("apiVersion: v1\nkind: List\nitems: []\n").notes] == [("info", 3)]
     assert [(n.level, n.line) for n in read("apiVersion: v1\nkind: List\n").notes] == [("info", 1)]
     rows = "- " + POD.rstrip("\n").replace("\n", "\n  ")
@@ -252,14 +252,14 @@ def test_odd_lists() -> None:
     ],
 )
 def test_helm_hooks(hook: str, kept: bool) -> None:
-    """What `helm install` does not run is left out, and told."""
+    """Hooks that `helm install` does not run are skipped with a note."""
     found = read(swapped("{name: web}", f"{{name: web, annotations: {{helm.sh/hook: {hook}}}}}"))
     assert [one.id for one in found.manifests] == (["Deployment/default/web"] if kept else [])
     assert [(note.rule, note.level) for note in found.notes] == ([] if kept else [("KC313", "info")])
 
 
 def test_hooks_come_in_their_order() -> None:
-    """Before the install, the rest, after it."""
+    """The order is pre-install hooks, regular objects, post-install hooks."""
     texts = [
         POD.replace("{name: a}", f"{{name: {n}, annotations: {{helm.sh/hook: {h}}}}}")
         for n, h in (("last", "post-install"), ("first", "pre-install"))
@@ -273,7 +273,7 @@ def test_hooks_come_in_their_order() -> None:
     [('"{{ .Values.image }}"', "{{ .Values.image }}"), ("nginx:${TAG}", "${TAG}"), ("<IMAGE>", "<IMAGE>")],
 )
 def test_unrendered_images(image: str, shown: str) -> None:
-    """The API server takes them; no node can pull them."""
+    """The API server accepts them, but no node can pull them."""
     (note,) = read(swapped("nginx", image)).notes
     assert (note.rule, note.level, note.line) == ("KC308", "error", 12)
     assert shown in note.message and "render" in note.hint
@@ -287,6 +287,6 @@ def test_namespaces() -> None:
 
 
 def test_notes_have_no_control_characters() -> None:
-    """A name can't steer the terminal."""
+    """A name cannot send escape sequences to the terminal."""
     found = read('apiVersion: apps/v1\nkind: "Depl\\e[31moyment"\nmetadata: {name: "a\\e]0;x\\a"}\n')
     assert found.notes and not any(ord(char) < 32 for note in found.notes for char in note.message + note.hint)

@@ -1,4 +1,4 @@
-"""What looks like a secret outside of Secrets is replaced too; what names a file, a variable or a flag stays."""
+"""Likely secrets outside Secrets are redacted too. Names of files, variables and flags are kept."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_values_of_options(words: list[str]) -> None:
         ["http://host:80/path"],
     ],
 )
-def test_what_stays(words: list[str]) -> None:
+def test_harmless_arguments_are_kept(words: list[str]) -> None:
     pod = _pod(*words)
     assert redact(pod)["spec"]["containers"][0]["args"] == words
 

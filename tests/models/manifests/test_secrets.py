@@ -1,4 +1,4 @@
-"""The value of a secret is nowhere: not in objects, runs, scenarios, results, reports, output or messages about mistakes."""
+"""Secret values never appear in objects, runs, scenarios, results, reports, output or error messages."""
 
 from __future__ import annotations
 
@@ -45,11 +45,11 @@ spec:
 
 
 def clean(text: str) -> bool:
-    """Tell whether neither form of the value is in a text."""
+    """Return whether a text is free of the secret, both plain and encoded."""
     return MARK not in text and CODED not in text and MARK.partition("-")[2] not in text
 
 
-def test_nothing_that_a_run_leaves_holds_it(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_no_output_contains_the_secret(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """Every file of the output folder and both streams, printed and as JSON; replay and explain too."""
     app, out = tmp_path / "app.yaml", tmp_path / "out"
     app.write_text(SECRET + "---\n" + WORKLOAD, encoding="utf-8")
@@ -91,8 +91,8 @@ def test_nothing_that_a_run_leaves_holds_it(tmp_path: Path, capfd: pytest.Captur
         WORKLOAD.replace(f"value: {MARK}}}]", f"valu: {MARK}}}]"),
     ],
 )
-def test_messages_about_mistakes_do_not_repeat_it(text: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """What the loader says, and what the command prints."""
+def test_errors_do_not_quote_the_secret(text: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """This covers the loader's notes and the command's output."""
     found = load([Text("secret.yaml", text.encode("utf-8"))])
     assert found.notes or "base64" in str(found.manifests[0].obj)
     assert all(clean(str(note)) for note in found.notes), found.notes
@@ -114,7 +114,7 @@ def test_messages_about_mistakes_do_not_repeat_it(text: str, tmp_path: Path, cap
         ("spec", "jobTemplate", "spec", "template", "spec"),
     ],
 )
-def test_env_is_redacted_wherever_containers_stand(where: tuple[str, ...]) -> None:
+def test_env_is_redacted_at_any_depth(where: tuple[str, ...]) -> None:
     """Pods, PodTemplates, workloads, CronJobs; the rest of the object is the same."""
     tree: dict[str, object] = {
         "containers": [{"name": "c", "env": [{"name": "A", "value": MARK}, {"name": "B"}], "args": ["x"]}]

@@ -1,4 +1,4 @@
-"""Files as people keep them: output of tools with their messages in it, Markdown, and signs of word processors and wikis."""
+"""Untidy files: tool messages among the manifests, Markdown, and characters pasted from word processors and wikis."""
 
 from __future__ import annotations
 
@@ -50,15 +50,15 @@ def read(text: str) -> Loaded:
 
 
 @pytest.mark.parametrize(
-    ("text", "level", "line", "says", "begins"),
+    ("text", "level", "line", "expected_text", "begins"),
     [
-        (WARNING + "---\n" + POD, "info", 1, "line 1 is no YAML", 3),
-        (WARNING + POD, "info", 1, "line 1 is no YAML", 2),
+        (WARNING + "---\n" + POD, "info", 1, "line 1 is not YAML", 3),
+        (WARNING + POD, "info", 1, "line 1 is not YAML", 2),
         (COALESCE + COALESCE + "---\n" + POD, "info", 1, "lines 1 to 2", 4),
         ("W1218 06:00:00.1 1 warnings.go:70] policy/v1beta1 is old\n---\n" + POD, "info", 1, "line 1", 3),
         ("Using the context shop: production\n\n---\n" + POD, "info", 1, "line 1", 4),
-        (POD + "Warning: v1 Endpoints is deprecated in v1.33+\n", "info", 8, "line 8 is no YAML", 1),
-        (POD + "---\n" + COALESCE + "---\n" + WARNING, "info", 9, "line 9 and 1 more are no YAML", 1),
+        (POD + "Warning: v1 Endpoints is deprecated in v1.33+\n", "info", 8, "line 8 is not YAML", 1),
+        (POD + "---\n" + COALESCE + "---\n" + WARNING, "info", 9, "line 9 and 1 more are not YAML", 1),
         ("```yaml\n" + POD + "```\n", "warning", 1, "fence", 2),
         (POD + "```\n", "warning", 8, "fence", 1),
         (
@@ -70,16 +70,16 @@ def read(text: str) -> Loaded:
         ),
     ],
 )
-def test_what_stands_around_manifests(text: str, level: str, line: int, says: str, begins: int) -> None:
+def test_text_around_manifests(text: str, level: str, line: int, expected_text: str, begins: int) -> None:
     """It is left out with one note, and the object keeps its line."""
     found = read(text)
     assert [(one.id, one.line) for one in found.manifests] == [("Pod/default/web", begins)]
     assert [(note.rule, note.level, note.line) for note in found.notes] == [("KC301", level, line)]
-    assert says in found.notes[0].message
+    assert expected_text in found.notes[0].message
 
 
 def test_the_output_of_a_dry_run() -> None:
-    """Hooks and manifest are read; values and notes are none."""
+    """Hooks and manifest are read; values and notes are skipped."""
     found = read(RELEASE)
     assert [one.obj["metadata"]["name"] for one in found.manifests] == ["first", "web"]
     assert [one.line for one in found.manifests] == [15, 25]
@@ -95,7 +95,7 @@ def test_fences_within_a_value_stay() -> None:
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "line", "says", "hint"),
+    ("old", "new", "line", "expected_text", "hint"),
     [
         (
             "image: nginx",
@@ -138,15 +138,15 @@ def test_fences_within_a_value_stay() -> None:
         ("kind: Pod", "kind:\u3000Pod", 2, "an ideographic space (U+3000) after `kind:`", "type a plain space"),
     ],
 )
-def test_signs_that_only_look_right(old: str, new: str, line: int, says: str, hint: str) -> None:
-    """The sign is named with line and code point, where it stands, and what to type."""
+def test_lookalike_characters(old: str, new: str, line: int, expected_text: str, hint: str) -> None:
+    """The note gives the character's line, code point and position, and what to type."""
     assert old in POD
     note = next(note for note in read(POD.replace(old, new)).notes if note.level == "error")
-    assert note.line == line and says in note.message and hint in note.hint
+    assert note.line == line and expected_text in note.message and hint in note.hint
 
 
-def test_signs_where_they_belong() -> None:
-    """In words for people they are no mistake."""
+def test_lookalikes_in_annotations() -> None:
+    """They are fine in free text."""
     text = POD.replace("{name: web}", '{name: web, annotations: {a: "\u201cWe\u201d \u2013 5\u00a0MB", b: Don\u2019t}}')
     assert read(text).notes == ()
 

@@ -1,4 +1,4 @@
-"""Scalars are read as kubectl reads them; every value here was checked against kubectl, and is again where it is installed."""
+"""Scalars are read as kubectl reads them. If it is installed, every value here is compared with its result."""
 
 from __future__ import annotations
 
@@ -137,8 +137,8 @@ def test_scalars(written: str) -> None:
     assert isinstance(found, str) == isinstance(SCALARS[written], str)
 
 
-def test_a_merge_overrides_what_stands_before_it() -> None:
-    """kubectl's reader does so, against the YAML specification; the user is told."""
+def test_a_merge_overrides_earlier_keys() -> None:
+    """kubectl does this, against the YAML specification, so the user gets a warning."""
     assert {key: value_of(MERGES)[key] for key in MERGED} == MERGED
     warned = [one for one in parse(MERGES) if not isinstance(one, Document)]
     assert [(one.line, one.fatal) for one in warned] == [(4, False)]
@@ -170,7 +170,7 @@ def test_json_is_read_as_json(text: str, value: Any) -> None:
 
 @pytest.mark.needs("kubectl")
 def test_kubectl_agrees() -> None:
-    """The real thing reads every value of the tables the same."""
+    """The real kubectl reads every value in the tables the same way."""
     rows = "".join(f"k{number}: {written}\n" for number, written in enumerate(SCALARS))
     text = f"apiVersion: example.org/v1\nkind: Thing\nmetadata: {{name: a}}\n{rows}{MERGES}"
     done = subprocess.run(

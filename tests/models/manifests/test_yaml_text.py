@@ -1,4 +1,4 @@
-"""Texts that are not quite YAML: each mistake has its line, what is wrong and what to write instead; what can be read is read."""
+"""Invalid YAML: each error has a line, message and hint, and the rest of the input is still read."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def read(data: str | bytes, name: str = "app.yaml") -> Loaded:
 
 
 @pytest.mark.parametrize(
-    ("text", "line", "rule", "says", "hint"),
+    ("text", "line", "rule", "expected_text", "hint"),
     [
         (POD.replace("  containers", "\tcontainers"), 5, "KC301", "a tab in the indentation", "spaces"),
         (POD.replace("- name", "-\tname"), 6, "KC301", "a tab", "spaces"),
@@ -67,14 +67,14 @@ def read(data: str | bytes, name: str = "app.yaml") -> Loaded:
         ("%YAML 3.0\n---\n" + POD, 1, "KC301", "not YAML", "line"),
     ],
 )
-def test_mistakes(text: str, line: int, rule: str, says: str, hint: str) -> None:
-    """One note: the rule, file, line, words and advice."""
+def test_mistakes(text: str, line: int, rule: str, expected_text: str, hint: str) -> None:
+    """There is one note, with rule, file, line, message and hint."""
     found = read(text)
     assert found.manifests == ()
     assert [(note.rule, note.level, note.file, note.line) for note in found.notes] == [
         (rule, "error", "app.yaml", line)
     ]
-    assert says in found.notes[0].message
+    assert expected_text in found.notes[0].message
     assert hint in found.notes[0].hint
 
 
@@ -94,7 +94,7 @@ def test_mistakes(text: str, line: int, rule: str, says: str, hint: str) -> None
     ],
 )
 def test_a_broken_document_costs_only_itself(broken: str) -> None:
-    """What stands before and behind it is read, and all lines are those of the file."""
+    """The documents before and after it are read, with their correct lines."""
     found = read(f"{POD}---\n{broken}\n--- # next\n{MAP % 'a'}---\n{broken}\n---\n{MAP % 'b'}")
     assert sorted(one.id for one in found.manifests) == [
         "ConfigMap/default/a",
@@ -112,7 +112,7 @@ def test_a_broken_document_costs_only_itself(broken: str) -> None:
     [LAUGHS, MERGES, "[" * 100_000, "{a: " * 3000 + "}" * 3000, "- " * 3000 + "x", "a: " + "[" * 300 + "]" * 300],
 )
 def test_bombs_are_refused(text: str) -> None:
-    """Aliases that multiply, and nesting without end, are refused before memory or the stack run out; another file is still read."""
+    """Alias bombs and endless nesting are rejected before memory or stack run out. Other files are still read."""
     found = load([Text("bomb.yaml", text.encode("utf-8")), Text("app.yaml", POD.encode("utf-8"))])
     assert [one.id for one in found.manifests] == ["Pod/default/web"]
     assert [(note.rule, note.level, note.file) for note in found.notes] == [("KC301", "error", "bomb.yaml")]
@@ -120,14 +120,14 @@ def test_bombs_are_refused(text: str) -> None:
 
 
 def test_deep_but_real_texts_are_read() -> None:
-    """Many brackets are no depth."""
+    """Brackets inside a string do not count as nesting."""
     text = MAP % "a" + 'data:\n  log: "' + "[0m" * 5000 + '"\n'
     assert [one.id for one in read(text).manifests] == ["ConfigMap/default/a"]
     assert read("a: " + "[" * 200 + "]" * 200).notes[0].level == "info"
 
 
-def test_a_key_that_stands_twice() -> None:
-    """It is told with both lines, and the last one counts."""
+def test_a_duplicate_key() -> None:
+    """The note gives both lines, and the last value wins."""
     found = read(POD.replace("    image: nginx", "    image: nginx\n    image: redis"))
     assert [(note.rule, note.level, note.line) for note in found.notes] == [("KC307", "warning", 8)]
     assert "'image' stands twice, and the values differ; the last one counts" in found.notes[0].message
@@ -136,7 +136,7 @@ def test_a_key_that_stands_twice() -> None:
 
 
 @pytest.mark.parametrize(
-    ("data", "level", "says"),
+    ("data", "level", "expected_text"),
     [
         (b"", "info", "the file is empty"),
         (b"  \n\n", "info", "the file is empty"),
@@ -151,16 +151,16 @@ def test_a_key_that_stands_twice() -> None:
         (b"apiVersion: v2\nname: shop\nversion: 0.1.0\n", "info", "Chart.yaml"),
     ],
 )
-def test_files_without_objects(data: bytes, level: str, says: str) -> None:
-    """They are named, and no error if they are none of ours."""
+def test_files_without_objects(data: bytes, level: str, expected_text: str) -> None:
+    """Each gets a note, which is not an error if the file belongs to another tool."""
     found = read(data)
     assert found.manifests == ()
     assert [(note.level, note.file) for note in found.notes] == [(level, "app.yaml")]
-    assert says in found.notes[0].message
+    assert expected_text in found.notes[0].message
 
 
 def test_a_text_as_windows_writes_it() -> None:
-    """kubectl refuses it: the line, the byte and what it means there; the objects are read all the same."""
+    """kubectl rejects it. The error gives the line, the byte and its meaning, and the objects are still read."""
     found = read(b"# gr\xc3\xbcn\n" + POD.encode("utf-8") + b"# gr\xfcn\n")
     assert [(note.rule, note.level, note.line) for note in found.notes] == [("KC301", "error", 9)]
     assert "0xFC, which is \u00fc in Windows-1252" in found.notes[0].message
@@ -169,7 +169,7 @@ def test_a_text_as_windows_writes_it() -> None:
 
 @pytest.mark.parametrize("text", ["---\n# nothing here\n---\n# nor here\n", "---\n---\n", "# only words\n", "null\n"])
 def test_documents_without_content(text: str) -> None:
-    """Nothing to say."""
+    """They yield no objects and no notes."""
     assert read(text) == Loaded((), ())
 
 

@@ -1,0 +1,155 @@
+"""The description of every kchaos.yaml key. Editors and the generated reference read them from the JSON Schema."""
+
+from __future__ import annotations
+
+from typing import Any
+
+DESCRIPTIONS: dict[str, dict[str, str]] = {
+    "Settings": {
+        "version": "Version of the file format.",
+        "kubernetes": 'Kubernetes version to simulate, in quotes, such as `"1.34"`.',
+        "defaults": "Assumptions for all workloads.",
+        "workloads": (
+            "Assumptions that override `defaults`, by `namespace/name`. "
+            "The entry of a CronJob applies to all its Jobs; `namespace/NAME-run` applies only to those that are "
+            "started manually."
+        ),
+        "webhooks": (
+            "How admission webhooks respond, by the name of a webhook (`webhooks[].name`) or of its configuration. "
+            "Without an entry, a webhook whose Service selects pods in the input allows every request while they "
+            "serve, and follows its `failurePolicy` while they do not; its workload is applied first. "
+            "Any other webhook without an entry makes the verdict unknown if it fails closed on workloads."
+        ),
+        "custom_resources": (
+            "Whether an operator creates pods for a custom resource, by `group/Kind`. `true`: "
+            "the result reports these pods as unknown. `false`: there are none, so nothing is unknown. "
+            "Overrides what kchaos knows about the kind."
+        ),
+        "accept": "Known findings that do not fail the run. Each needs `id` or `fingerprint`.",
+        "properties": (
+            "Your own properties. Each has `id`, `title` and exactly one of `always`, `never` and `eventually`, "
+            "or only `python`."
+        ),
+    },
+    "Assumptions": {
+        "start_s": (
+            "Time from container start until it serves requests; probes fail until then. "
+            "A pod without a readinessProbe counts as ready at once, as in Kubernetes, and loses earlier requests."
+        ),
+        "image_pull_s": "Duration of the first pull of an image on a node.",
+        "accepts_after_sigterm_s": "How long new requests are still served after SIGTERM.",
+        "exit_after_s": "Time from SIGTERM until the process exits. If the grace period is shorter, it is killed.",
+        "prestop_s": "Duration of a preStop hook, unless the hook shows it, as `sleep 5` does.",
+        "run_s": (
+            "How long a container of a Job or CronJob runs; init containers take a fifth of it. Above 600 s, "
+            "kchaos does not wait for the end: it checks that the pods run and restart, "
+            "and that the Job ends within its `activeDeadlineSeconds`."
+        ),
+        "requests_per_s": "Requests per second to each Service that selects the workload.",
+        "keeps_connections": (
+            "Whether clients keep their TCP connections (pools, gRPC). "
+            "A connection whose peer goes silent hangs for 15 minutes; a clean close is noticed at once."
+        ),
+        "resolver_cache_s": (
+            "How long clients cache a DNS lookup of the workload's headless Service. If unset, "
+            "headless Services get no requests."
+        ),
+        "memory": "Memory that each container uses, such as `512Mi`. A container above its limit is OOM-killed.",
+        "quorum": "How many members of a StatefulSet must serve. If unset: a majority, from three members up.",
+        "outage_s": "How long no pod, or less than a quorum, may serve requests before it is reported.",
+        "leader_labels": "Labels that the application sets on its leader pod at run time. Services can select them.",
+        "follower_labels": "Labels that the application sets on all other pods at run time.",
+        "takeover_s": "Time from when the leader stops serving until another pod has its labels.",
+        "quorum_with": (
+            "Other workloads (`namespace/name`) in the same quorum group, "
+            "for when each member is a separate workload. `quorum` counts the pods of all of them, "
+            "and the outage of a single member is not a finding."
+        ),
+        "manual_start": (
+            "Whether a restarted container serves only after a manual step, such as unsealing a vault. "
+            "The step happens only after the fault is healed; the readinessProbe fails until then."
+        ),
+        "calls": (
+            "Requests to the API server. Every running pod of the workload sends them with its service account, "
+            "from its node over the network, through authentication, RBAC and admission. "
+            "A refused call is a finding (KC207) that shows the closest rule and the smallest rule that would allow "
+            "it. A call with no response is reported during a fault, and is an error after healing. Without `calls`, "
+            "roles and bindings are only checked statically (KC324)."
+        ),
+    },
+    "ApiCall": {
+        "verb": (
+            'The API verb. Writes are sent as dry runs, so only their permission is checked; "not found", '
+            '"already exists" and "invalid" count as successful responses to a write.'
+        ),
+        "resource": "The resource as RBAC roles name it, such as `pods`.",
+        "apiGroup": "The API group. Required only for custom resources.",
+        "subresource": "The subresource as RBAC roles name it, such as `log`.",
+        "namespace": 'If unset, the namespace of the pod. `"*"` means all namespaces (list and watch only).',
+        "name": "Name of the object. Required for get, update, patch and delete.",
+        "every_s": "Time between calls. Not allowed for a watch, which stays open and is reopened when it ends.",
+        "needed": (
+            "Whether the pod needs a successful response. Without one, "
+            "it does not serve and its readinessProbe fails; liveness and startup probes are not affected."
+        ),
+    },
+    "WebhookTable": {
+        "answers": "The response of the webhook.",
+        "latency_s": "Response time. Above the webhook's `timeoutSeconds`, the call times out.",
+        "patch": "JSON Patch operations (RFC 6902) that a mutating webhook applies to each object that it receives.",
+        "down_with": (
+            "The workload that serves the webhook (`Kind/namespace/name`). If unset, the pods behind its Service."
+        ),
+    },
+    "Accept": {
+        "reason": "Why the finding is accepted.",
+        "date": "When it was accepted, as YYYY-MM-DD.",
+        "id": "Id of the rule or property, such as `KC202`.",
+        "fingerprint": "Fingerprint of a single finding, as shown in the report.",
+        "object": "Accept findings only for this object (`Kind/namespace/name`). If unset, for all objects.",
+    },
+    "Written": {
+        "id": (
+            "A stable id of your choice. Findings, `accept` and replay files refer to it. "
+            "Ids that start with KC and a digit are reserved."
+        ),
+        "title": "What the property states, in words.",
+        "always": "A CEL expression that must always be true.",
+        "never": "A CEL expression that must never be true.",
+        "eventually": "A CEL expression that must be true once the faults are healed and the cluster has settled.",
+        "when": (
+            "A CEL expression. `always` and `never` apply only while it is true; "
+            "`eventually` must hold within `within_s` each time it becomes true."
+        ),
+        "for_s": "For `always` and `never`: how long a violation is tolerated.",
+        "within_s": "For `eventually`: the deadline, counted from healing or from when `when` becomes true.",
+        "severity": "Severity of a violation.",
+        "source": "Where the requirement comes from. If unset, this file and line.",
+        "except_during": "Faults during which the property is not checked, until three minutes after they are healed.",
+        "faults_at_once": (
+            "How many simultaneous faults the property must survive. Violations caused by more are reported as info."
+        ),
+        "python": "A Python file that declares properties, relative to this file. kchaos runs it.",
+    },
+}
+"""Name in ``$defs`` -> key -> description, in Markdown."""
+PATCH_DESCRIPTIONS = {
+    "op": "The JSON Patch operation.",
+    "path": "JSON Pointer to the target, such as `/metadata/labels`.",
+    "value": "The value for add, replace and test.",
+    "from": "JSON Pointer to the source, for move and copy.",
+}
+
+
+def add_descriptions(definitions: dict[str, Any]) -> None:
+    """Add a description to every key in the schema's ``$defs``. Raises KeyError for a key that has none."""
+    for name, definition in definitions.items():
+        _describe(definition, DESCRIPTIONS.get(name, {}))
+    for operation in definitions["WebhookTable"]["properties"]["patch"]["items"]["anyOf"]:
+        _describe(operation, PATCH_DESCRIPTIONS)
+
+
+def _describe(definition: dict[str, Any], descriptions: dict[str, str]) -> None:
+    fields = definition.get("properties", {})
+    for key, field in fields.items():
+        fields[key] = {"description": descriptions[key], **field}  # a copy: several keys share one schema

@@ -1,0 +1,35 @@
+"""Find template placeholders that were left unrendered, and the container images that may contain them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from kchaos.models.api.tree import Obj, get
+
+_PLACEHOLDER = re.compile(r"\{\{.*?\}\}|\$\{[A-Za-z_][^}]*\}|\$\([A-Z_]+\)|@[A-Z_]{3,}@|<[A-Z_-]{3,}>")
+
+
+def placeholder_at(text: str, line: int) -> bool:
+    """Return whether a 1-based line of the text contains a placeholder."""
+    rows = text.splitlines()
+    return 0 < line <= len(rows) and _PLACEHOLDER.search(rows[line - 1]) is not None
+
+
+def placeholder(text: str) -> str:
+    """Return the first unrendered placeholder (``{{ .Values.x }}``, ``${X}``, ``$(X)``, ``@X@``), or "" if none."""
+    found = _PLACEHOLDER.search(text)
+    return found[0] if found else ""
+
+
+def images_in(obj: Obj) -> Iterator[tuple[str, str]]:
+    """Yield (path, image) of all containers of an object."""
+    base = {"Pod": ("spec",), "CronJob": ("spec", "jobTemplate", "spec", "template", "spec")}.get(
+        obj["kind"], ("spec", "template", "spec")
+    )
+    for group in ("initContainers", "containers"):
+        found = get(obj, *base, group, default=())
+        for index, container in enumerate(found if isinstance(found, list) else ()):
+            image = container.get("image") if isinstance(container, dict) else None
+            if isinstance(image, str):
+                yield f"{'.'.join(base)}.{group}[{index}].image", image
