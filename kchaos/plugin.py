@@ -1,7 +1,7 @@
-"""The pytest plugin: options, ``@chaos`` with its fixture ``run``, the fixture ``cluster``, one report per session. See docs/pytest.md.
+"""The pytest plugin's hooks and fixtures. See docs/pytest.md; the parts are in :mod:`kchaos.testing`.
 
-pytest loads this module in every project where kchaos is installed: it imports nothing of kchaos but names and options until a test
-asks for an answer.
+pytest loads this module in every project where kchaos is installed, so it imports only names and options until a test
+needs more.
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from kchaos.testing.marks import MARK, Asked
+from kchaos.testing.marks import MARK, ChaosArgs
 from kchaos.testing.options import OUT, Options, add_options, read_options
-from kchaos.testing.session import ATTRIBUTE, Session, begin, no_owner, stopped
+from kchaos.testing.session import ATTRIBUTE, Session, no_owner, record_start, stopped
 
 if TYPE_CHECKING:
     from kchaos.real.cluster import Cluster
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
     from kchaos.testing.run import ChaosRun
 
 _OPTIONS = pytest.StashKey[Options]()
-_ANSWERS = pytest.StashKey[dict[Any, "ChaosRun"]]()
-"""Answers by question: tests that ask the same share one campaign."""
+_RESULTS = pytest.StashKey[dict[Any, "ChaosRun"]]()
+"""Results by campaign name and arguments: tests with the same ones share a campaign."""
 _RUN = pytest.StashKey["ChaosRun"]()
-_TOLD = pytest.StashKey[dict[str, Any] | None]()
-"""What the next report of a test carries to where the session is led."""
+_ENTRY = pytest.StashKey[dict[str, Any] | None]()
+"""The entry that a test's next report carries to the controlling process."""
 _CLUSTER = pytest.StashKey["SimulatedCluster"]()
 _IMAGES = pytest.StashKey[dict[Any, Any]]()
 
@@ -38,26 +38,26 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Check the options, and declare the mark."""
-    config.addinivalue_line("markers", f"{MARK}: a campaign of kchaos over manifests; put there by @chaos(...)")
+    config.addinivalue_line("markers", f"{MARK}: a kchaos campaign over manifests; set by @chaos(...)")
     options = read_options(config)
     config.stash[_OPTIONS] = options
-    config.stash[_ANSWERS] = {}
+    config.stash[_RESULTS] = {}
     config.stash[_IMAGES] = {}
-    if not hasattr(config, "workerinput"):  # a worker of pytest-xdist has somebody else to lead
+    if not hasattr(config, "workerinput"):  # under pytest-xdist only the controller writes the report
         config.pluginmanager.register(Session(options), "kchaos-session")
 
 
-# -- what is collected -------------------------------------------------------------------------------------------------
+# -- collection --------------------------------------------------------------------------------------------------------
 
 
-def _name(item: pytest.Item) -> tuple[str, pytest.Mark] | None:
-    """Return by what name an item's campaign is known, and its mark: that of the function, class or module that has the mark."""
+def _campaign_mark(item: pytest.Item) -> tuple[str, pytest.Mark] | None:
+    """Return the name of an item's campaign, and its mark. The name is that of the marked function, class or module."""
     for node, mark in item.iter_markers_with_node(MARK):
         if node is not item:
             return node.nodeid, mark
         spec = getattr(item, "callspec", None)
-        own = spec is not None and mark in spec.marks
-        return (item.nodeid if own or spec is None else item.nodeid.removesuffix(f"[{spec.id}]")), mark
+        on_parameter = spec is not None and mark in spec.marks
+        return (item.nodeid if on_parameter or spec is None else item.nodeid.removesuffix(f"[{spec.id}]")), mark
     return None
 
 
@@ -75,11 +75,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         return
     from kchaos.testing.campaigns import owners
 
-    names = {item: found[0] for item in items if (found := _name(item)) is not None}
+    names = {item: found[0] for item in items if (found := _campaign_mark(item)) is not None}
     names |= {item: item.nodeid for item in items if _machine(item) is not None}
-    mine = owners(options.replay, list(names.values()))
-    kept = [item for item in items if names.get(item) in mine]
-    if not kept and not hasattr(config, "workerinput"):  # a worker can't tell anybody: the session's summary does
+    owning = owners(options.replay, list(names.values()))
+    kept = [item for item in items if names.get(item) in owning]
+    if not kept and not hasattr(config, "workerinput"):  # a worker can't report this; the session summary does
         raise pytest.UsageError(f"--kchaos-replay: {no_owner(options.replay)}")
     config.hook.pytest_deselected(items=[item for item in items if item not in kept])
     items[:] = kept
@@ -90,60 +90,66 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 @pytest.fixture
 def kchaos_run(request: pytest.FixtureRequest) -> ChaosRun:
-    """The answer of the test's ``@chaos`` campaign."""
-    found = _name(request.node) if isinstance(request.node, pytest.Item) else None
+    """The result of the test's ``@chaos`` campaign."""
+    found = _campaign_mark(request.node) if isinstance(request.node, pytest.Item) else None
     if found is None:
-        pytest.fail('`run` is the answer of a campaign: decorate the test with @chaos("deploy/*.yaml")', pytrace=False)
-    return _answer(request.node, *found)
+        pytest.fail('`run` is the result of a campaign: decorate the test with @chaos("deploy/*.yaml")', pytrace=False)
+    return _campaign_result(request.node, *found)
 
 
 @pytest.fixture
 def run(kchaos_run: ChaosRun) -> ChaosRun:
-    """The answer of the test's ``@chaos`` campaign: ``.verdict``, ``.findings``, ``.history``."""
+    """The result of the test's ``@chaos`` campaign: ``.verdict``, ``.findings``, ``.history``."""
     return kchaos_run
 
 
-def _answer(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRun:
+def _campaign_result(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRun:
     __tracebackhide__ = True
     from kchaos.errors import InvalidScenario
-    from kchaos.testing.campaigns import Place, ask
+    from kchaos.testing.campaigns import Origin, run_campaign
 
-    asked: Asked = mark.args[0]
-    known, key = item.config.stash[_ANSWERS], (name, asked)
-    told: dict[str, Any] = {"name": name}
+    arguments: ChaosArgs = mark.args[0]
+    known, key = item.config.stash[_RESULTS], (name, arguments)
+    entry: dict[str, Any] = {"name": name}
     if key not in known:
-        begin(item.config, item.nodeid)
+        record_start(item.config, item.nodeid)
         try:
-            known[key] = ask(asked, item.config.stash[_OPTIONS], Place(name, item.path.parent, item.config.rootpath))
+            known[key] = run_campaign(
+                arguments, item.config.stash[_OPTIONS], Origin(name, item.path.parent, item.config.rootpath)
+            )
         except InvalidScenario as error:
             raise pytest.fail.Exception(f"@chaos: {error}", pytrace=False) from None
-        told |= known[key].plain()
+        entry |= known[key].report_entry()
         if known[key].stopped:
-            raise stopped(told | {"text": known[key].told()}, item.nodeid)
-    found = known[key].again()
+            raise stopped(entry | {"text": known[key].failure_text()}, item.nodeid)
+    found = known[key].unread_copy()
     item.stash[_RUN] = found
-    item.stash[_TOLD] = told
+    item.stash[_ENTRY] = entry
     return found
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Hand the options to a state machine; refuse a ``@chaos`` test that would never look at its campaign."""
+    """Pass the options to a state machine, and reject a ``@chaos`` test that does not take ``run``."""
     machine = _machine(item)
     if machine is not None:
-        from kchaos.testing.state_machines import wish
+        from kchaos.testing.state_machines import machine_options
 
-        machine.kchaos_wish = wish(item.config.stash[_OPTIONS])
-    found = _name(item)
+        machine.kchaos_wish = machine_options(item.config.stash[_OPTIONS])
+    found = _campaign_mark(item)
     if found is not None and "kchaos_run" not in getattr(item, "fixturenames", ()):
         hidden = "run" in getattr(item, "fixturenames", ())
-        why = "your own fixture `run` hides that of kchaos: take `kchaos_run`" if hidden else "write `def test_…(run):`"
-        pytest.fail(f"a @chaos test takes its answer as `run`: {why}", pytrace=False)
+        why = (
+            "your own fixture `run` hides the one from kchaos: use `kchaos_run`"
+            if hidden
+            else "write `def test_…(run):`"
+        )
+        pytest.fail(f"a @chaos test must take the fixture `run`: {why}", pytrace=False)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Fail a test whose campaign failed and whose body did not look. A state machine that is stopped says what it had found."""
+    """Fail a test that ignored its failed campaign, and report the findings of an interrupted state machine."""
     try:
         result = yield
     except KeyboardInterrupt as stop:
@@ -165,28 +171,31 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Let a failure's text end with how to see it again, and let the report carry what the campaign came to."""
+    """Attach the campaign's entry to the report, and append replay instructions to a failure."""
     report = yield
-    told = item.stash.get(_TOLD, None)
+    entry = item.stash.get(_ENTRY, None)
     machine = _machine(item)
     if call.when == "call" and machine is not None:
         from kchaos.testing.state_machines import plain
 
-        told = plain(
+        entry = plain(
             item.nodeid, call.excinfo.value if call.excinfo is not None else None, machine.kchaos_machine._kchaos_idle
         )
-    if told is not None:
-        setattr(report, ATTRIBUTE, told)
-        item.stash[_TOLD] = None
+    if entry is not None:
+        setattr(report, ATTRIBUTE, entry)
+        item.stash[_ENTRY] = None
     if call.when == "call" and report.failed:
         run, cluster = item.stash.get(_RUN, None), item.stash.get(_CLUSTER, None)
-        for text in (run.told() if run is not None else "", cluster.told() if cluster is not None else ""):
+        for text in (
+            run.failure_text() if run is not None else "",
+            cluster.failure_text() if cluster is not None else "",
+        ):
             _add(report, text)
     return report
 
 
 def _add(report: pytest.TestReport, text: str) -> None:
-    """Put text at the end of a failure, unless it stands there already."""
+    """Append text to a failure, unless it already contains it."""
     longrepr: Any = report.longrepr
     if not text or text in str(longrepr):
         return
@@ -208,10 +217,10 @@ def kchaos_cluster(request: pytest.FixtureRequest) -> Iterator[SimulatedCluster]
     config, item = request.config, request.node
     files = Files(item.path.parent, config.rootpath)
     seed = config.stash[_OPTIONS].seed
-    made = SimulatedCluster(files, config.stash[_IMAGES], seed=seed, name=item.nodeid, out=config.rootpath / OUT)
-    item.stash[_CLUSTER] = made
-    yield made
-    made.close()
+    simulated = SimulatedCluster(files, config.stash[_IMAGES], seed=seed, name=item.nodeid, out=config.rootpath / OUT)
+    item.stash[_CLUSTER] = simulated
+    yield simulated
+    simulated.close()
 
 
 @pytest.fixture
@@ -225,20 +234,20 @@ def cluster(kchaos_cluster: SimulatedCluster) -> SimulatedCluster:
 
 @pytest.fixture(scope="session")
 def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """A real etcd cluster with Toxiproxy between its members, one for each session (and each worker of pytest-xdist); see docs/pytest.md."""
-    from kchaos.testing.real_servers import look_back, refused
+    """A real etcd cluster with Toxiproxy between its members, one per session and xdist worker; see docs/pytest.md."""
+    from kchaos.testing.real_servers import check_logs, fail_on_setup_error
 
-    asked = request.config.stash[_OPTIONS].etcd
-    with refused("etcd_cluster"):
+    options = request.config.stash[_OPTIONS].etcd
+    with fail_on_setup_error("etcd_cluster"):
         from kchaos.fixtures.etcd import etcd_cluster as running
 
-        context = running(asked.backend, asked.members, binary=asked.binary, image=asked.image)
+        context = running(options.backend, options.members, binary=options.binary, image=options.image)
         found = context.__enter__()
     failed = request.session.testsfailed
     try:
         yield found
         worker = getattr(request.config, "workerinput", {"workerid": "main"})["workerid"]
-        look_back(found, request.config.rootpath / OUT / f"etcd-{worker}", failed=request.session.testsfailed > failed)
+        check_logs(found, request.config.rootpath / OUT / f"etcd-{worker}", failed=request.session.testsfailed > failed)
     finally:
         context.__exit__(None, None, None)
 
@@ -246,9 +255,9 @@ def etcd_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 @pytest.fixture(scope="session")
 def toxiproxy(request: pytest.FixtureRequest) -> Iterator[Toxiproxy]:
     """A real Toxiproxy server, one for each session (and each worker of pytest-xdist)."""
-    from kchaos.testing.real_servers import refused
+    from kchaos.testing.real_servers import fail_on_setup_error
 
-    with refused("toxiproxy"):
+    with fail_on_setup_error("toxiproxy"):
         from kchaos.fixtures.etcd import toxiproxy as running
 
         context = running()

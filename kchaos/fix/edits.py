@@ -1,4 +1,4 @@
-"""An edit: one small change of one object, as data; what it makes of the object's tree, and how it is said."""
+"""An edit: one small change of one object, as data that can be applied to the object or described as text."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ import msgspec
 from kchaos.fix.yaml_edits import EditRefused, FieldPath
 from kchaos.models.api.tree import Obj, get
 
-FIELD = 60
-"""Characters of a value in words before it is cut."""
+MAX_VALUE_CHARS = 60
+"""Longer values are truncated in descriptions."""
 
 
 class Op(StrEnum):
@@ -25,10 +25,13 @@ class Op(StrEnum):
 
 
 class Edit(msgspec.Struct, frozen=True):
-    """One change. ``object``: ``kind/namespace/name``; of ``ADD`` it is the object whose file the new one goes into.
+    """One change of ``object`` (``kind/namespace/name``).
 
-    ``SET``: put ``value`` at ``path``; with a ``name`` the last key of the path gets that name too (``minAvailable`` becomes
-    ``maxUnavailable``). ``RENAME``: only the key changes. ``APPEND``: one item more in a list. ``ADD``: the object ``value`` is added.
+    - ``SET`` puts ``value`` at ``path``. With a ``name`` it also renames the last key of the path (``minAvailable``
+      becomes ``maxUnavailable``).
+    - ``RENAME`` changes only the key.
+    - ``APPEND`` adds an item to a list.
+    - ``ADD`` adds the new object ``value`` to the file that holds ``object``.
     """
 
     op: Op
@@ -38,31 +41,31 @@ class Edit(msgspec.Struct, frozen=True):
     name: str = ""
 
     def on(self, tree: Obj) -> Obj:
-        """Return the object's tree with it done. Raises EditRefused where the path leads nowhere."""
+        """Return the object with the edit applied. Raises EditRefused if the path does not exist."""
         if self.op is Op.ADD:
             return tree
         out: Obj = _change(tree, self.path, self)
         return out
 
-    def words(self, tree: Obj) -> str:
-        """Return what it changes in ``tree``: ``spec.replicas: 1 → 2``."""
+    def describe(self, tree: Obj) -> str:
+        """Describe the change to ``tree``, for example ``spec.replicas: 1 → 2``."""
         if self.op is Op.ADD:
             return f"a {self.value['kind']} {get(self.value, 'metadata', 'name', default='')}"
-        told = _path_words(self.path, tree)
+        text = _path_text(self.path, tree)
         before = at(tree, self.path)
         if self.op is Op.REMOVE:
-            return f"without {told}"
+            return f"remove {text}"
         if self.op is Op.RENAME:
-            return f"{told} → {self.name}"
+            return f"{text} → {self.name}"
         if self.op is Op.APPEND:
-            return f"{told}: and {_value_words(self.value)}"
+            return f"{text}: add {_value_text(self.value)}"
         new = f"{self.name}: " if self.name else ""
-        was = f"{_value_words(before)} → " if not isinstance(before, dict | list) and before is not None else ""
-        return f"{told}: {was}{new}{_value_words(self.value)}"
+        was = f"{_value_text(before)} → " if not isinstance(before, dict | list) and before is not None else ""
+        return f"{text}: {was}{new}{_value_text(self.value)}"
 
 
 def at(tree: Any, path: FieldPath) -> Any:
-    """Return what stands at a path, None for nothing."""
+    """Return the value at a path, or None."""
     for part in path:
         if isinstance(part, int):
             tree = tree[part] if isinstance(tree, list) and part < len(tree) else None
@@ -71,8 +74,8 @@ def at(tree: Any, path: FieldPath) -> Any:
     return tree
 
 
-def _path_words(path: FieldPath, tree: Obj) -> str:
-    """Return a path as people say it: without what every pod template has above it, containers by their names."""
+def _path_text(path: FieldPath, tree: Obj) -> str:
+    """Return a path in dotted form, with list items such as containers shown by name."""
     out, here = "", ()  # type: str, FieldPath
     for part in path:
         here = (*here, part)
@@ -85,11 +88,11 @@ def _path_words(path: FieldPath, tree: Obj) -> str:
     return out
 
 
-def _value_words(value: Any) -> str:
+def _value_text(value: Any) -> str:
     from kchaos.fix.yaml_style import flow_text
 
-    told = flow_text(value)
-    return told if len(told) <= FIELD else told[: FIELD - 1] + "…"
+    text = flow_text(value)
+    return text if len(text) <= MAX_VALUE_CHARS else text[: MAX_VALUE_CHARS - 1] + "…"
 
 
 def _change(tree: Any, path: FieldPath, edit: Edit) -> Any:
@@ -105,7 +108,7 @@ def _change(tree: Any, path: FieldPath, edit: Edit) -> Any:
     if tree is None:
         tree = {}
     if not isinstance(tree, dict):
-        raise EditRefused(f"{head} has no place in what is no mapping")
+        raise EditRefused(f"{head} can't be set: its parent is not a mapping")
     if rest:
         return {**tree, head: _change(tree.get(head), rest, edit)}
     return _member(tree, head, edit)
@@ -113,7 +116,7 @@ def _change(tree: Any, path: FieldPath, edit: Edit) -> Any:
 
 def _item(tree: list[Any], index: int, edit: Edit) -> list[Any]:
     if edit.op is not Op.SET:
-        raise EditRefused("an item of a list is only put in another's place")
+        raise EditRefused("a list item can only be replaced")
     return [edit.value if i == index else one for i, one in enumerate(tree)]
 
 
@@ -126,7 +129,7 @@ def _member(tree: Obj, key: str, edit: Edit) -> Obj:
         if edit.op is Op.REMOVE:
             return {name: value for name, value in tree.items() if name != key}
         if edit.name in tree:
-            raise EditRefused(f"there is a {edit.name} already")
+            raise EditRefused(f"{edit.name} already exists")
         new = tree[key] if edit.op is Op.RENAME else edit.value
         return {(edit.name if name == key else name): (new if name == key else value) for name, value in tree.items()}
     return {**tree, key: edit.value}

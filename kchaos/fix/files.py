@@ -1,6 +1,6 @@
-"""The user's files with edits in them: texts and the objects that they hold, changed together and compared after each edit.
+"""A draft of the user's files: their texts and objects, edited together and compared after each edit.
 
-An edit that would change anything but its own object (an anchor that others use, a merge key) is refused.
+An edit that would change anything but its own object (through a shared anchor or a merge key) is refused.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.yaml_edits import EditRefused, Splice, Surgeon
+from kchaos.fix.yaml_edits import EditRefused, Splice, YamlEditor
 from kchaos.fix.yaml_style import style_of
 from kchaos.models.api.tree import Obj
 from kchaos.models.manifests.load import Manifest, Text, load
@@ -20,14 +20,14 @@ BOM = "\ufeff"
 
 
 class _Root(NamedTuple):
-    """One thing that a text holds: an object, or a document that is none."""
+    """A top-level value of a file, usually a Kubernetes object, with its YAML node."""
 
     value: Any
     node: Any
 
 
 def roots(text: str) -> list[_Root]:
-    """Return what a text holds, in order; items of lists one by one. Raises EditRefused for text that can't be read to its end."""
+    """Return a file's top-level values in order, with Lists unpacked. Raises EditRefused if it can't be parsed."""
     out: list[_Root] = []
     for item in parse(text):
         if isinstance(item, Document):
@@ -48,17 +48,17 @@ def _unfold(value: Any, node: Any, out: list[_Root]) -> None:
 
 
 class Draft(NamedTuple):
-    """Objects by id, and the texts they stand in by name, with the edits done so far. Immutable."""
+    """Objects by id and file texts by name, with the edits applied so far. Immutable."""
 
     objects: Mapping[str, Manifest]
     texts: Mapping[str, str]
-    """Without byte order marks; only of files that can be written."""
+    """Only files that can be edited, without their byte order marks."""
     ordinals: Mapping[str, int]
-    """Object -> its place among what its text holds."""
+    """Object id -> its index among the top-level values of its file."""
     copies: Mapping[str, tuple[tuple[str, int], ...]] = {}
-    """Object -> where the same is declared once more, as (text, place): what is edited is edited there too."""
-    closed: Collection[str] = ()
-    """Files of the user whose bytes are no UTF-8: read, but never written."""
+    """Object id -> (file, index) of identical declarations, which get the same edits."""
+    read_only: Collection[str] = ()
+    """Files that are not UTF-8: they are read, but never edited."""
     edits: tuple[Edit, ...] = ()
     namespace: str = "default"
 
@@ -66,19 +66,20 @@ class Draft(NamedTuple):
     def of(
         cls, manifests: Sequence[Manifest], texts: Sequence[Text], rendered: Collection[str], namespace: str = "default"
     ) -> Draft:
-        """Return the draft of what was loaded; texts that are ``rendered`` from something else are never written."""
+        """Return a draft without edits. ``rendered`` texts are generated from something else and are never edited."""
         found: dict[str, str] = {}
-        closed: list[str] = []
+        read_only: list[str] = []
         for text in texts:
             if text.name in rendered:
                 continue
             if (decoded := _decoded(text.data)) is None:
-                closed.append(text.name)
+                read_only.append(text.name)
             else:
                 found[text.name] = decoded
-        held = {name: _readable(text) for name, text in found.items()}
+        roots_by_file = {name: _readable(text) for name, text in found.items()}
         marks = {
-            name: {one.node.start_mark.index: place for place, one in enumerate(some)} for name, some in held.items()
+            name: {one.node.start_mark.index: place for place, one in enumerate(some)}
+            for name, some in roots_by_file.items()
         }
         ordinals: dict[str, int] = {}
         for one in manifests:
@@ -86,18 +87,18 @@ class Draft(NamedTuple):
             if place is not None:
                 ordinals[one.id] = place
         objects = {one.id: one for one in manifests}
-        copies = _copies({ident: (objects[ident].file, place) for ident, place in ordinals.items()}, held)
-        return cls(objects, found, ordinals, copies, tuple(closed), (), namespace)
+        copies = _copies({ident: (objects[ident].file, place) for ident, place in ordinals.items()}, roots_by_file)
+        return cls(objects, found, ordinals, copies, tuple(read_only), (), namespace)
 
     def with_edits(self, edits: Sequence[Edit]) -> Draft:
-        """Return the draft with more edits done, in order. Raises EditRefused."""
+        """Return the draft with more edits applied in order. Raises EditRefused."""
         draft = self
         for edit in edits:
             draft = draft._with(edit)
         return draft
 
     def written(self, texts: Sequence[Text]) -> list[Text]:
-        """Return the texts of a question as they are with the edits."""
+        """Return the input texts with the edits applied."""
         return [
             text._replace(data=encoded(self.texts[text.name], text.data)) if text.name in self.texts else text
             for text in texts
@@ -107,8 +108,8 @@ class Draft(NamedTuple):
         manifest = self.objects.get(edit.object)
         if manifest is None:
             raise EditRefused(f"{edit.object} is not in the files")
-        if manifest.file in self.closed:
-            raise EditRefused(f"{manifest.file} can't be edited: text that is not UTF-8")
+        if manifest.file in self.read_only:
+            raise EditRefused(f"{manifest.file} can't be edited: it is not UTF-8")
         objects = dict(self.objects)
         texts, ordinals = self.texts, dict(self.ordinals)
         written = manifest.file in self.texts
@@ -119,7 +120,7 @@ class Draft(NamedTuple):
         if edit.op is Op.ADD:
             added = _loaded(edit.value, manifest.file, self.namespace)
             if added.id in objects:
-                raise EditRefused(f"there is a {added.id} already")
+                raise EditRefused(f"{added.id} already exists")
             objects[added.id] = added
             if written:
                 ordinals[added.id] = len(roots(texts[manifest.file])) - 1
@@ -128,18 +129,18 @@ class Draft(NamedTuple):
         return self._replace(objects=objects, texts=texts, ordinals=ordinals, edits=(*self.edits, edit))
 
     def _written(self, edit: Edit, at: tuple[str, int]) -> dict[str, str]:
-        """Return the texts with an edit done where its object is declared, and in each copy of that."""
+        """Return the texts with an edit applied to every declaration of its object."""
         texts = dict(self.texts)
         for file, place in (at, *(self.copies.get(edit.object, ()) if edit.op is not Op.ADD else ())):
-            texts[file] = _cut(file, texts[file], place, edit)
+            texts[file] = _edited_text(file, texts[file], place, edit)
         return texts
 
 
-def _cut(file: str, text: str, place: int, edit: Edit) -> str:
-    """Return a file's text with an edit done: read again, everything but what it means to change is as before."""
+def _edited_text(file: str, text: str, place: int, edit: Edit) -> str:
+    """Return a file's text with an edit applied, after parsing it again to check that nothing else changed."""
     before = roots(text)
-    surgeon = Surgeon(text, style_of([one.node for one in before], text))
-    after = _splice(surgeon, before[place].node, edit).on(text)
+    editor = YamlEditor(text, style_of([one.node for one in before], text))
+    after = _splice(editor, before[place].node, edit).on(text)
     values = [one.value for one in before]
     if edit.op is Op.ADD:
         values.append(edit.value)
@@ -151,54 +152,54 @@ def _cut(file: str, text: str, place: int, edit: Edit) -> str:
         same = False
     if not same:
         raise EditRefused(
-            f"{file} can't be edited there: an anchor, a merge key or its layout would change more than is meant"
+            f"{file} can't be edited there: an anchor, a merge key or its layout would change more than intended"
         )
     return after
 
 
 def _copies(
-    declared: Mapping[str, tuple[str, int]], held: Mapping[str, Sequence[_Root]]
+    declared: Mapping[str, tuple[str, int]], roots_by_file: Mapping[str, Sequence[_Root]]
 ) -> dict[str, tuple[tuple[str, int], ...]]:
-    """Return where objects are declared with the same words once more."""
+    """Return the positions of identical declarations, by object id."""
     places: dict[str, list[tuple[str, int]]] = {}
-    for name, some in held.items():
+    for name, some in roots_by_file.items():
         for place, one in enumerate(some):
-            places.setdefault(_told(one.value), []).append((name, place))
+            places.setdefault(_as_json(one.value), []).append((name, place))
     out = {}
     for ident, at in declared.items():
-        others = tuple(one for one in places[_told(held[at[0]][at[1]].value)] if one != at)
+        others = tuple(one for one in places[_as_json(roots_by_file[at[0]][at[1]].value)] if one != at)
         if others:
             out[ident] = others
     return out
 
 
 def _readable(text: str) -> list[_Root]:
-    """Return what a text holds; nothing for a text that can't be edited."""
+    """Return a file's top-level values, or none if it can't be parsed."""
     try:
         return roots(text)
     except EditRefused:
         return []
 
 
-def _told(value: Any) -> str:
+def _as_json(value: Any) -> str:
     return json.dumps(value, sort_keys=True, default=str)
 
 
-def _splice(surgeon: Surgeon, node: Any, edit: Edit) -> Splice:
+def _splice(editor: YamlEditor, node: Any, edit: Edit) -> Splice:
     if edit.op is Op.ADD:
-        return surgeon.document(edit.value)
+        return editor.document(edit.value)
     if edit.op is Op.REMOVE:
-        return surgeon.remove(node, edit.path)
+        return editor.remove(node, edit.path)
     if edit.op is Op.RENAME:
-        return surgeon.rename(node, edit.path, edit.name)
+        return editor.rename(node, edit.path, edit.name)
     if edit.op is Op.APPEND:
-        return surgeon.append(node, edit.path, edit.value)
-    return surgeon.set(node, edit.path, edit.value, edit.name or None)
+        return editor.append(node, edit.path, edit.value)
+    return editor.set(node, edit.path, edit.value, edit.name or None)
 
 
 def _same(found: Any, wanted: Any) -> bool:
-    """Tell whether two trees are the same; ``1`` and ``true`` differ."""
-    return _told(found) == _told(wanted)
+    """Return whether two trees are equal; ``1`` and ``true`` differ."""
+    return _as_json(found) == _as_json(wanted)
 
 
 def _decoded(data: bytes) -> str | None:
@@ -209,7 +210,7 @@ def _decoded(data: bytes) -> str | None:
 
 
 def encoded(text: str, before: bytes) -> bytes:
-    """Return a text as bytes, with the byte order mark that it had."""
+    """Encode a text, with a byte order mark if ``before`` had one."""
     return (BOM if before.startswith(BOM.encode()) else "").encode() + text.encode()
 
 

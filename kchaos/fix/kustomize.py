@@ -1,6 +1,6 @@
-"""What to change in what was rendered: a kustomization over it, of strategic merge patches, each applied here before it is written.
+"""Turns edits of rendered manifests into a kustomization of strategic merge patches, each verified by applying it.
 
-Source: https://kubectl.docs.kubernetes.io/references/kustomize/kustomization/patches/ ; the rules of merging are those of
+Source: https://kubectl.docs.kubernetes.io/references/kustomize/kustomization/patches/ ; the merge rules are in
 :mod:`kchaos.models.api.patch`.
 """
 
@@ -23,15 +23,15 @@ BLOCK = Style(dash=0)
 
 
 def strategic_patch(old: Obj, new: Obj) -> Obj:
-    """Return the strategic merge patch from one object to another, without what names it. Raises EditRefused if there is none."""
+    """Return the strategic merge patch between two objects, without kind and name. Raises EditRefused if none works."""
     struct = struct_of(old["apiVersion"], old["kind"])
-    patch: Obj = _between(old, new, struct) if struct is not None else {}
+    patch: Obj = _diff(old, new, struct) if struct is not None else {}
     if struct is None or strategic_merge_patch(old, patch) != new:
         raise EditRefused(f"no strategic merge patch makes the change in {old['kind']} {old['metadata'].get('name')}")
     return patch
 
 
-def _between(old: Any, new: Any, struct: str) -> Obj:
+def _diff(old: Any, new: Any, struct: str) -> Obj:
     table = members(struct)
     out: Obj = {key: None for key in old if key not in new}
     for key, value in new.items():
@@ -40,7 +40,7 @@ def _between(old: Any, new: Any, struct: str) -> Obj:
             continue
         kind = field.type.lstrip("*") if field is not None else ""
         if isinstance(before, dict) and isinstance(value, dict):
-            out[key] = _between(before, value, kind.removesuffix("{}") if kind.endswith("{}") else "")
+            out[key] = _diff(before, value, kind.removesuffix("{}") if kind.endswith("{}") else "")
         elif (
             isinstance(before, list)
             and isinstance(value, list)
@@ -63,21 +63,21 @@ def _items(old: list[Any], new: list[Any], key: str, struct: str) -> list[Any]:
         if before is None:
             out.append(one)
         elif before != one:
-            out.append({key: one.get(key), **_between(before, one, struct)})
+            out.append({key: one.get(key), **_diff(before, one, struct)})
     return out
 
 
 def refuse_unpatchable(before: Draft, after: Draft) -> None:
-    """Raise EditRefused if what was rendered is edited as no patch can."""
+    """Raise EditRefused if no patch can express the edits of a rendered object."""
     for ident in dict.fromkeys(edit.object for edit in after.edits if edit.op is not Op.ADD):
         if before.objects[ident].file not in before.texts:
             strategic_patch(before.objects[ident].obj, after.objects[ident].obj)
 
 
 def kustomization(
-    before: Draft, after: Draft, edits: Sequence[Edit], base: str, says: Sequence[str] = ()
+    before: Draft, after: Draft, edits: Sequence[Edit], base: str, usage: Sequence[str] = ()
 ) -> dict[str, str]:
-    """Return the files of a kustomization over ``base`` with some edits of rendered objects; ``says``: how to use it."""
+    """Return the files of a kustomization that applies the edits to ``base``. ``usage`` becomes its leading comment."""
     files: dict[str, str] = {}
     added = [name for name in after.objects if name not in before.objects]
     resources, patches = [base], []
@@ -91,12 +91,12 @@ def kustomization(
         files[_file(one)] = _text(one)
         resources.append(_file(one))
     head = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": resources}
-    comment = "".join(f"# {line}\n" for line in says)
+    comment = "".join(f"# {line}\n" for line in usage)
     return {"kustomization.yaml": comment + _text({**head, **({"patches": patches} if patches else {})}), **files}
 
 
 def _names(manifest: Manifest) -> Obj:
-    """Return an object's name and, where its text has it, its namespace: kustomize finds by both."""
+    """Return an object's name, and its namespace if the manifest has one: kustomize matches on both."""
     meta = manifest.obj["metadata"]
     written = [below.value for key, value in manifest.node.value if key.value == "metadata" for below, _ in value.value]
     return {key: meta[key] for key in ("name", "namespace") if key in meta and (key == "name" or key in written)}
@@ -104,12 +104,12 @@ def _names(manifest: Manifest) -> Obj:
 
 def _file(obj: Obj) -> str:
     space = obj["metadata"].get("namespace")
-    words = "-".join(
+    stem = "-".join(
         str(part)
         for part in (obj["kind"].lower(), space if space != "default" else None, obj["metadata"]["name"])
         if part
     )
-    return re.sub(r"[^a-z0-9.-]+", "-", words.lower()) + ".yaml"
+    return re.sub(r"[^a-z0-9.-]+", "-", stem.lower()) + ".yaml"
 
 
 def _text(obj: Obj) -> str:

@@ -1,6 +1,6 @@
-"""What an operator does where no edit of the files helps: commands by rule, each given in the simulation after the fault.
+"""Commands for an operator where no edit of the files helps, each tried in the simulation after the fault.
 
-A command is shown only if all pods of the workload are ready again after it, while the fault still lasts.
+A command is shown only if it makes all pods of the workload ready again while the fault still lasts.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from kchaos.nemesis.fault import Trait
 from kchaos.scenario import At, Step
 
 AFTER_S = 240.0
-"""An operator has seen what is wrong and acts so long after the fault; a bad template is undone after two minutes."""
+"""How long after the fault the operator acts; a bad template is rolled back after two minutes."""
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
 LOST = faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE) & {
     kind.name for kind in catalog() if kind.target == "node"
@@ -32,18 +32,18 @@ LOST = faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE) & {
 
 
 class Remedy(NamedTuple):
-    """Commands and the steps that they are in a scenario; what to know before."""
+    """Commands, the scenario steps that simulate them, and what to know before running them."""
 
     commands: tuple[str, ...]
     steps: tuple[Step, ...]
-    says: str = ""
+    caveat: str = ""
 
 
-Make = Callable[[Weakness, Case, Run], Iterator[Remedy]]
+Remedies = Callable[[Weakness, Case, Run], Iterator[Remedy]]
 
 
 def _node_is_gone(weakness: Weakness, case: Case, run: Run) -> Iterator[Remedy]:
-    """Say that a node won't come back: its pods are taken away and its volumes let go (KEP-2268)."""
+    """Mark a node as out of service, which deletes its pods and detaches its volumes (KEP-2268)."""
     fault = case.scenario.steps[0]
     if weakness.object.startswith("StatefulSet/") and fault.do in LOST:
         node = str(fault.args["target"])
@@ -51,33 +51,34 @@ def _node_is_gone(weakness: Weakness, case: Case, run: Run) -> Iterator[Remedy]:
         yield Remedy(
             (f"kubectl taint nodes {node} {taint}",),
             (_step("taint", f"Node/{node}", taint=dict(OUT_OF_SERVICE)),),
-            "only once the node is surely off, as its pods would run twice; take the taint away (the same with - at the end) when it is back",
+            "only if the node is certainly off, or its pods run twice; "
+            "remove the taint (same command with - at the end) when it is back",
         )
 
 
 def _broken_pods(weakness: Weakness, case: Case, run: Run) -> Iterator[Remedy]:
-    """Delete the pods that a StatefulSet waits for: it makes them anew from the template that is right again."""
+    """Delete the pods that a StatefulSet waits for, so that it recreates them from the corrected template."""
     if not weakness.object.startswith("StatefulSet/") or case.scenario.steps[0].do != "rollback":
         return
     view = View(run.header.initial)
     for entry in run.entries:
         view.apply(entry)
     space = weakness.object.split("/")[1]
-    mine = [
+    broken = [
         key
         for key, pod in sorted(view.table("pods").items())
         if not ready(pod) and not terminating(pod) and _owner(pod) == weakness.object
     ]
-    names = [key.partition("/")[2] for key in mine]
+    names = [key.partition("/")[2] for key in broken]
     if names:
         yield Remedy(
             (f"kubectl delete pod --namespace {space} {' '.join(names)}",),
-            tuple(_step("delete", f"Pod/{key}") for key in mine),
-            "after the template is right again; its claim and data stay",
+            tuple(_step("delete", f"Pod/{key}") for key in broken),
+            "after the template is fixed; the PVC and its data are kept",
         )
 
 
-TABLE: tuple[tuple[str, Make, str], ...] = (
+TABLE: tuple[tuple[str, Remedies, str], ...] = (
     (
         "KC202",
         _node_is_gone,
@@ -98,24 +99,24 @@ def _step(do: str, target: str, **args: object) -> Step:
 
 
 def commands(lab: Lab, attempt: Attempt) -> Iterator[CommandResult]:
-    """Yield for each weakness that is left the first commands after which its workload is whole again."""
+    """For each remaining weakness, yield the first commands that restore its workload."""
     variants = Variants(attempt.prepared.system, attempt.prepared.booted, lab.question.seed)
     for weakness in attempt.weak:
-        for rule, make, _ in TABLE:
+        for rule, remedies, _ in TABLE:
             if rule != weakness.rule:
                 continue
             for case in (one for one in weakness.cases if len(one.scenario.steps) == 1):
-                found = _tried(lab, variants, attempt, weakness, case, make)
+                found = _first_that_works(lab, variants, attempt, weakness, case, remedies)
                 if found is not None:
                     yield found
                     break
 
 
-def _tried(
-    lab: Lab, variants: Variants, attempt: Attempt, weakness: Weakness, case: Case, make: Make
+def _first_that_works(
+    lab: Lab, variants: Variants, attempt: Attempt, weakness: Weakness, case: Case, remedies: Remedies
 ) -> CommandResult | None:
     before = _run(lab, variants, case)
-    for remedy in make(weakness, case, before.run):
+    for remedy in remedies(weakness, case, before.run):
         scenario = msgspec.structs.replace(case.scenario, steps=(*case.scenario.steps, *remedy.steps))
         after = _run(lab, variants, case._replace(scenario=scenario))
         wanted = attempt.prepared.booted.ready_before.get(weakness.object, 0)
@@ -123,10 +124,9 @@ def _tried(
         still = any(
             prop.id == weakness.rule and (one.root or one.object) == weakness.root for prop, one in after.violations
         )
-        alone = serves_again_s(before.run, weakness.object, wanted, AFTER_S)
-        if (
-            serves is not None and alone is None and (not still or weakness.rule == "KC202")
-        ):  # an outage that ends is still one
+        unaided = serves_again_s(before.run, weakness.object, wanted, AFTER_S)
+        # an outage is reported even if it ends
+        if serves is not None and unaided is None and (not still or weakness.rule == "KC202"):
             return CommandResult(
                 finding=weakness.fingerprint,
                 rule=weakness.rule,
@@ -135,7 +135,7 @@ def _tried(
                 commands=remedy.commands,
                 after_s=AFTER_S,
                 serves_s=round(serves, 1),
-                says=remedy.says,
+                says=remedy.caveat,
             )
     return None
 
@@ -148,7 +148,10 @@ def _run(lab: Lab, variants: Variants, case: Case) -> Outcome:
 
 
 def serves_again_s(run: Run, workload: str, wanted: int, after_s: float) -> float | None:
-    """Return how long after ``after_s`` of chaos all pods of a workload serve and go on to, before anything is healed; None if they don't."""
+    """Return the seconds from ``after_s`` into the chaos phase until all pods of a workload serve and keep serving.
+
+    Return None if that does not happen before the faults are healed.
+    """
     begun = next((mark.t for mark in run.marks("phase") if mark.data["name"] == "chaos"), 0.0) + after_s
     healed = next((mark.t for mark in run.marks("phase") if mark.data["name"] == "heal"), begun)
     since: float | None = None

@@ -1,4 +1,4 @@
-"""Unified diffs that `git apply` and `patch -p1` take: bytes for bytes, from the folder where kchaos was called."""
+"""Byte-exact unified diffs for `git apply` and `patch -p1`, relative to the current folder."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MISSING_END = b"\\ No newline at end of file"
 
 
 def unified(before: bytes, after: bytes, name: str) -> bytes:
-    """Return the diff of one file, empty for none. The format is POSIX' with GNU's mark of a missing last line end."""
+    """Return the diff of one file, empty if it is unchanged. POSIX format, with GNU's marker for no final newline."""
     if before == after:
         return b""
     label = name.encode("utf-8", "surrogateescape")
@@ -32,7 +32,7 @@ def unified(before: bytes, after: bytes, name: str) -> bytes:
 
 
 def _rows(data: bytes) -> list[bytes]:
-    """Return lines with their ends; only a line feed ends one, as git sees it."""
+    """Return the lines with their endings. As in git, only a line feed ends a line."""
     return [row + b"\n" for row in data.split(b"\n")[:-1]] + (
         [data.rpartition(b"\n")[2]] if data and not data.endswith(b"\n") else []
     )
@@ -44,9 +44,10 @@ def changed_lines(diff: bytes) -> int:
 
 
 def placed(names: Mapping[str, str], here: str) -> tuple[str, dict[str, str]]:
-    """Return (folder, name -> path below it): the current folder, which is "" , if all files are below it, else the nearest above all.
+    """Return the root folder of a diff, and each file's path relative to it.
 
-    ``names``: as given by the user -> absolute path; ``here``: the current folder.
+    The root is "" if all files are below the current folder ``here``, otherwise their nearest common parent. ``names``
+    maps each name that the user gave to its absolute path.
     """
     paths = list(names.values())
     root = here

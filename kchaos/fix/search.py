@@ -1,6 +1,7 @@
-"""The search: options are tried on what failed first, what helps is kept, level 1 has the last word, and what is not needed goes again.
+"""The search for a fix: try options on the failed cases, keep what helps, confirm with level 1, drop needless edits.
 
-What is tried follows from the campaign alone, so with a budget of examples two searches try the same. Only time can cut them short.
+What is tried depends only on the campaign, so a search with a budget of examples is repeatable. Only the time limit can
+cut it short.
 """
 
 from __future__ import annotations
@@ -16,21 +17,21 @@ from kchaos.fix.candidates import options
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import refuse_unpatchable
-from kchaos.fix.trial import Attempt, Lab, Spent
+from kchaos.fix.trial import Attempt, BudgetSpent, Lab
 from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.api.ids import object_id
 
 ROUNDS = 4
-"""How often level 1 is asked; each time what it still shows is mended further."""
-WHOLE = ("KC213",)
-"""Rules about lost data. Their changes are made whole or not at all: a simulation does not see who may write to a disk, or what a folder is called."""
+"""How often level 1 is run; each round works on the weaknesses that remain."""
+DATA_LOSS = ("KC213",)
+"""Rules about data loss, whose edits are all kept: the simulation sees neither disk permissions nor folder names."""
 
 Key = tuple[str, str, str]
 
 
 class Pick(NamedTuple):
-    """An option that is tried for a weakness, and what it is about."""
+    """An option that is tried for a weakness, and the objects that it is meant for."""
 
     weakness: Weakness
     option: Option
@@ -38,7 +39,7 @@ class Pick(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """What a search came to. ``best`` is the attempt to begin with if nothing helped."""
+    """The result of a search. If nothing helped, ``best`` is the initial attempt."""
 
     best: Attempt
     picks: tuple[Pick, ...]
@@ -53,7 +54,7 @@ class Outcome(NamedTuple):
 
 
 class Search:
-    """One search, from the attempt that the campaign was."""
+    """One search, starting from the campaign's result."""
 
     def __init__(self, lab: Lab, base: Attempt) -> None:
         self._lab = lab
@@ -67,12 +68,12 @@ class Search:
         self._worst = _worst(base.weak)
 
     def run(self) -> Outcome:
-        """Search until nothing is left to mend or to try, or the budget is spent."""
+        """Search until nothing is left to fix or to try, or the budget is spent."""
         stopped, terminated = "", False
         try:
             self._rounds()
-            self._without_needless()
-        except Spent:
+            self._minimize()
+        except BudgetSpent:
             stopped = "budget"
         except KeyboardInterrupt as stop:
             stopped, terminated = "interrupted", isinstance(stop, Terminated)
@@ -81,13 +82,13 @@ class Search:
     def _rounds(self) -> None:
         attempt = self._base
         for _ in range(ROUNDS):
-            if not self._mend(attempt.weak):
+            if not self._try_options(attempt.weak):
                 return
             attempt = self._level1(self._draft())
             if _harm(attempt) < _harm(self._best):
                 self._best, self._best_picks = attempt, tuple(self._chosen.values())
             else:
-                self._refused |= dict.fromkeys(_brought(attempt, self._base))
+                self._refused |= dict.fromkeys(_introduced(attempt, self._base))
             if not attempt.weak:
                 return
             self._reopen(attempt.weak)
@@ -97,24 +98,24 @@ class Search:
         return self._lab.level1(draft)
 
     def _draft(self, more: Sequence[Edit] = ()) -> Draft:
-        draft = self._base.draft.with_edits(settled([*_edits(self._chosen.values()), *more], self._base.draft))
+        draft = self._base.draft.with_edits(net_edits([*_edits(self._chosen.values()), *more], self._base.draft))
         refuse_unpatchable(self._base.draft, draft)
         return draft
 
     def _reopen(self, weak: Sequence[Weakness]) -> None:
-        """Take back what level 1 shows not to help, and what made things worse with nothing left to mend that."""
+        """Revert the picks that did not help in level 1, or that caused a new weakness with no option left."""
         for one in weak:
             if one.key in self._chosen:
-                self._take_back(self._chosen[one.key])
+                self._revert(self._chosen[one.key])
         scene = self._lab.scene(self._draft(), self._base.prepared.booted)
         for one in weak:
-            if not self._new(one) or self._next(one, scene) is not None:
+            if not self._is_worse(one) or self._next(one, scene) is not None:
                 continue
-            for pick in [pick for pick in self._chosen.values() if _about(one, pick, scene)]:
-                self._take_back(pick)
+            for pick in [pick for pick in self._chosen.values() if _concerns(one, pick, scene)]:
+                self._revert(pick)
 
-    def _take_back(self, pick: Pick) -> None:
-        """Let a pick count as failed; what stands on its edits goes with it, and may be tried again."""
+    def _revert(self, pick: Pick) -> None:
+        """Mark a pick as failed. Picks that depend on its edits are dropped too, but may be tried again."""
         self._fail(pick)
         before, self._chosen = self._chosen, {}
         for key, one in before.items():
@@ -126,10 +127,10 @@ class Search:
                 continue
             self._chosen[key] = one
 
-    # -- mending ---------------------------------------------------------------------------------------------------------
+    # -- trying options ------------------------------------------------------------------------------------------------
 
-    def _mend(self, weak: Sequence[Weakness]) -> bool:
-        """Try options until each weakness is gone or has none left; tell whether what is chosen has changed."""
+    def _try_options(self, weak: Sequence[Weakness]) -> bool:
+        """Try options until each weakness is fixed or has none left. Return whether the chosen picks changed."""
         open_ = {one.key: one for one in weak}
         before = dict(self._chosen)
         while True:
@@ -143,10 +144,12 @@ class Search:
                 for pick in refused:
                     self._fail(pick)
                 continue
-            asked = _asked(tuple(open_.values()), picks, scene)
-            seen = self._lab.weaknesses(self._lab.cases(prepared, _cases(asked)))
-            self._learn(picks, seen, scene)
-            for one in _gone(asked, seen, [pick for pick in picks if pick.weakness.key in self._chosen], scene):
+            retested = _affected(tuple(open_.values()), picks, scene)
+            remaining = self._lab.weaknesses(self._lab.cases(prepared, _cases(retested)))
+            self._keep_helpful(picks, remaining, scene)
+            for one in _fixed(
+                retested, remaining, [pick for pick in picks if pick.weakness.key in self._chosen], scene
+            ):
                 open_.pop(one.key)
 
     def _picks(self, weak: Sequence[Weakness], scene: Scene) -> list[Pick]:
@@ -174,92 +177,93 @@ class Search:
     def _fail(self, pick: Pick) -> None:
         self._failed.append((pick.weakness.key, pick.option.edits))
 
-    def _learn(self, picks: Sequence[Pick], seen: Sequence[Weakness], scene: Scene) -> None:
-        """Choose the picks that helped: their weakness is gone, and nothing is worse than what it was."""
-        shown = {one.key for one in seen}
+    def _keep_helpful(self, picks: Sequence[Pick], remaining: Sequence[Weakness], scene: Scene) -> None:
+        """Keep the picks that helped: their weakness is gone, and no worse one has appeared."""
+        shown = {one.key for one in remaining}
         for pick in picks:
             worse = [
                 one
-                for one in seen
-                if one.severity.rank < pick.weakness.severity.rank and _about(one, pick, scene) and self._new(one)
+                for one in remaining
+                if one.severity.rank < pick.weakness.severity.rank
+                and _concerns(one, pick, scene)
+                and self._is_worse(one)
             ]
             if pick.weakness.key in shown or worse:
                 self._fail(pick)
             else:
                 self._chosen[pick.weakness.key] = pick
 
-    def _new(self, one: Weakness) -> bool:
-        """Tell whether something is worse than anything that the campaign found of the same rule and object."""
+    def _is_worse(self, one: Weakness) -> bool:
+        """Return whether a weakness is worse than all that the campaign found for the same rule and object."""
         return one.severity.rank < self._worst.get((one.rule, one.object), Severity.INFO).rank
 
-    # -- and no more than is needed --------------------------------------------------------------------------------------
+    # -- minimizing ----------------------------------------------------------------------------------------------------
 
-    def _without_needless(self) -> None:
-        """Leave out edits that level 1 does not miss: cases that failed before say which, level 1 confirms all at once."""
-        edits = settled(_edits(self._best_picks), self._base.draft)
+    def _minimize(self) -> None:
+        """Drop needless edits: find them with the cases that failed before, then confirm the rest with level 1."""
+        edits = net_edits(_edits(self._best_picks), self._base.draft)
         if len(edits) < 2:
             return
-        whole = _edits(pick for pick in self._best_picks if pick.weakness.rule in WHOLE)
+        whole = _edits(pick for pick in self._best_picks if pick.weakness.rule in DATA_LOSS)
         kept, untried = list(edits), [edit for edit in reversed(edits) if edit not in whole]
         alone: list[Edit] = []
         while untried or alone:
-            group = self._apart(untried) if untried else [alone.pop(0)]
+            group = self._independent(untried) if untried else [alone.pop(0)]
             untried = [edit for edit in untried if edit not in group]
             fewer = [edit for edit in kept if edit not in group]
             try:
-                missed = self._missed(fewer, [name for edit in group for name in self._about(edit)])
+                missed = self._failing_with(fewer, [name for edit in group for name in self._subjects(edit)])
             except EditRefused:
                 alone += group if len(group) > 1 else []
-                continue  # other edits stand on these
-            needed = [edit for edit in group if any(name in missed for name in self._about(edit))]
+                continue  # other edits depend on these
+            needed = [edit for edit in group if any(name in missed for name in self._subjects(edit))]
             kept = [edit for edit in kept if edit not in group or edit in needed]
-            alone += (
-                needed if len(needed) > 1 else []
-            )  # one may be missed only because another is away: a webhook stops its own pods
+            # one may seem needed only because another was dropped: a webhook blocks its own pods
+            alone += needed if len(needed) > 1 else []
         if len(kept) < len(edits):
             attempt = self._level1(self._base.draft.with_edits(kept))
             if _harm(attempt) <= _harm(self._best):
                 self._best = attempt
 
-    def _about(self, edit: Edit) -> list[str]:
-        """Return what an edit is for."""
+    def _subjects(self, edit: Edit) -> list[str]:
+        """Return the ids of the objects that an edit is meant for."""
         return [
             name for pick in self._best_picks if edit in pick.option.edits for name in (*pick.subjects, edit.object)
         ]
 
-    def _apart(self, edits: Sequence[Edit]) -> list[Edit]:
-        """Return edits of which each is for something else: they can be left out at once, and told apart."""
+    def _independent(self, edits: Sequence[Edit]) -> list[Edit]:
+        """Return edits for different objects, which can be left out together and still be judged one by one."""
         out: list[Edit] = []
         busy: dict[str, None] = {}
         for edit in edits:
-            if not any(name in busy for name in self._about(edit)):
+            if not any(name in busy for name in self._subjects(edit)):
                 out.append(edit)
-                busy |= dict.fromkeys(self._about(edit))
+                busy |= dict.fromkeys(self._subjects(edit))
         return out
 
-    def _missed(self, edits: Sequence[Edit], names: Sequence[str]) -> list[str]:
-        """Return what goes wrong with these edits alone and does not with all: the objects, and the workloads behind them."""
+    def _failing_with(self, edits: Sequence[Edit], names: Sequence[str]) -> list[str]:
+        """Return the objects, and the workloads behind them, that fail with only these edits but not with all."""
         prepared = self._lab.boot(self._base.draft.with_edits(edits))
         self._tried += 1
         scene = self._lab.scene(self._base.draft, self._base.prepared.booted)
         weak = [*self._base.weak, *(pick.weakness for pick in self._best_picks)]
         cases = _cases([one for one in weak if any(name in names for name in (one.object, *scene.subjects(one)))])
         known = {one.key for one in self._best.weak}
-        seen = [one for one in self._lab.weaknesses(self._lab.cases(prepared, cases)) if one.key not in known]
-        return [name for one in seen for name in (one.object, *scene.subjects(one))]
+        remaining = [one for one in self._lab.weaknesses(self._lab.cases(prepared, cases)) if one.key not in known]
+        return [name for one in remaining for name in (one.object, *scene.subjects(one))]
 
 
 def _harm(attempt: Attempt) -> tuple[int, int, int]:
-    """Return how many errors, losses of data and warnings there are: a disk that waits for its zone is better than one that is empty."""
+    """Return (errors, data losses, warnings). A disk that waits for its zone is better than an empty one."""
     errors, warnings = attempt.score
-    return errors, sum(one.rule in WHOLE for one in attempt.weak), warnings
+    return errors, sum(one.rule in DATA_LOSS for one in attempt.weak), warnings
 
 
-def _brought(attempt: Attempt, base: Attempt) -> list[str]:
-    """Return in words what is newly said of the edited files themselves."""
+def _introduced(attempt: Attempt, base: Attempt) -> list[str]:
+    """Describe the static findings that the edits introduce."""
     before = {one.fingerprint for one in base.findings}
     new = [one for one in attempt.findings if not one.examples and one.fingerprint not in before]
-    return [f"a change that would bring {one.id} of {one.object}: {one.summary}" for one in new]
+    return [f"a change that would cause {one.id} of {one.object}: {one.summary}" for one in new]
 
 
 def _worst(weak: Sequence[Weakness]) -> dict[tuple[str, str], Severity]:
@@ -277,8 +281,8 @@ def _edits(picks: Iterable[Pick]) -> list[Edit]:
     return out
 
 
-def settled(edits: Sequence[Edit], before: Draft) -> list[Edit]:
-    """Return edits without those that a later one takes back, and without that one where the user's files had nothing there."""
+def net_edits(edits: Sequence[Edit], before: Draft) -> list[Edit]:
+    """Drop edits that cancel out: those that add a field absent from the user's files, and its later removal."""
     out: list[Edit] = []
     for edit in edits:
         back = (
@@ -293,21 +297,23 @@ def settled(edits: Sequence[Edit], before: Draft) -> list[Edit]:
     return out
 
 
-def _about(one: Weakness, pick: Pick, scene: Scene) -> bool:
-    """Tell whether a weakness is of what a pick changes."""
+def _concerns(one: Weakness, pick: Pick, scene: Scene) -> bool:
+    """Return whether a weakness concerns an object that a pick changes."""
     changed = [*pick.subjects, *(edit.object for edit in pick.option.edits)]
     return any(name in changed for name in (one.object, *scene.subjects(one)))
 
 
-def _asked(weak: Sequence[Weakness], picks: Sequence[Pick], scene: Scene) -> list[Weakness]:
-    """Return the weaknesses of what is being changed."""
-    return [one for one in weak if any(_about(one, pick, scene) or one.key == pick.weakness.key for pick in picks)]
+def _affected(weak: Sequence[Weakness], picks: Sequence[Pick], scene: Scene) -> list[Weakness]:
+    """Return the weaknesses of the objects that are being changed."""
+    return [one for one in weak if any(_concerns(one, pick, scene) or one.key == pick.weakness.key for pick in picks)]
 
 
-def _gone(asked: Sequence[Weakness], seen: Sequence[Weakness], picks: Sequence[Pick], scene: Scene) -> list[Weakness]:
-    """Return what was asked again and is gone with what was chosen."""
-    shown = {one.key for one in seen}
-    return [one for one in asked if one.key not in shown and any(_about(one, pick, scene) for pick in picks)]
+def _fixed(
+    retested: Sequence[Weakness], remaining: Sequence[Weakness], picks: Sequence[Pick], scene: Scene
+) -> list[Weakness]:
+    """Return the retested weaknesses that the chosen picks have fixed."""
+    shown = {one.key for one in remaining}
+    return [one for one in retested if one.key not in shown and any(_concerns(one, pick, scene) for pick in picks)]
 
 
 def _cases(weak: Sequence[Weakness]) -> list[Case]:
@@ -319,7 +325,7 @@ def _cases(weak: Sequence[Weakness]) -> list[Case]:
 
 
 def _refusals(prepared: Prepared, base: Prepared, picks: Sequence[Pick]) -> list[Pick]:
-    """Return the picks whose objects the API server does not take."""
+    """Return the picks whose objects the API server rejects."""
     before = [object_id(one.obj) for one in base.booted.refused]
     now = [name for one in prepared.booted.refused if (name := object_id(one.obj)) not in before]
     return [

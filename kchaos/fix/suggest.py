@@ -1,4 +1,4 @@
-"""From an answered question to what to change: the search, the diff, what it costs and leaves, and commands for the rest."""
+"""Suggests a fix after a campaign: the diff, its cost, the remaining findings, and operator commands for those."""
 
 from __future__ import annotations
 
@@ -20,23 +20,23 @@ from kchaos.fix.kustomize import kustomization
 from kchaos.fix.manual_steps import commands
 from kchaos.fix.patch import changed_lines, unified
 from kchaos.fix.search import Outcome, Search
-from kchaos.fix.trial import Attempt, Lab, Meter, Spent
+from kchaos.fix.trial import Attempt, BudgetSpent, Lab, Meter
 from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.models.datastores import stores
 from kchaos.models.manifests.load import load
 
 SECONDS = 120.0
 """How long the search may take."""
-LEFT = 12
-"""Findings that are told to be left."""
-COMMANDS = 6
-"""Commands of operators that are told."""
+MAX_LEFT = 12
+"""How many remaining findings are listed."""
+MAX_COMMANDS = 6
+"""How many operator commands are listed."""
 
 
 class Places(NamedTuple):
-    """Where files are: texts that are ``rendered`` from something else; the folder of the diff; names in it.
+    """Where the fix goes: ``root`` is the folder of the diff, and ``names`` are the files' paths in it.
 
-    ``base``: what a kustomization over what is rendered builds on; ``says``: how it is used, line by line.
+    Texts that are ``rendered`` get a kustomization instead: ``base`` is its resource, ``says`` its usage lines.
     """
 
     rendered: Collection[str] = ()
@@ -49,7 +49,7 @@ class Places(NamedTuple):
 def suggest(
     question: Question, answer: Answer, places: Places, tick: Callable[[int], None] = lambda count: None
 ) -> ChangeResult:
-    """Search what to change. ``tick`` is told how many examples ran."""
+    """Search for a fix. ``tick`` is called with the number of examples run so far."""
     budget = question.budget
     meter = Meter(budget.examples, min(SECONDS, budget.seconds if budget.seconds is not None else math.inf), tick)
     lab = Lab(question, answer.prepared, meter)
@@ -57,14 +57,14 @@ def suggest(
     base = lab.attempt(draft, answer.prepared, answer.done)
     found = Search(lab, base).run()
     _check(question, draft, found.best.draft)
-    operated: list[CommandResult] = []
+    manual: list[CommandResult] = []
     stopped, terminated = found.stopped, found.terminated
     try:
         for one in commands(lab, found.best) if stopped != "interrupted" else ():
-            operated.append(one)
-            if len(operated) == COMMANDS:
+            manual.append(one)
+            if len(manual) == MAX_COMMANDS:
                 break
-    except Spent:
+    except BudgetSpent:
         stopped = "budget"
     except KeyboardInterrupt as stop:
         stopped, terminated = "interrupted", isinstance(stop, Terminated)
@@ -74,7 +74,7 @@ def suggest(
     if found.best is not base:
         result = msgspec.structs.replace(result, **_changed(question, base, found, places))
     return msgspec.structs.replace(
-        result, commands=tuple(operated), stopped=stopped, terminated=terminated, examples=meter.examples
+        result, commands=tuple(manual), stopped=stopped, terminated=terminated, examples=meter.examples
     )
 
 
@@ -82,22 +82,23 @@ def _left(base: Attempt, found: Outcome, lab: Lab, question: Question) -> Change
     """Return how far the search got, and what is left."""
     best = found.best
     advice = {one.fingerprint: one.advice for one in best.findings}
-    words = [
-        f"{one.rule} {one.object}: {one.summary}{_why_no_more(one, best.draft) or _by_hand(advice.get(one.fingerprint, ''))}"
+    lines = [
+        f"{one.rule} {one.object}: "
+        f"{one.summary}{_why_no_second_pod(one, best.draft) or _by_hand(advice.get(one.fingerprint, ''))}"
         for one in best.weak
     ]
-    words += [
+    lines += [
         f"{one.id} {one.object}: {one.summary}{_by_hand(one.advice)}" for one in best.findings if not one.examples
     ]
-    more = [f"and {len(words) - LEFT} more"] if len(words) > LEFT else []
+    more = [f"and {len(lines) - MAX_LEFT} more"] if len(lines) > MAX_LEFT else []
     still = {one.fingerprint for one in best.findings}
-    mended = tuple(one.fingerprint for one in base.findings if one.fingerprint not in still)
+    fixed = tuple(one.fingerprint for one in base.findings if one.fingerprint not in still)
     return ChangeResult(
         passes=not best.fails(question.fail_on),
         before=base.score,
         after=best.score,
-        mended=mended,
-        left=(*words[:LEFT], *more),
+        mended=fixed,
+        left=(*lines[:MAX_LEFT], *more),
         mends=_gone(base, best),
         brings=_gone(best, base),
         tried=found.tried,
@@ -106,7 +107,7 @@ def _left(base: Attempt, found: Outcome, lab: Lab, question: Question) -> Change
 
 
 def _gone(before: Attempt, after: Attempt) -> tuple[str, ...]:
-    """Return the rules that one attempt breaks and the other does not, each with its object."""
+    """Return "RULE of OBJECT" for each rule that ``before`` violates and ``after`` does not."""
     there, left = (
         [
             *((one.rule, one.object) for one in some.weak),
@@ -118,12 +119,12 @@ def _gone(before: Attempt, after: Attempt) -> tuple[str, ...]:
 
 
 def _by_hand(advice: str) -> str:
-    """Say what the finding itself advises: no edit that was tried does it, or does it alone."""
+    """Format the advice of a finding that the edits could not fix."""
     return f" → by hand: {advice}" if advice else ""
 
 
-def _why_no_more(one: Weakness, draft: Draft) -> str:
-    """Say why no second pod is suggested where the rule asks for one."""
+def _why_no_second_pod(one: Weakness, draft: Draft) -> str:
+    """Explain why no second replica is suggested although the rule calls for one."""
     found = draft.objects.get(one.object)
     kept = next((one for one in stores(found.obj) if one.single), None) if found is not None else None
     if one.rule == "KC202" and kept is not None and "its only pod" in one.summary:
@@ -131,12 +132,12 @@ def _why_no_more(one: Weakness, draft: Draft) -> str:
         return f" (no second pod is suggested: {image} keeps data of its own)"
     volume = Scene(draft.objects, {}).node_data(one.object) if found is not None else ""
     if one.rule == "KC202" and volume and "its only pod" in one.summary:
-        return f" (no second pod is suggested: in its volume {volume} it keeps data on its node)"
+        return f" (no second pod is suggested: its volume {volume} keeps data on its node)"
     return ""
 
 
 def _changed(question: Question, base: Attempt, found: Outcome, places: Places) -> dict[str, Any]:
-    """Return the change itself: in words, as a diff, and what it costs."""
+    """Return the result fields for the change itself: its description, diff and cost."""
     best, draft = found.best, found.best.draft
     diffs = [
         unified(text.data, encoded(draft.texts[text.name], text.data), places.names.get(text.name, text.name))
@@ -151,7 +152,7 @@ def _changed(question: Question, base: Attempt, found: Outcome, places: Places) 
         one for one in level1 if not any(violation.severity is not Severity.INFO for _, violation in one.violations)
     ]
     return {
-        "edits": tuple(told(base.draft, draft)),
+        "edits": tuple(describe_edits(base.draft, draft)),
         "diff": diff.decode("utf-8", "replace"),
         "root": places.root,
         "lines": changed_lines(diff),
@@ -160,24 +161,24 @@ def _changed(question: Question, base: Attempt, found: Outcome, places: Places) 
         "nodes": len(best.prepared.machines.topology.nodes) - len(base.prepared.machines.topology.nodes),
         "needs": tuple(dict.fromkeys(one.needs for one in options if one.needs)),
         "gives_up": tuple(
-            dict.fromkeys(one.gives_up for one in options if one.gives_up and not _takes_back(one, base.draft))
+            dict.fromkeys(one.gives_up for one in options if one.gives_up and not _only_reverts(one, base.draft))
         ),
         "level1": (len(clean), len(best.done.examples)),
     }
 
 
-def told(before: Draft, after: Draft) -> Iterator[str]:
-    """Yield each edit in words: of which object, and what it changes there."""
+def describe_edits(before: Draft, after: Draft) -> Iterator[str]:
+    """Yield a line for each edit: the object, and what changes in it."""
     objects = {ident: one.obj for ident, one in before.objects.items()}
     for edit in after.edits:
         kind, _, rest = edit.object.partition("/")
-        words = edit.words(objects[edit.object])
-        yield words if edit.op is Op.ADD else f"{kind} {rest.strip('/')}: {words}"
+        line = edit.describe(objects[edit.object])
+        yield line if edit.op is Op.ADD else f"{kind} {rest.strip('/')}: {line}"
         objects[edit.object] = edit.on(objects[edit.object])
 
 
-def _takes_back(option: Option, before: Draft) -> bool:
-    """Tell whether an option only takes away what the search itself had put there: the user gives nothing up."""
+def _only_reverts(option: Option, before: Draft) -> bool:
+    """Return whether an option only removes what the search itself added, so that the user gives up nothing."""
     gone = [edit for edit in option.edits if edit.op is Op.REMOVE]
     return bool(gone) and all(at(before.objects[edit.object].obj, edit.path) is None for edit in gone)
 
@@ -187,7 +188,7 @@ def _pods(prepared: Prepared) -> int:
 
 
 def _check(question: Question, before: Draft, after: Draft) -> None:
-    """See that the edited texts hold the objects that were simulated. Raises HarnessError."""
+    """Check that the edited texts hold the objects that were simulated. Raises HarnessError."""
     if after.edits and before.texts:
         customs = question.settings.custom_resources
         found = {

@@ -1,4 +1,4 @@
-"""Simulating edited files: booted, a few cases first, then all of level 1; counted, and stopped when the budget is spent."""
+"""Simulates edited files, with a few cases or all of level 1, until the search's budget is spent."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ from kchaos.models.manifests.load import Manifest, load
 from kchaos.models.manifests.notes import Note
 
 CASES = 3
-"""Of one weakness so many cases are run again before level 1: one of each fault, the first ones."""
+"""How many cases of a weakness are rerun before level 1: the first ones, one for each fault."""
 
 
-class Spent(Exception):
+class BudgetSpent(Exception):
     """The budget of the search is used up."""
 
 
 class Meter:
-    """Counts examples, and stops the search when there were ``examples`` of them or after ``seconds``."""
+    """Counts examples, and stops the search after ``examples`` of them or after ``seconds``."""
 
     def __init__(
         self,
@@ -47,18 +47,18 @@ class Meter:
         self._until = clock() + seconds
 
     def check(self) -> None:
-        """Raise Spent if another example would be too much."""
+        """Raise BudgetSpent if no more examples may run."""
         if (self._most is not None and self.examples >= self._most) or self._clock() >= self._until:
-            raise Spent
+            raise BudgetSpent
 
     def ran(self, one: Example) -> None:
-        """Count one."""
+        """Count a finished example."""
         self.examples += 1
         self._tick(self.examples)
 
 
 class Attempt(NamedTuple):
-    """A draft and what level 1 says of it."""
+    """A draft with its level 1 results."""
 
     draft: Draft
     prepared: Prepared
@@ -69,18 +69,18 @@ class Attempt(NamedTuple):
 
     @property
     def score(self) -> tuple[int, int]:
-        """Return how many errors and how many warnings there are: by object, and of the files."""
+        """Return (errors, warnings), counting the weaknesses of each object and the static findings."""
         notes = [one for one in self.findings if not one.examples]
         levels = [*(one.severity for one in self.weak), *(one.severity for one in notes)]
         return (levels.count(Severity.ERROR) + (not self.prepared.booted.at_rest), levels.count(Severity.WARNING))
 
     def fails(self, fail_on: Severity) -> bool:
-        """Tell whether the verdict is fail."""
+        """Return whether the verdict is fail."""
         return not self.prepared.booted.at_rest or any(one.severity.rank <= fail_on.rank for one in self.findings)
 
 
 class Lab:
-    """Simulates drafts of one question's files."""
+    """Simulates drafts of one campaign's files."""
 
     def __init__(self, question: Question, prepared: Prepared, meter: Meter) -> None:
         self.question = question
@@ -91,7 +91,7 @@ class Lab:
         )
 
     def scene(self, draft: Draft, booted: Boot) -> Scene:
-        """Return a draft as candidates look at it, with the autoscalers that KEDA makes of other objects."""
+        """Return a draft as the recipes see it, including the autoscalers that KEDA creates."""
         running = booted.image.store.tables.get("horizontalpodautoscalers", {})
         scalers = {
             name: Manifest(one, "", 0, None)
@@ -141,14 +141,14 @@ class Lab:
         return self.attempt(draft, prepared, done)
 
     def _read_again(self, draft: Draft) -> tuple[Note, ...]:
-        """Return what the loader says of the edited texts: a fix must not bring new warnings."""
+        """Return the loader's notes on the edited texts: a fix must not introduce warnings."""
         customs = self.question.settings.custom_resources
         return load(
             draft.written(self.question.texts), self.question.namespace, self.question.kubernetes, customs
         ).notes
 
     def attempt(self, draft: Draft, prepared: Prepared, done: Done) -> Attempt:
-        """Judge what ran."""
+        """Collect the findings and weaknesses of a finished campaign."""
         accepts = self.question.settings.accept
         shown = order(
             [
@@ -166,7 +166,7 @@ class Lab:
         return one.severity is not Severity.INFO and not one.accepted and not one.among(self._known)
 
     def weaknesses(self, examples: Sequence[Example]) -> list[Weakness]:
-        """Return what examples showed, object by object, the worst first."""
+        """Return the examples' violations grouped by object, worst first."""
         groups: dict[tuple[str, str, str], list[tuple[Example, Severity, str]]] = {}
         for one in examples:
             for rule, violation in one.violations:

@@ -1,4 +1,4 @@
-"""What candidates look at: one weakness that a campaign has shown, and the objects around it as they are edited so far."""
+"""The inputs and output of a recipe: a weakness found by a campaign, the objects as edited so far, and an option."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from kchaos.models.manifests.load import Manifest
 
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController")
 NO_DATA = ("Socket", "CharDevice")
-"""Types of hostPath that hold no data: something of the node is talked to."""
+"""hostPath types that hold no data, but give access to something on the node."""
 
 
 class Weakness(NamedTuple):
-    """What one object got wrong in a campaign: the rule, its root cause, how bad, in words, under which faults, and the cases that show it."""
+    """A rule that one object violated in a campaign, with the root cause and the faults and cases that show it."""
 
     rule: str
     root: str
@@ -32,12 +32,15 @@ class Weakness(NamedTuple):
 
     @property
     def key(self) -> tuple[str, str, str]:
-        """Return what makes it the same weakness after an edit."""
+        """Return the identity of the weakness, which stays the same after an edit."""
         return (self.rule, self.root, self.object)
 
 
 class Option(NamedTuple):
-    """One way to mend a weakness. ``gives_up``: what its user meant and would lose; ``needs``: what a simulation can't know to be there."""
+    """One way to fix a weakness.
+
+    ``gives_up`` is what the user intended and would lose. ``needs`` is a requirement that the simulation can't check.
+    """
 
     name: str
     edits: tuple[Edit, ...]
@@ -46,7 +49,7 @@ class Option(NamedTuple):
 
 
 class Scene(NamedTuple):
-    """Objects by id as edited so far; Service (``namespace/name``) to the workloads behind it; the version of Kubernetes."""
+    """The objects by id as edited so far. ``backing`` maps a Service's ``namespace/name`` to its workloads."""
 
     objects: Mapping[str, Manifest]
     backing: Mapping[str, tuple[str, ...]]
@@ -69,6 +72,15 @@ class Scene(NamedTuple):
             if one.obj["kind"] in kinds:
                 yield ident, one.obj
 
+    def config_maps(self, workload: str) -> dict[str, dict[str, str]]:
+        """Return the data of the ConfigMaps in a workload's namespace, by name."""
+        space = workload.split("/")[1]
+        return {
+            ident.rpartition("/")[2]: one.get("data") or {}
+            for ident, one in self.of_kind("ConfigMap")
+            if ident.split("/")[1] == space
+        }
+
     def budgets(self, workload: str) -> list[tuple[str, Obj]]:
         """Return the disruption budgets that select a workload's pods."""
         obj = self.obj(workload)
@@ -83,7 +95,7 @@ class Scene(NamedTuple):
         ]
 
     def claim(self, workload: str) -> tuple[str, Obj] | None:
-        """Return the claim of the files that all pods of a workload share and that one node only can use."""
+        """Return the PVC in the files that all pods of a workload share but only one node can use."""
         obj, space = self.obj(workload), workload.split("/")[1]
         for volume in get(obj or {}, *pod_path(obj), "volumes", default=()) if obj is not None else ():
             name = get(volume, "persistentVolumeClaim", "claimName")
@@ -95,7 +107,10 @@ class Scene(NamedTuple):
         return None
 
     def node_data(self, workload: str) -> str:
-        """Return the volume in which a workload's pods write on their node's own disk: a second pod has other data there; empty for none."""
+        """Return the name of a node-local volume that a workload writes to, or "".
+
+        A second pod would see other data.
+        """
         obj, space = self.obj(workload), workload.split("/")[1]
         if obj is None:
             return ""
@@ -107,7 +122,7 @@ class Scene(NamedTuple):
         return ""
 
     def _on_a_node(self, space: str, claim: str) -> bool:
-        """Tell whether a claim is bound, or can be, to a volume of the files that is a folder of one node."""
+        """Return whether a PVC is or can be bound to a local or hostPath PersistentVolume in the files."""
         found = self.obj(f"PersistentVolumeClaim/{space}/{claim}")
         wanted, class_ = (
             get(found or {}, "spec", "volumeName"),
@@ -117,9 +132,9 @@ class Scene(NamedTuple):
             spec, owner = volume["spec"], get(volume, "spec", "claimRef", default={})
             if "local" not in spec and "hostPath" not in spec:
                 continue
-            mine = owner.get("name") == claim and owner.get("namespace", "default") == space
+            reserved = owner.get("name") == claim and owner.get("namespace", "default") == space
             free = not owner and found is not None and not wanted and spec.get("storageClassName", "") == class_
-            if mine or wanted == ident.rpartition("/")[2] or free:
+            if reserved or wanted == ident.rpartition("/")[2] or free:
                 return True
         return False
 
@@ -133,14 +148,14 @@ class Scene(NamedTuple):
         return None
 
     def beside(self, space: str, service: str) -> list[str]:
-        """Return what else has pods in a namespace than the workloads behind a Service, as ``kind name``."""
+        """Return ``kind name`` of the workloads and pods in a namespace, except those behind a Service."""
         behind = self.backing.get(f"{space}/{service}", ())
         kinds = (*WORKLOADS, "Job", "CronJob", "Pod")
         found = [ident for ident, _ in self.of_kind(*kinds) if ident.split("/")[1] == space and ident not in behind]
         return [f"{kind} {name}" for kind, _, name in (ident.split("/") for ident in found)]
 
-    def spells_namespace(self, ident: str) -> bool:
-        """Tell whether an object's text names its namespace: what is put beside it then does too."""
+    def states_namespace(self, ident: str) -> bool:
+        """Return whether an object's manifest states its namespace; an object added next to it then does too."""
         node = self.objects[ident].node
         for key, value in getattr(node, "value", ()) or ():
             if key.value == "metadata":
@@ -156,7 +171,7 @@ def pod_path(obj: Obj) -> tuple[str, ...]:
 
 
 def _writes(obj: Obj, volume: str) -> bool:
-    """Tell whether a container of an object may write into a volume."""
+    """Return whether any container of an object may write to a volume."""
     spec = get(obj, *pod_path(obj), default={})
     some = [one for key in ("initContainers", "containers") for one in spec.get(key) or () if isinstance(one, dict)]
     mounts = [mount for one in some for mount in one.get("volumeMounts") or () if mount.get("name") == volume]
@@ -170,8 +185,8 @@ def labels_of(obj: Obj) -> dict[str, str]:
     return found
 
 
-def own_selector(obj: Obj) -> Obj:
-    """Return a selector of a workload's pods, as their own workload selects them."""
+def label_selector(obj: Obj) -> Obj:
+    """Return a workload's selector as a LabelSelector."""
     found: Obj = get(obj, "spec", "selector", default={})
     if obj["kind"] == "ReplicationController" or not found:
         return {"matchLabels": found or labels_of(obj)}
@@ -185,8 +200,8 @@ def containers(obj: Obj) -> list[tuple[FieldPath, Obj]]:
     return [((*path, "containers", i), one) for i, one in enumerate(found) if isinstance(one, dict)]
 
 
-def handler_of(container: Obj, port: Any = None) -> Obj | None:
-    """Return how to ask a container whether it answers: as its other probes do, else by connecting to its port; None if nothing says how."""
+def probe_handler(container: Obj, port: Any = None) -> Obj | None:
+    """Return a probe handler for a container: that of its other probes, else a TCP check of its port, else None."""
     for probe in ("livenessProbe", "startupProbe"):
         found = {
             key: value

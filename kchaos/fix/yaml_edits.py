@@ -1,6 +1,6 @@
-"""Changes in YAML text at the marks of its nodes: what is not changed stays as it is, comments, order, quotes and line ends.
+"""Edits YAML text in place, keeping its comments, order, quotes and line endings.
 
-Nothing is trusted: whoever calls reads the text again and compares (:mod:`kchaos.fix.files`).
+The result is not trusted: the caller parses it again and compares (:mod:`kchaos.fix.files`).
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from kchaos.models.manifests.yamltree import plain
 
 FieldPath = tuple[str | int, ...]
 _ALIAS = re.compile(r"\s*\*[^\s,\[\]{}]+")
-_QUIET = re.compile(r"[ \t]*(#[^\n]*)?\r?$")
+_BLANK_OR_COMMENT = re.compile(r"[ \t]*(#[^\n]*)?\r?$")
 _HEADER = re.compile(r"([|>])([0-9]?)([+-]?)([0-9]?)")
-"""Of a block text: how its lines are joined, how deep it stands, and what becomes of the newlines at its end."""
+"""The header of a block scalar: style, indentation and chomping indicators."""
 BEFORE: dict[str, tuple[str, ...]] = {
     "replicas": ("strategy", "updateStrategy", "selector", "template"),
     "strategy": ("selector", "template"),
@@ -29,11 +29,11 @@ BEFORE: dict[str, tuple[str, ...]] = {
     "affinity": ("initContainers", "containers"),
     "terminationGracePeriodSeconds": ("initContainers", "containers"),
 }
-"""Before which of their neighbours people write a field; others go to the end."""
+"""Field -> the sibling fields that it is usually written before. Other fields go to the end."""
 
 
 class EditRefused(Exception):
-    """A change can't be written into this text; says why."""
+    """A change can't be written into this text; the message says why."""
 
 
 class Splice(NamedTuple):
@@ -44,12 +44,12 @@ class Splice(NamedTuple):
     text: str
 
     def on(self, text: str) -> str:
-        """Return the text with it done."""
+        """Return the text with the replacement applied."""
         return text[: self.start] + self.text + text[self.end :]
 
 
 class _Found(NamedTuple):
-    """Where a walk along a path ended: the node, its key and the mapping or list that holds it, and what of the path is left."""
+    """The end of a walk along a path: the node, its key, its parent, and the part of the path that does not exist."""
 
     node: Any
     key: Any
@@ -57,18 +57,18 @@ class _Found(NamedTuple):
     rest: FieldPath
 
 
-class Surgeon:
-    """Changes one text, whose objects are nodes in it."""
+class YamlEditor:
+    """Computes splices for one text from the positions of its YAML nodes."""
 
     def __init__(self, text: str, style: Style) -> None:
         self._text = text
         self._style = style
 
     def set(self, root: Any, path: FieldPath, value: Any, name: str | None = None) -> Splice:
-        """Put a value at a path, and give its key another name. What is missing on the way is made."""
+        """Put a value at a path, creating missing parents. With ``name``, also rename its key."""
         found = self._walk(root, path)
         if name is not None and found.rest:
-            raise EditRefused(f"there is no {_words(path)} to rename")
+            raise EditRefused(f"there is no {_path_text(path)} to rename")
         if found.rest:
             head, *more = found.rest
             for part in reversed(more):
@@ -79,19 +79,19 @@ class Surgeon:
         return self._replace(found, value)
 
     def rename(self, root: Any, path: FieldPath, name: str) -> Splice:
-        """Give a key another name; what is below it stays as it is written."""
+        """Rename a key, and leave the text of its value as it is."""
         found = self._walk(root, path)
         if found.rest or found.key is None:
-            raise EditRefused(f"there is no {_words(path)} to rename")
+            raise EditRefused(f"there is no {_path_text(path)} to rename")
         return Splice(found.key.start_mark.index, found.key.end_mark.index, self._name_like(found.key, name))
 
     def append(self, root: Any, path: FieldPath, value: Any) -> Splice:
-        """Add an item to the end of a list; a missing list is made."""
+        """Append an item to a list, creating the list if it is missing."""
         found = self._walk(root, path)
         if found.rest or not isinstance(found.node, yaml.SequenceNode) or not found.node.value:
             return self.set(root, path, [value])
         if found.node.start_mark.index < (found.key.end_mark.index if found.key is not None else 0):
-            raise EditRefused(f"{_words(path)} is an alias")
+            raise EditRefused(f"{_path_text(path)} is an alias")
         last = found.node.value[-1]
         if found.node.flow_style:
             at = self._end(last, None)
@@ -102,14 +102,14 @@ class Surgeon:
         return self._below(self._end(last, None), found.node.start_mark.column, lines)
 
     def remove(self, root: Any, path: FieldPath) -> Splice:
-        """Take a field of a mapping away, with its comment on the same line."""
+        """Remove a field from a mapping, with the comment on its line."""
         found = self._walk(root, path)
         if found.rest or found.key is None:
-            raise EditRefused(f"there is no {_words(path)} to take away")
+            raise EditRefused(f"there is no {_path_text(path)} to remove")
         keys = [key for key, _ in found.parent.value]
         index, end = keys.index(found.key), self._end(found.node, found.key)
         if len(keys) == 1:
-            raise EditRefused(f"{_words(path)} is all that stands there")
+            raise EditRefused(f"{_path_text(path)} is the only field of its mapping")
         if found.parent.flow_style:
             if index + 1 < len(keys):
                 return Splice(found.key.start_mark.index, keys[index + 1].start_mark.index, "")
@@ -117,7 +117,7 @@ class Surgeon:
             return Splice(before, end, "")
         begin = self._line_start(found.key.start_mark.index)
         if self._text[begin : found.key.start_mark.index].strip():
-            raise EditRefused(f"{_words(path)} begins an item of a list")
+            raise EditRefused(f"{_path_text(path)} is the first field of a list item")
         return Splice(begin, self._line_end(end, past=True), "")
 
     def document(self, obj: dict[str, Any]) -> Splice:
@@ -131,7 +131,7 @@ class Surgeon:
         body = newline.join(lines)
         return Splice(len(text), len(text), body + newline) if closed else self._after(len(text), newline + body)
 
-    # -- walking ---------------------------------------------------------------------------------------------------------
+    # -- walking -------------------------------------------------------------------------------------------------------
 
     def _walk(self, root: Any, path: FieldPath) -> _Found:
         found = _Found(root, None, None, ())
@@ -139,7 +139,7 @@ class Surgeon:
             node = found.node
             if isinstance(part, int):
                 if not isinstance(node, yaml.SequenceNode) or part >= len(node.value):
-                    raise EditRefused(f"there is no {_words(path[: depth + 1])}")
+                    raise EditRefused(f"there is no {_path_text(path[: depth + 1])}")
                 found = _Found(node.value[part], None, node, ())
                 continue
             pair = (
@@ -153,10 +153,10 @@ class Surgeon:
         return found
 
     def _aliased(self, found: _Found) -> bool:
-        """Tell whether the value is written as an alias: its node stands where the anchor is."""
+        """Return whether the value is an alias; its node then has the position of the anchor."""
         return found.key is not None and found.node.start_mark.index < found.key.end_mark.index
 
-    # -- changing --------------------------------------------------------------------------------------------------------
+    # -- changing ------------------------------------------------------------------------------------------------------
 
     def _replace(self, found: _Found, value: Any) -> Splice:
         node, as_json = found.node, found.parent is not None and self._as_json(found.parent)
@@ -169,7 +169,7 @@ class Surgeon:
         begin, end = node.start_mark.index, self._end(node, found.key)
         if isinstance(node, yaml.ScalarNode) and node.style not in ("|", ">"):
             quote = '"' if as_json else node.style or ""
-            lead = " " if begin == end else ""  # nothing stood behind the colon
+            lead = " " if begin == end else ""  # the value was empty
             if isinstance(value, dict | list) and value and not (found.parent is not None and found.parent.flow_style):
                 return self._rewritten(found, value)
             return Splice(
@@ -182,9 +182,9 @@ class Surgeon:
         return self._rewritten(found, value)
 
     def _rewritten(self, found: _Found, value: Any) -> Splice:
-        """Write a field anew, on lines of its own."""
+        """Rewrite a field on lines of its own."""
         if found.key is None:
-            raise EditRefused("an item of a list can't be written anew")
+            raise EditRefused("a list item can't be rewritten")
         lines = entry_lines(found.key.value, value, self._style)
         return Splice(
             found.key.start_mark.index,
@@ -194,9 +194,9 @@ class Surgeon:
 
     def _renamed(self, found: _Found, name: str, value: Any) -> Splice:
         if found.key is None:
-            raise EditRefused("an item of a list has no name")
+            raise EditRefused("a list item has no name")
         if isinstance(value, dict | list) or not isinstance(found.node, yaml.ScalarNode) or self._aliased(found):
-            raise EditRefused("only a plain value is renamed and changed at once")
+            raise EditRefused("only a scalar can be renamed and changed at once")
         begin, end = found.node.start_mark.index, self._end(found.node, found.key)
         between = self._text[found.key.end_mark.index : begin]
         quote = '"' if self._as_json(found.parent) else ""
@@ -212,7 +212,7 @@ class Surgeon:
         if isinstance(node, yaml.ScalarNode) and not node.style and plain(node.value) is None:  # nothing, `~` or `null`
             return self._replace(found, {name: value})
         if not isinstance(node, yaml.MappingNode):
-            raise EditRefused("what it belongs into is no mapping")
+            raise EditRefused("its parent is not a mapping")
         if node.flow_style:
             return self._insert_flow(node, name, value)
         keys = [key for key, _ in node.value]
@@ -231,16 +231,16 @@ class Surgeon:
         at = self._end(last, key)
         return Splice(at, at, self._gap(node, key.start_mark.index) + entry)
 
-    # -- text ------------------------------------------------------------------------------------------------------------
+    # -- text ----------------------------------------------------------------------------------------------------------
 
     def _gap(self, node: Any, last: int) -> str:
-        """Return what stands between the entries of a flow collection: a space, or a new line with its indentation."""
+        """Return the separator of a flow collection: a comma, then a space or an indented new line."""
         before = self._text[node.start_mark.index + 1 : last]
         lead = re.search(r"\r?\n[ \t]*$", before)
         return "," + (lead[0] if lead is not None else " ")
 
     def _as_json(self, node: Any) -> bool:
-        """Tell whether a mapping or list is written as JSON is: its keys and texts in double quotes."""
+        """Return whether a mapping or list is written as JSON, with keys and strings in double quotes."""
         if not getattr(node, "flow_style", False):
             return False
         parts = [pair[0] for pair in node.value] if isinstance(node, yaml.MappingNode) else list(node.value)
@@ -258,7 +258,7 @@ class Surgeon:
         if key is not None and node.start_mark.index < key.end_mark.index:
             found = _ALIAS.match(self._text, self._after_colon(key))
             if found is None:
-                raise EditRefused("an alias that stands on a line of its own")
+                raise EditRefused("an alias is on a line of its own")
             return found.end()
         if isinstance(node, yaml.ScalarNode):
             end = int(node.end_mark.index)
@@ -274,15 +274,18 @@ class Surgeon:
         return self._end(last[1], last[0]) if isinstance(node, yaml.MappingNode) else self._end(last, None)
 
     def _below(self, end: int, column: int, lines: Sequence[str]) -> Splice:
-        """Put lines below the line on which something ends."""
+        """Insert lines below the line that contains the offset ``end``."""
         at = self._line_end(end)
-        if not _QUIET.match(self._text[end:at]):
+        if not _BLANK_OR_COMMENT.match(self._text[end:at]):
             raise EditRefused("more than a comment follows on the same line")
         at -= self._text[end:at].endswith("\r")
         return self._after(at, self._style.newline + " " * column + self._joined(lines, column))
 
     def _after(self, at: int, text: str) -> Splice:
-        """Put text behind a line. A block text that the file ends in, without a newline, must not get that of the new lines: ``|`` becomes ``|-``."""
+        """Insert text at the end of a line.
+
+        A block scalar that ends the file without a newline must not gain one, so its ``|`` becomes ``|-``.
+        """
         header = _open_block(self._text) if at == len(self._text) else None
         if header is None:
             return Splice(at, at, text)
@@ -302,7 +305,7 @@ class Surgeon:
 
 
 def _open_block(text: str) -> re.Match[str] | None:
-    """Return the header of the block text in which a file ends without a newline, if one more newline would change what it says."""
+    """Return the header of the block scalar that ends the file, if adding a final newline would change its value."""
     if text.endswith("\n"):
         return None
     last = next((token for token in reversed(list(yaml.scan(text))) if isinstance(token, yaml.ScalarToken)), None)
@@ -313,7 +316,7 @@ def _open_block(text: str) -> re.Match[str] | None:
 
 
 def _is_json(text: str) -> bool:
-    """Tell whether a text is one JSON value; several documents in braces, or keys without quotes, are YAML."""
+    """Return whether a text is one JSON value; several documents in braces, or unquoted keys, are YAML."""
     try:
         json.loads(text)
     except ValueError:
@@ -321,7 +324,7 @@ def _is_json(text: str) -> bool:
     return True
 
 
-def _words(path: FieldPath) -> str:
+def _path_text(path: FieldPath) -> str:
     out = ""
     for part in path:
         out += f"[{part}]" if isinstance(part, int) else f".{part}" if out else part

@@ -1,4 +1,4 @@
-"""Values to YAML text in the style of the file that they are written into: its indentation, its lists, its way with small mappings."""
+"""Formats values as YAML in the style of an existing file: its indentation, lists and flow mappings."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _BARE = re.compile(r"[A-Za-z0-9_./%][-A-Za-z0-9_./%]*")
 
 
 class Style(NamedTuple):
-    """How a file is written: spaces per level, spaces before the dash of a list below its key, whether ``{a: 1}`` occurs, its line ends."""
+    """A file's style: spaces per level, indentation of list dashes, whether it uses ``{a: 1}``, and line ending."""
 
     step: int = 2
     dash: int = 2
@@ -28,7 +28,7 @@ class Style(NamedTuple):
 
 
 def style_of(nodes: Iterable[Any], text: str) -> Style:
-    """Return the style of a file from the nodes of its documents: what occurs first counts."""
+    """Detect a file's style from the nodes of its documents; the first occurrence decides."""
     step = dash = None
     flow = False
     for node in _walk(nodes):
@@ -63,7 +63,7 @@ def _walk(nodes: Iterable[Any]) -> Iterator[Any]:
 
 
 def scalar_text(value: Any, quote: str = "") -> str:
-    """Return a scalar; text that would be read as something else is quoted, other text too if ``quote`` says how."""
+    """Format a scalar. A string is quoted if ``quote`` is given or if it would be read as something else."""
     if value is None:
         return "null"
     if isinstance(value, bool):
@@ -78,7 +78,7 @@ def scalar_text(value: Any, quote: str = "") -> str:
 
 
 def flow_text(value: Any, as_json: bool = False) -> str:
-    """Return a value on one line: ``{a: 1, b: [x, y]}``; ``as_json``: with all texts quoted."""
+    """Format a value on one line: ``{a: 1, b: [x, y]}``. ``as_json`` quotes all strings."""
     if isinstance(value, dict):
         return "{" + ", ".join(f"{flow_entry(key, below, as_json)}" for key, below in value.items()) + "}"
     if isinstance(value, list):
@@ -87,12 +87,12 @@ def flow_text(value: Any, as_json: bool = False) -> str:
 
 
 def flow_entry(key: str, value: Any, as_json: bool = False) -> str:
-    """Return ``key: value`` for within a mapping on one line."""
+    """Return ``key: value`` for a flow mapping."""
     return f"{scalar_text(key, chr(34) if as_json else '')}: {flow_text(value, as_json)}"
 
 
 def _short(value: Any, style: Style) -> bool:
-    """Tell whether a value goes behind its key, on one line."""
+    """Return whether a value is written on the same line as its key."""
     if not isinstance(value, dict | list) or not value:
         return True
     below = list(value.values() if isinstance(value, dict) else value)
@@ -117,7 +117,7 @@ def mapping_lines(value: dict[str, Any], style: Style) -> list[str]:
 
 
 def item_lines(value: Any, style: Style, block: bool = False) -> list[str]:
-    """Return one item of a list as lines that begin with ``- ``; a mapping as a ``block`` if its neighbours are."""
+    """Return the lines of one list item, starting with ``- ``. ``block`` forces block style for a mapping."""
     if not (block and isinstance(value, dict) and value) and (_short(value, style) or isinstance(value, list)):
         return [f"- {flow_text(value)}"]
     first, *rest = mapping_lines(value, style)

@@ -1,1 +1,4 @@
-"""The same Runtime on stock asyncio, sockets and files."""
+"""Real systems: etcd clusters as processes or containers, their client, Toxiproxy, and the Runtime on plain asyncio.
+
+May import only :mod:`kchaos.runtime`, :mod:`kchaos.scenario` and the layers below them; nothing of the simulation.
+"""

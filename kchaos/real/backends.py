@@ -1,23 +1,24 @@
-"""Which backend a cluster runs on; each is imported only when it is asked for."""
+"""Chooses the backend of a cluster, and imports only that one."""
 
 from __future__ import annotations
 
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real.cluster import Cluster
-from kchaos.real.leases import Later
+from kchaos.real.leases import CleanupDeferred
 
 BACKENDS = ("process", "containers")
 
 
 def cluster_of(backend: str, size: int, *, binary: str | None = None, image: str | None = None) -> Cluster:
-    """Return a cluster that is not started yet. ``binary``: path or name of an etcd, for processes; ``image``: for containers.
+    """Return a cluster that is not started yet.
 
-    Raises InvalidScenario for what a backend would not heed.
+    ``binary`` is the path or name of etcd, for processes; ``image`` is for containers. Raises InvalidScenario for an
+    option that the backend would ignore.
     """
     if backend == "process":
         if image is not None:
             raise InvalidScenario(
-                "--image is for containers", hint="add --backend containers, or name an etcd by --binary PATH"
+                "--image is for containers", hint="add --backend containers, or name an etcd with --binary PATH"
             )
         from kchaos.real.processes import ProcessCluster
 
@@ -25,7 +26,7 @@ def cluster_of(backend: str, size: int, *, binary: str | None = None, image: str
     if backend == "containers":
         if binary is not None:
             raise InvalidScenario(
-                "--binary is for processes", hint="name an image by --image NAME, or leave out --backend containers"
+                "--binary is for processes", hint="name an image with --image NAME, or leave out --backend containers"
             )
         from kchaos.real import images
         from kchaos.real.containers import ContainerCluster
@@ -35,16 +36,16 @@ def cluster_of(backend: str, size: int, *, binary: str | None = None, image: str
 
 
 def _remove_labelled(label: str) -> None:
-    """Remove what a dead run in containers has left, before processes are started; without Docker that waits for a run in containers."""
+    """Remove the containers of a dead run before processes start. Without Docker, a later run has to do it."""
     from kchaos.real.daemon import Daemon
 
     try:
         daemon = Daemon()
     except HarnessError as error:
-        raise Later(str(error)) from error
+        raise CleanupDeferred(str(error)) from error
     try:
         daemon.remove(label)
     except HarnessError as error:  # a daemon that hangs is no reason not to start processes
-        raise Later(str(error)) from error
+        raise CleanupDeferred(str(error)) from error
     finally:
         daemon.close()

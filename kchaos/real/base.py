@@ -1,4 +1,4 @@
-"""What both backends of a cluster have alike: its members' names, what is known once it is started, and its life as a context manager."""
+"""What both cluster backends share: member names, versions, links, and the context manager."""
 
 from __future__ import annotations
 
@@ -16,34 +16,44 @@ SIZES = (1, 3, 5)
 
 
 OUTSIDE = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
-"""What no program does to itself; the others that end one (SEGV, ABRT, …) are its own doing."""
+"""Signals that come from outside. A program causes the other fatal ones (SEGV, ABRT, …) itself."""
 
 
 def from_outside(member: str, code: int) -> str:
-    """Return who ended a member; ``code`` as subprocess tells it: negative for a signal. An etcd that is told to end as a container's first process ends with 0."""
+    """Return a message if a member's exit code shows that it was ended from outside, otherwise "".
+
+    ``code`` is negative for a signal, as in subprocess. As a container's first process, etcd exits with 0 on a request
+    to stop.
+    """
     if code == 0:
-        return f"etcd {member} was told to end from outside, by someone else than kchaos: what came afterwards proves nothing; run again"
+        return f"etcd {member} was shut down from outside, not by kchaos: the rest of the run proves nothing; run again"
     if -code in OUTSIDE:
         by = signal.Signals(-code).name
         memory = ", or the kernel for lack of memory" if -code == signal.SIGKILL else ""
-        return f"etcd {member} was ended from outside by {by}: someone else than kchaos did so{memory}; what came afterwards proves nothing; run again"
+        return (
+            f"etcd {member} was ended from outside by {by}: another program sent it{memory}; "
+            f"the rest of the run proves nothing; run again"
+        )
     return ""
 
 
-def held(member: str) -> str:
-    """Return that a member stands still though no fault has paused it."""
-    return f"etcd {member} was stopped from outside (SIGSTOP, docker pause), by someone else than kchaos: what came afterwards proves nothing; run again"
+def paused_from_outside(member: str) -> str:
+    """Return the message for a member that is paused although no fault paused it."""
+    return (
+        f"etcd {member} was stopped from outside (SIGSTOP, docker pause), not by kchaos: "
+        f"the rest of the run proves nothing; run again"
+    )
 
 
 class Base(ABC):
-    """The part of :class:`kchaos.real.cluster.Cluster` that does not depend on what it runs on. ``flags``: for each etcd, after kchaos's own.
+    """The backend-independent part of :class:`kchaos.real.cluster.Cluster`.
 
-    Raises InvalidScenario for a size that nobody runs.
+    ``flags`` are passed to each etcd after those of kchaos. Raises InvalidScenario for an unsupported size.
     """
 
     def __init__(self, size: int, flags: Sequence[str]) -> None:
         if size not in SIZES:
-            raise InvalidScenario(f"a cluster of {size} members can't be had", hint="1, 3 or 5")
+            raise InvalidScenario(f"a cluster of {size} members is not supported", hint="1, 3 or 5")
         self.members = tuple(f"m{index}" for index in range(1, size + 1))
         self._flags = tuple(flags)
         self._versions: dict[str, str] = {}
@@ -53,7 +63,7 @@ class Base(ABC):
 
     @property
     def versions(self) -> Mapping[str, str]:
-        """Return what runs: etcd, toxiproxy, backend, and for containers docker and image; known once started."""
+        """Return etcd, toxiproxy and backend, and for containers docker and image. Empty before the start."""
         return self._versions
 
     @property
@@ -65,11 +75,14 @@ class Base(ABC):
 
     @abstractmethod
     def start(self) -> None:
-        """Start all, and wait until every member answers a linearizable read. Raises HarnessError or InvalidScenario; then nothing is left."""
+        """Start the cluster, and wait until every member serves a linearizable read.
+
+        Raises HarnessError or InvalidScenario, after cleaning up.
+        """
 
     @abstractmethod
     def stop(self) -> None:
-        """Leave nothing; may be called twice, and after a start that failed."""
+        """Remove everything. Safe to call twice, and after a failed start."""
 
     def __enter__(self) -> Self:
         self.start()
@@ -78,10 +91,10 @@ class Base(ABC):
     def __exit__(self, *_: object) -> None:
         self.stop()
 
-    def _elsewhere(self) -> bool:
-        """Tell whether this is a fork of the program that has started it, whose cluster is not its to stop."""
+    def _is_fork(self) -> bool:
+        """Return whether this process is a fork of the cluster's owner, and so must not stop it."""
         return os.getpid() != self._owner
 
-    def _known(self, member: str) -> None:
+    def _check_member(self, member: str) -> None:
         if member not in self.members:
             raise InvalidScenario(f"there is no member {member}", hint=", ".join(self.members))

@@ -1,8 +1,8 @@
-"""A client of one etcd member that does each call once: no retry, no other member, a time-out on everything.
+"""A client of one etcd member that makes each call once: no retry, no failover, and always a timeout.
 
-What a checker wants to know is what one member said to one call, so all that a friendly client does behind one's back is off: retries
-(``grpc.enable_retries``), service configs, proxies from the environment, shared connections. A call ends with an answer or with a
-:class:`kchaos.real.failures.CallError` that knows whether it certainly had no effect.
+A checker needs one member's response to one call, so the usual conveniences are off: retries (``grpc.enable_retries``),
+service configs, proxies from the environment, shared connections. A call returns a response or raises a
+:class:`kchaos.real.failures.CallError`, which knows whether the call certainly had no effect.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from kchaos.real.messages import (
     Delete,
     Get,
     Hash,
-    Named,
+    MemberInfo,
     Put,
     Request,
     Status,
@@ -48,17 +48,20 @@ OPTIONS: tuple[tuple[str, int], ...] = (
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.max_receive_message_length", -1),
 )
-"""A connection of its own, tried again every 100 to 500 ms (gRPC's own: 1 to 120 s; ``min`` is how long one attempt may take)."""
+"""An unshared connection that reconnects every 100 to 500 ms (gRPC's default: 1 to 120 s).
+
+``min`` limits one attempt.
+"""
 
 TIMEOUT_S = 2.0
-"""Longer than an election (etcd's default: 1 to 2 s after the leader was lost), so that not every write around one is in doubt."""
+"""Longer than an election (1 to 2 s with etcd's defaults), so that not every write during one ends as unknown."""
 
 
 class Client:
-    """Calls to one member, over one connection of its own; to be made and used inside one event loop, and closed there."""
+    """A client with its own connection to one member. Create, use and close it in the same event loop."""
 
     def __init__(self, endpoint: str, *, timeout_s: float = TIMEOUT_S) -> None:
-        """Take where the member is reached (host:port) and how long a call may take; the connection is made with the first call."""
+        """``endpoint`` is host:port, and ``timeout_s`` applies to each call. The first call connects."""
         self.endpoint = endpoint
         self.timeout_s = timeout_s
         self._channel = grpc.aio.insecure_channel(endpoint, options=OPTIONS)
@@ -85,7 +88,7 @@ class Client:
         try:
             return await method(request, timeout=self.timeout_s if timeout_s is None else timeout_s)
         except grpc.aio.AioRpcError as error:
-            heed_cancellation()
+            raise_if_cancelled()
             raise call_error(error) from None
 
     async def __aenter__(self) -> Self:
@@ -101,7 +104,7 @@ class Client:
         await self._channel.close()
 
     async def get(self, request: Get, *, timeout_s: float | None = None) -> Answer:
-        """Read. Raises CallError, as all that follow."""
+        """Read one key or a range. Raises CallError, like all calls below."""
         found = await self._call(self._range, range_request(request), timeout_s)
         return Answer(found.header.revision, found.header.raft_term, (pairs(found.kvs),))
 
@@ -133,10 +136,10 @@ class Client:
         found = []
         deleted = 0
         for part in done.responses:
-            sort = part.WhichOneof("response")
-            if sort == "response_range":
+            kind = part.WhichOneof("response")
+            if kind == "response_range":
                 found.append(pairs(part.response_range.kvs))
-            elif sort == "response_put":
+            elif kind == "response_put":
                 found.append(before(part.response_put))
             else:
                 found.append(pairs(part.response_delete_range.prev_kvs))
@@ -157,7 +160,7 @@ class Client:
         return Watch(self._watch, create, self.timeout_s)
 
     async def status(self, *, timeout_s: float | None = None) -> Status:
-        """Ask the member for its own state; it answers without a quorum."""
+        """Return the member's own state; this works without a quorum."""
         got = await self._call(self._status, pb.StatusRequest(), timeout_s)
         return Status(
             got.header.member_id,
@@ -176,17 +179,17 @@ class Client:
         got = await self._call(self._hash, pb.HashKVRequest(revision=revision), timeout_s)
         return Hash(got.hash, got.compact_revision, got.header.revision)
 
-    async def members(self, *, timeout_s: float | None = None) -> tuple[Named, ...]:
+    async def members(self, *, timeout_s: float | None = None) -> tuple[MemberInfo, ...]:
         """List the members of the cluster."""
         got = await self._call(self._members, pb.MemberListRequest(linearizable=True), timeout_s)
-        return tuple(Named(one.ID, one.name, tuple(one.clientURLs)) for one in got.members)
+        return tuple(MemberInfo(one.ID, one.name, tuple(one.clientURLs)) for one in got.members)
 
 
 class Watch:
-    """One watch on one stream: asynchronous iteration yields :class:`WatchAnswer` until the server ends it; CallError if it breaks."""
+    """A watch stream. Yields :class:`WatchAnswer` until the server ends it, and raises CallError if it breaks."""
 
     def __init__(self, method: Any, create: pb.WatchCreateRequest, timeout_s: float) -> None:
-        """Take the method that opens a stream, what to watch, and how long it may take to ask for it."""
+        """``method`` opens the stream, and ``timeout_s`` limits the sending of the ``create`` request."""
         self._method = method
         self._create: pb.WatchCreateRequest | None = create
         self._timeout_s = timeout_s
@@ -216,10 +219,10 @@ class Watch:
         try:
             got = await self._call.read()
         except grpc.aio.AioRpcError as error:
-            heed_cancellation()
+            raise_if_cancelled()
             raise call_error(error) from None
         if got is grpc.aio.EOF:
-            heed_cancellation()
+            raise_if_cancelled()
             raise StopAsyncIteration
         if got.created:
             self._id = got.watch_id
@@ -233,7 +236,7 @@ class Watch:
         await self._write(pb.WatchRequest(progress_request=pb.WatchProgressRequest()))
 
     async def cancel(self) -> None:
-        """Ask the server to end the watch; its last answer says so."""
+        """Ask the server to end the watch; its last response confirms that."""
         await self._write(pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=self._id)))
 
     async def _write(self, request: pb.WatchRequest) -> None:
@@ -245,11 +248,11 @@ class Watch:
             raise CallError("CANCELLED", str(error)) from None
 
 
-def heed_cancellation() -> None:
+def raise_if_cancelled() -> None:
     """Raise CancelledError if the task is being cancelled.
 
-    gRPC tells of a call that its own task cancels now by CancelledError, now by an error with the code CANCELLED, now by the end of the
-    stream. Whoever went on after the latter two would never end.
+    gRPC reports a call cancelled by its own task in one of three ways: CancelledError, an error with the code
+    CANCELLED, or the end of the stream. A task that continued after the last two would never end.
     """
     task = asyncio.current_task()
     if task is not None and task.cancelling():
@@ -257,5 +260,5 @@ def heed_cancellation() -> None:
 
 
 def call_error(error: Any) -> CallError:
-    """Return gRPC's error as ours."""
+    """Convert a gRPC error to a CallError."""
     return CallError(error.code().name, error.details() or "")

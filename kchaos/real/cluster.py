@@ -1,7 +1,8 @@
-"""A real etcd cluster behind one interface, whatever it runs on: local processes or containers.
+"""The interface of a real etcd cluster, whether it runs as local processes or in containers.
 
-All calls are synchronous and take well under a second, but for :meth:`Cluster.start`; an asyncio program calls them in a thread. What the
-environment does wrong is a :class:`kchaos.errors.HarnessError` of one sentence that says how to mend it.
+All calls are synchronous, so asyncio code makes them in a thread. Except for :meth:`Cluster.start` they take well under
+a second. A problem of the environment raises a one-sentence :class:`kchaos.errors.HarnessError` that says how to fix
+it.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ Undo = Callable[[], None]
 
 
 class MemberExited(HarnessError):
-    """A member ended by itself as soon as it was started again: its own doing, unlike a full disk or a port that is taken."""
+    """A member exited right after its restart, and the cause is etcd itself, not a full disk or a port in use."""
 
 
 class LinkBytes(NamedTuple):
-    """Of the data from source to target, in bytes: what the source has sent, and what has arrived. The rest is held, or dropped."""
+    """Bytes that a link ``received`` from its source and ``sent`` to its target. The difference is held or dropped."""
 
     received: int
     sent: int
@@ -29,30 +30,33 @@ class LinkBytes(NamedTuple):
 class Links(Protocol):
     """The peer connections of a cluster: one Toxiproxy proxy per directed pair (source dials target).
 
-    A connection carries data both ways, so that a cut of a -> b drops what a sends on the connections that it has dialled (upstream of the
-    proxy a->b) and on those that b has dialled (downstream of b->a); measured in docs/adr/0007-peer-proxies-of-processes.md.
+    A connection carries data both ways, so that a cut of a -> b drops what a sends on the connections that it has
+    dialled (upstream of the proxy a->b) and on those that b has dialled (downstream of b->a); measured in
+    docs/adr/0007-peer-proxies-of-processes.md.
     """
 
     def cut(self, pairs: Sequence[tuple[str, str]]) -> Undo:
-        """Let no data pass from source to target, for each pair, until the undo that is returned is called.
+        """Block the data from source to target of each pair, and return a function that undoes it.
 
-        Cuts and toxics may overlap: a pair is whole again when the last of them is undone. Calling an undo twice does nothing.
+        Cuts and toxics may overlap: a pair is healthy again when the last of them is undone. A second undo does
+        nothing.
         """
 
     def toxic(self, pairs: Sequence[tuple[str, str]], kind: str, **attributes: int) -> Undo:
-        """Lay a toxic on the data from source to target of each pair, until it is undone: latency (latency, jitter ms), bandwidth
-        (rate KB/s), reset_peer (timeout ms), slow_close (delay ms). Where toxics overlap on a
-        pair the later one counts, and a cut before all.
+        """Add a toxic to the data from source to target of each pair, and return a function that undoes it.
+
+        Kinds: latency (latency, jitter in ms), bandwidth (rate in KB/s), reset_peer (timeout in ms), slow_close (delay
+        in ms). If toxics overlap on a pair, the later one wins; a cut overrides all.
         """
 
     def heal(self) -> None:
         """Undo everything at once."""
 
     def bytes(self) -> Mapping[tuple[str, str], LinkBytes]:
-        """Return what was sent and what arrived of the data of each directed pair since the start; a member that is down keeps its figures."""
+        """Return the byte counts of each directed pair since the start. A member that is down keeps its counts."""
 
     def ended(self) -> Mapping[tuple[str, str], LinkBytes]:
-        """Return the same of connections alone: ``received`` of those that the source has ended, ``sent`` of those whose end the target knows."""
+        """Return the bytes of ended connections: ``received`` when the source closes, ``sent`` when that arrives."""
 
 
 class Cluster(Protocol):
@@ -60,45 +64,51 @@ class Cluster(Protocol):
 
     @property
     def members(self) -> tuple[str, ...]:
-        """Return their names: m1, m2, …"""
+        """Return the members' names: m1, m2, …"""
 
     @property
     def links(self) -> Links:
-        """Return their peer connections."""
+        """Return the peer connections."""
 
     @property
     def versions(self) -> Mapping[str, str]:
-        """Return what runs: etcd, toxiproxy, backend, and for containers docker and image; known once started."""
+        """Return etcd, toxiproxy and backend, and for containers docker and image. Empty before the start."""
 
     def start(self) -> None:
-        """Start all, and wait until every member answers a linearizable read. Raises HarnessError; then nothing is left."""
+        """Start, and wait until every member serves a linearizable read. Raises HarnessError, after cleaning up."""
 
     def stop(self) -> None:
-        """Leave no process, container, network, port or directory; may be called twice, and after a start that failed."""
+        """Remove all processes, containers, networks, ports and folders.
+
+        Safe to call twice, or after a failed start.
+        """
 
     def endpoint(self, member: str) -> str:
-        """Return where clients reach it, host:port; the same over restarts."""
+        """Return a member's client address as host:port; it survives restarts."""
 
     def kill(self, member: str) -> None:
-        """SIGKILL it, and wait until it is gone; nothing happens if it does not run."""
+        """Send SIGKILL to a member, if it is running, and wait until it is gone."""
 
     def restart(self, member: str) -> None:
-        """Start a killed member again with its data; does not wait until it serves. Raises MemberExited if it exits at once."""
+        """Restart a killed member with its data, without waiting until it serves.
+
+        Raises MemberExited if it exits at once.
+        """
 
     def pause(self, member: str) -> None:
-        """SIGSTOP it (containers: freeze)."""
+        """Pause a member with SIGSTOP, or freeze its container."""
 
     def resume(self, member: str) -> None:
-        """SIGCONT it."""
+        """Resume a paused member."""
 
     def state(self, member: str) -> str:
         """Return running, paused or exited."""
 
     def disturbed(self, member: str) -> str:
-        """Return in a sentence that someone else has ended a member, or holds it; "" of one that runs, or ended by itself or by :meth:`kill`."""
+        """Return a message if another program or the kernel ended or paused a member, otherwise ""."""
 
     def log(self, member: str) -> str:
-        """Return what it wrote, over all its starts."""
+        """Return a member's log, across all restarts."""
 
     def keep_logs(self, folder: Path) -> Sequence[Path]:
         """Copy the logs of all members and proxies into a folder."""

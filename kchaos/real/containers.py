@@ -1,13 +1,16 @@
-"""A cluster of etcd in containers: each member's peers stand behind a Toxiproxy of its own, so that every directed pair can be cut.
+"""An etcd cluster in containers, with one Toxiproxy per member so that every directed pair can be cut.
 
-Cutting one listener does not isolate a member, since it dials its peers itself. So there is one Toxiproxy container per *source* member, whose
-network namespace the member shares. Member j advertises ``http://etcd<j>:<2400+j>``; in member a the name ``etcd<j>`` is an extra host that
-leads to a's own Toxiproxy, on 127.0.0.1, whose proxy ``a->j`` listens on 2400+j and forwards to ``node<j>:2380``, an alias of j's Toxiproxy and
-so of j on the network. That address outlives the member: dialled while it is down it refuses at once. One of its own would be gone with it, and
-Docker's name server takes many seconds to say so, for which Toxiproxy, which waits until it has dialled, would take away no toxic or proxy.
+Cutting one listener does not isolate a member, since it also dials its peers. So each *source* member has a Toxiproxy
+container and shares its network namespace. Member j advertises ``http://etcd<j>:<2400+j>``. In member a, ``etcd<j>`` is
+an extra host that resolves to a's own Toxiproxy on 127.0.0.1. There the proxy ``a->j`` listens on 2400+j and forwards
+to ``node<j>:2380``, the network alias of j's Toxiproxy and therefore of j.
 
-Data lies on the container's own file system. It outlives SIGKILL and start (a tmpfs would not: Docker unmounts it when the process ends), and
-goes with the container, so that there is one kind of thing less to clean up than with volumes.
+That address outlives the member, and refuses connections at once while the member is down. A member's own address would
+disappear with it. Docker's name server takes many seconds to report that, and Toxiproxy removes no toxic or proxy while
+it is dialling.
+
+Data is stored on the container's own file system. It survives SIGKILL and restart (a tmpfs would not: Docker unmounts
+it when the process ends) and is removed with the container, so there are no volumes to clean up.
 """
 
 from __future__ import annotations
@@ -22,9 +25,9 @@ from testcontainers.core.container import DockerContainer
 
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real import images
-from kchaos.real.base import Base, from_outside, held
-from kchaos.real.binaries import OLDEST, version_in
-from kchaos.real.daemon import RUN, Daemon, Given, ryuk
+from kchaos.real.base import Base, from_outside, paused_from_outside
+from kchaos.real.binaries import OLDEST, parse_version
+from kchaos.real.daemon import RUN, ContainerSpec, Daemon, ryuk
 from kchaos.real.leases import Lease, sweep
 from kchaos.real.links import ToxicLinks
 from kchaos.real.logs import exited, reason
@@ -38,19 +41,19 @@ FIRST_LISTEN = 2400
 """Proxies to member j listen on this port plus j."""
 READY_WITHIN_S = 60.0
 POLL_S = 0.03
-ASK_S = 0.25
-"""A read that is asked for before there is a leader is kept waiting; asked again, it is answered as soon as there is one."""
+READ_TIMEOUT_S = 0.25
+"""A read sent before there is a leader hangs, so it is retried; a new one succeeds as soon as there is a leader."""
 GONE_WITHIN_S = 30.0
-"""For a killed container to end; Docker is slow at it on a busy machine."""
+"""How long a killed container may take to exit; Docker is slow on a busy machine."""
 TRIES = 3
-"""Starts with new ports, if another program was quicker to take one."""
+"""Attempts to start, each with new ports, in case another program takes one first."""
 DATA = "/kchaos-data"
 _STATES = {"running": "running", "paused": "paused"}
 _TAKEN = "taken by another program"
 
 
 class ContainerCluster(Base):
-    """Implements :class:`kchaos.real.cluster.Cluster` on containers; ``image`` (of etcd) and ``toxiproxy`` are names of images."""
+    """Implements :class:`kchaos.real.cluster.Cluster` on containers. ``image`` and ``toxiproxy`` are image names."""
 
     def __init__(
         self, size: int = 3, image: str | None = None, *, toxiproxy: str = images.TOXIPROXY, flags: Sequence[str] = ()
@@ -58,9 +61,9 @@ class ContainerCluster(Base):
         super().__init__(size, flags)
         self._image = image or images.ETCD
         self._toxiproxy = toxiproxy
-        self._forget()
+        self._reset()
 
-    def _forget(self) -> None:
+    def _reset(self) -> None:
         self._daemon: Daemon | None = None
         self._lease: Lease | None = None
         self._ports = Ports()
@@ -86,7 +89,7 @@ class ContainerCluster(Base):
             except BaseException as error:  # Ctrl-C included, at any moment
                 try:
                     self.stop()
-                except HarnessError as left:  # the first error is the one that tells why
+                except HarnessError as left:  # the first error has the cause
                     error.add_note(str(left))
                 if not isinstance(error, HarnessError) or _TAKEN not in str(error) or attempt == TRIES - 1:
                     raise
@@ -98,25 +101,29 @@ class ContainerCluster(Base):
         sweep(hook=daemon.remove)
         daemon.remove_orphans()
         many = len(self.members) > 1
-        daemon.have([self._image, *([self._toxiproxy] if many else [])])
+        daemon.ensure_images([self._image, *([self._toxiproxy] if many else [])])
         self._clients = {member: self._ports.take() for member in self.members}
         self._apis = {member: self._ports.take() for member in self.members if many}
         network = daemon.network(f"kchaos-{lease.id}")
         with ryuk(daemon):
             self._proxies = dict(
-                zip(self._apis, daemon.start_all(self._proxy(member, network) for member in self._apis), strict=True)
+                zip(
+                    self._apis,
+                    daemon.start_all(self._toxiproxy_spec(member, network) for member in self._apis),
+                    strict=True,
+                )
             )
-            given = [self._given(member, network) for member in self.members]
-            self._etcds = dict(zip(self.members, daemon.start_all(given), strict=True))
-        # only now are there proxies: until then a peer's address refuses, as that of a process that does not listen (see STARTED)
+            specs = [self._etcd_spec(member, network) for member in self.members]
+            self._etcds = dict(zip(self.members, daemon.start_all(specs), strict=True))
+        # create the proxies only now, so that peers refuse connections until all have started (see STARTED)
         self._wait_for_members(lambda member: STARTED in self.log(member))
-        servers = dict(zip(self._apis, daemon.each("set up Toxiproxy", self._lay, self._apis), strict=True))
+        servers = dict(zip(self._apis, daemon.each("set up Toxiproxy", self._create_proxies, self._apis), strict=True))
         self._links = ToxicLinks(
             {(a, b): (servers[a], f"{a}-{b}") for a in servers for b in servers if a != b},
             Traffic({member: self.endpoint(member) for member in self.members}),
             self._paused.__contains__,
         )
-        self._wait_for_members(lambda member: reads(HOST, self._clients[member], ASK_S))
+        self._wait_for_members(lambda member: reads(HOST, self._clients[member], READ_TIMEOUT_S))
         self._versions = {
             "etcd": self._version(),
             "backend": "containers",
@@ -126,9 +133,9 @@ class ContainerCluster(Base):
         if many:
             self._versions["toxiproxy"] = servers["m1"].version()
 
-    def _proxy(self, member: str, network: str) -> Given:
-        """Return the Toxiproxy of a member that has peers; the member's names and ports are its own."""
-        return Given(
+    def _toxiproxy_spec(self, member: str, network: str) -> ContainerSpec:
+        """Return the spec of a member's Toxiproxy container, which also holds the member's names and ports."""
+        return ContainerSpec(
             name=f"{network}-toxiproxy-{member}",
             image=self._toxiproxy,
             command=["-host=0.0.0.0", "-proxy-metrics"],
@@ -138,8 +145,8 @@ class ContainerCluster(Base):
             ports={API_PORT: self._apis[member], CLIENT_PORT: self._clients[member]},
         )
 
-    def _lay(self, source: str) -> Toxiproxy:
-        """Make the proxies of a member to its peers."""
+    def _create_proxies(self, source: str) -> Toxiproxy:
+        """Create the proxies from a member to its peers."""
         server = self._wait_for_toxiproxy(source)
         for target in self.members:
             if target != source:
@@ -160,11 +167,12 @@ class ContainerCluster(Base):
                     raise HarnessError(f"Toxiproxy of {member} has ended: {reason(_text(container))}") from None
                 if time.monotonic() > until:
                     raise HarnessError(
-                        f"{error}, {READY_WITHIN_S:g} s after the start of its container: kchaos must run where the Docker daemon publishes ports"
+                        f"{error}, {READY_WITHIN_S:g} s after the start of its container: "
+                        f"kchaos must run where the Docker daemon publishes ports"
                     ) from error
                 time.sleep(POLL_S)
 
-    def _given(self, member: str, network: str) -> Given:
+    def _etcd_spec(self, member: str, network: str) -> ContainerSpec:
         peers = {one: f"http://etcd{_number(one)}:{listens(one)}" for one in self.members}
         flags = {
             "name": member,
@@ -177,13 +185,13 @@ class ContainerCluster(Base):
             "initial-cluster-token": network,
             "initial-cluster-state": "new",
         }
-        return Given(
+        return ContainerSpec(
             name=f"{network}-{member}",
             image=self._image,
             entrypoint=["etcd"],
             command=[*(f"--{name}={value}" for name, value in flags.items()), *FLAGS, *self._flags],
             network=network,
-            # one alone has no peers, and so no Toxiproxy
+            # a single member has no peers, and so no Toxiproxy
             hosts={f"etcd{_number(member)}": HOST},
             ports={CLIENT_PORT: self._clients[member]},
             beside=str(self._proxies[member].get_wrapped_container().id) if member in self._proxies else "",
@@ -193,32 +201,34 @@ class ContainerCluster(Base):
         waiting = list(self.members)
         until = time.monotonic() + READY_WITHIN_S
         while True:
-            are = [good(member) for member in waiting]
-            waiting = [member for member, yes in zip(waiting, are, strict=True) if not yes]
+            results = [good(member) for member in waiting]
+            waiting = [member for member, yes in zip(waiting, results, strict=True) if not yes]
             for member in waiting:
                 if self.state(member) == "exited":
-                    etcd_version(
-                        self._asked().words(self._image, "etcd", "--version"), self._image
-                    )  # an old one does not know our flags
+                    # an old etcd does not know our flags
+                    etcd_version(self._docker().run_program(self._image, "etcd", "--version"), self._image)
                     raise HarnessError(f"etcd {member} has ended: {reason(self.log(member))}")
             if not waiting:
                 return
             if time.monotonic() > until:
-                told = reason(self.log(waiting[0]))
+                printed = reason(self.log(waiting[0]))
                 raise HarnessError(
-                    f"etcd {', '.join(waiting)} serves nobody {READY_WITHIN_S:g} s after its start; the last it said: {told}"
+                    f"etcd {', '.join(waiting)} is not serving {READY_WITHIN_S:g} s after its start; "
+                    f"last log message: {printed}"
                 )
             time.sleep(POLL_S)
 
     def _version(self) -> str:
-        """Ask the running container: the image's name may tell something else."""
+        """Return the etcd version of the running container, since the image's tag may be wrong."""
         container = self._etcds["m1"].get_wrapped_container()
-        told = self._asked().ask("ask etcd for its version", lambda: container.exec_run(["etcd", "--version"]).output)
-        return etcd_version(bytes(told).decode(errors="replace"), self._image)
+        printed = self._docker().ask(
+            "ask etcd for its version", lambda: container.exec_run(["etcd", "--version"]).output
+        )
+        return etcd_version(bytes(printed).decode(errors="replace"), self._image)
 
     def stop(self) -> None:
-        """Leave no container, network or port; may be called twice, and after a start that failed."""
-        if self._elsewhere():
+        """Remove all containers, networks and ports. Safe to call twice, and after a failed start."""
+        if self._is_fork():
             return
         with self._lock:
             daemon, lease, ports = self._daemon, self._lease, self._ports
@@ -227,7 +237,7 @@ class ContainerCluster(Base):
                     daemon.settle()
                     if lease is not None:
                         lease.clean(daemon.remove)
-                elif lease is not None:  # nothing was made yet
+                elif lease is not None:  # nothing was created yet
                     lease.release()
             finally:
                 if lease is not None:
@@ -235,20 +245,20 @@ class ContainerCluster(Base):
                 if daemon is not None:
                     daemon.close()
                 ports.close()
-                self._forget()
+                self._reset()
                 atexit.unregister(self.stop)
 
     # members
 
     def endpoint(self, member: str) -> str:
-        """Return where clients reach it, host:port; the same over restarts."""
-        self._known(member)
+        """Return a member's client address as host:port; it survives restarts."""
+        self._check_member(member)
         if member not in self._clients:
             raise HarnessError("the cluster is not started")
         return f"{HOST}:{self._clients[member]}"
 
     def kill(self, member: str) -> None:
-        """SIGKILL it, and wait until it is gone; nothing happens if it does not run."""
+        """Send SIGKILL to a member, if it is running, and wait until it is gone."""
         with self._lock:
             if self.state(member) == "exited":
                 return
@@ -260,48 +270,51 @@ class ContainerCluster(Base):
                 container.kill()
                 container.wait(timeout=GONE_WITHIN_S)
 
-            self._asked().ask(f"kill {member}", kill)
+            self._docker().ask(f"kill {member}", kill)
             self._paused.discard(member)
 
     def restart(self, member: str) -> None:
-        """Start a member that does not run with its data; returns when its container has started. Raises HarnessError if it exits at once."""
+        """Restart a stopped member with its data, and wait for its container.
+
+        Raises HarnessError if it exits at once.
+        """
         with self._lock:
             if self.state(member) != "exited":
                 return
             container = self._container(member)
-            self._asked().ask(f"start {member} again", container.start)
+            self._docker().ask(f"start {member} again", container.start)
             self._killed.discard(member)
             if self.state(member) == "exited":
                 raise exited(member, self.log(member))
 
     def pause(self, member: str) -> None:
-        """Freeze it; nothing happens if it does not run."""
+        """Freeze a member, if it is running."""
         with self._lock:
             if self.state(member) == "running":
                 self._paused.add(member)
-                self._asked().ask(f"pause {member}", self._container(member).pause)
+                self._docker().ask(f"pause {member}", self._container(member).pause)
 
     def resume(self, member: str) -> None:
-        """Unfreeze it; nothing happens if it is not paused."""
+        """Unfreeze a member, if it is paused."""
         with self._lock:
             if self.state(member) == "paused":
-                self._asked().ask(f"resume {member}", self._container(member).unpause)
+                self._docker().ask(f"resume {member}", self._container(member).unpause)
                 self._paused.discard(member)
 
     def state(self, member: str) -> str:
-        """Return running, paused or exited. Raises HarnessError if it, or what stands between the members, was removed or has ended."""
+        """Return running, paused or exited. Raises HarnessError if a container was removed or a Toxiproxy has ended."""
         container = self._container(member)
         assert self._lease is not None
-        states = self._asked().states(self._lease.id)
+        states = self._docker().states(self._lease.id)
         for one in self._proxies:
             proxy = self._proxies[one].get_wrapped_container()
             if states.get(proxy.name) != "running":
-                told = (
+                detail = (
                     "was removed"
                     if proxy.name not in states
                     else f"has ended by itself: {reason(self._read(f'toxiproxy-{one}', proxy))}"
                 )
-                raise HarnessError(f"Toxiproxy of {one} {told}")
+                raise HarnessError(f"Toxiproxy of {one} {detail}")
         if container.name not in states:
             raise HarnessError(f"the container of {member} was removed by someone else")
         return _STATES.get(states[container.name], "exited")
@@ -311,24 +324,24 @@ class ContainerCluster(Base):
         with self._lock:
             state = self.state(member)
             if state == "paused" and member not in self._paused:
-                return held(member)
+                return paused_from_outside(member)
             if state != "exited" or member in self._killed:
                 return ""
             container = self._container(member)
-            self._asked().ask(f"look at {member}", container.reload)
+            self._docker().ask(f"inspect {member}", container.reload)
             code = int(container.attrs["State"]["ExitCode"])  # 128 plus the signal's number
             return from_outside(member, 128 - code if code > 128 else code)
 
     def log(self, member: str) -> str:
-        """Return what it wrote, over all its starts."""
+        """Return a member's log, across all restarts."""
         return self._read(member, self._container(member))
 
     def _read(self, name: str, container: Any) -> str:
-        return self._asked().ask(f"read the log of {name}", lambda: _text(container))
+        return self._docker().ask(f"read the log of {name}", lambda: _text(container))
 
     def keep_logs(self, folder: Path) -> Sequence[Path]:
-        """Write the logs of all members and proxies into a folder, which is made if need be."""
-        self._asked()
+        """Write the logs of all members and proxies into a folder, creating it if needed."""
+        self._docker()
         named = dict(self._etcds) | {f"toxiproxy-{member}": one for member, one in self._proxies.items()}
         kept = []
         try:
@@ -338,26 +351,26 @@ class ContainerCluster(Base):
                 path.write_text(self._read(name, container.get_wrapped_container()), encoding="utf-8")
                 kept.append(path)
         except OSError as error:
-            raise HarnessError(f"the logs can't be kept in {folder}: {error.strerror}") from error
+            raise HarnessError(f"the logs can't be saved in {folder}: {error.strerror}") from error
         return kept
 
     def _container(self, member: str) -> Any:
-        self._known(member)
+        self._check_member(member)
         if member not in self._etcds:
             raise HarnessError("the cluster is not started")
         return self._etcds[member].get_wrapped_container()
 
-    def _asked(self) -> Daemon:
+    def _docker(self) -> Daemon:
         if self._daemon is None:
             raise HarnessError("the cluster is not started")
         return self._daemon
 
 
-def etcd_version(told: str, image: str) -> str:
-    """Return the version in what ``etcd --version`` of an image has said. Raises InvalidScenario for what is no etcd >= 3.4."""
-    found = version_in(told)
+def etcd_version(printed: str, image: str) -> str:
+    """Parse the output of an image's ``etcd --version``. Raises InvalidScenario if it is not etcd >= 3.4."""
+    found = parse_version(printed)
     if found is None:
-        raise InvalidScenario(f"the image {image} holds no etcd server: `etcd --version` says {told.strip()[:80]!r}")
+        raise InvalidScenario(f"the image {image} holds no etcd server: `etcd --version` says {printed.strip()[:80]!r}")
     if found.release < OLDEST:
         raise InvalidScenario(f"the image {image} holds etcd {found.text}; kchaos needs 3.4 or newer", hint=images.ETCD)
     return found.text

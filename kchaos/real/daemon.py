@@ -1,7 +1,8 @@
-"""The Docker daemon of this machine, asked so that every failure is one sentence and no request is ever cut off half-way.
+"""A client of the local Docker daemon that reports each failure in one sentence and never abandons a request.
 
-Requests go out from worker threads: Ctrl-C interrupts only the waiting for them, so that what a request makes can still be found and removed.
-All that is made here carries the label :data:`RUN` of its run, which that run's lease names; clean-up goes by it, with Ryuk or without.
+Requests run in worker threads. Ctrl-C interrupts only the wait, so whatever a request creates can still be found and
+removed. Everything created here has the run's :data:`RUN` label, which is listed in the run's lease. Cleanup uses that
+label, with or without Ryuk.
 """
 
 from __future__ import annotations
@@ -36,10 +37,10 @@ RUN = "io.kchaos.run"
 OWNER = "io.kchaos.owner"
 """Who started it, for people who look at `docker inspect`: host:pid."""
 TIMEOUT_S = 60.0
-"""How long the daemon may take for one answer; it takes well under a second, several on a machine that is busy."""
+"""The timeout of one request, which usually takes well under a second, or several on a busy machine."""
 PULL_TIMEOUT_S = 300.0
 _WORKERS = 8
-_HERE = frozenset(("localhost", "127.0.0.1", "::1"))
+_LOCAL_HOSTS = frozenset(("localhost", "127.0.0.1", "::1"))
 _WHY = {
     "FileNotFoundError": "its socket does not exist",
     "Connection refused": "connection refused",
@@ -51,11 +52,13 @@ _ryuk_lock = threading.Lock()
 OTHERWISE = "--backend process needs no Docker"
 
 
-class Given(NamedTuple):
-    """What a container is started with: ``ports`` maps its own ports to ports of 127.0.0.1, ``hosts`` names to addresses.
+class ContainerSpec(NamedTuple):
+    """The settings of a container.
 
-    ``entrypoint`` stands for the image's own, None leaves that. ``beside`` names a container whose addresses, ports and hosts it shares; then it
-    has no network, aliases, hosts and ports of its own.
+    ``ports`` maps its ports to ports of 127.0.0.1, ``hosts`` maps names to addresses.
+
+    ``entrypoint``, if given, replaces that of the image. ``beside`` names a container whose network namespace it
+    shares; its own network, aliases, hosts and ports are then ignored.
     """
 
     name: str
@@ -70,9 +73,9 @@ class Given(NamedTuple):
 
 
 class Daemon:
-    """One connection to Docker. Every method raises HarnessError; :meth:`close` ends it.
+    """One connection to Docker, until :meth:`close`. Every method may raise HarnessError.
 
-    ``run``, ``lease``: the id and the file of the lease of what is made by it, for its labels.
+    ``run`` and ``lease`` are the id and path of the run's lease, for the labels of everything created.
     """
 
     def __init__(self, run: str = "", lease: Path | None = None) -> None:
@@ -89,7 +92,7 @@ class Daemon:
 
     @property
     def client(self) -> docker.DockerClient:
-        """Return the client of docker-py, for questions that have no method here; put them through :meth:`ask`."""
+        """Return the docker-py client, for requests that have no method here; run them through :meth:`ask`."""
         return self._tc.client
 
     def ask(self, doing: str, function: Callable[[], T]) -> T:
@@ -97,18 +100,18 @@ class Daemon:
         return self._do(doing, function)
 
     def each(self, doing: str, function: Callable[[S], T], over: Iterable[S]) -> list[T]:
-        """Run a request for each at the same time; waits until all have ended, then raises the first error."""
+        """Run one request per item in parallel, wait for all, then raise the first error."""
         futures = [self._submitted(doing, partial(function, one)) for one in over]
         return [future.result() for future in _ended(futures)]
 
     def version(self) -> str:
         """Return the daemon's version."""
-        return str(self._do("tell its version", self.client.version)["Version"])
+        return str(self._do("report its version", self.client.version)["Version"])
 
-    def have(self, names: Iterable[str]) -> None:
-        """Make sure that images are here; pull those that are not."""
+    def ensure_images(self, names: Iterable[str]) -> None:
+        """Pull the images that are missing."""
 
-        def have(image: str) -> None:
+        def ensure(image: str) -> None:
             try:
                 self.client.images.get(image)
             except ImageNotFound:
@@ -116,61 +119,61 @@ class Daemon:
             except APIError as error:
                 if "invalid reference format" in str(error):
                     raise InvalidScenario(
-                        f"{image!r} is no name of an image", hint="write repository:tag, in small letters"
+                        f"{image!r} is not a valid image name", hint="write repository:tag, in lower case"
                     ) from error
                 raise
 
-        self.each("look for an image", have, names)
+        self.each("look for an image", ensure, names)
 
     def network(self, name: str) -> str:
-        """Make a network of bridges and return its name."""
-        self._do("make a network", lambda: self.client.networks.create(name, driver="bridge", labels=self.labels))
+        """Create a bridge network and return its name."""
+        self._do("create a network", lambda: self.client.networks.create(name, driver="bridge", labels=self.labels))
         return name
 
-    def start_all(self, given: Iterable[Given]) -> list[DockerContainer]:
-        """Start several at the same time."""
-        return self.each("start a container", self._start, given)
+    def start_all(self, specs: Iterable[ContainerSpec]) -> list[DockerContainer]:
+        """Start several containers in parallel."""
+        return self.each("start a container", self._start, specs)
 
-    def _start(self, given: Given) -> DockerContainer:
-        container = DockerContainer(given.image, docker_client_kw={"timeout": TIMEOUT_S})
+    def _start(self, spec: ContainerSpec) -> DockerContainer:
+        container = DockerContainer(spec.image, docker_client_kw={"timeout": TIMEOUT_S})
         self._containers.append(container)
-        endpoint = self.client.api.create_endpoint_config(aliases=list(given.aliases))
-        own = {
-            "network": given.network,
-            "networking_config": {given.network: endpoint},
-            "extra_hosts": dict(given.hosts),
+        endpoint = self.client.api.create_endpoint_config(aliases=list(spec.aliases))
+        own_network = {
+            "network": spec.network,
+            "networking_config": {spec.network: endpoint},
+            "extra_hosts": dict(spec.hosts),
         }
-        shared = {"network_mode": f"container:{given.beside}"}
-        container.with_name(given.name).with_command(list(given.command)).with_kwargs(
-            **(shared if given.beside else own),
+        shared = {"network_mode": f"container:{spec.beside}"}
+        container.with_name(spec.name).with_command(list(spec.command)).with_kwargs(
+            **(shared if spec.beside else own_network),
             labels=self.labels,
-            entrypoint=given.entrypoint,
-            log_config=LogConfig(type="json-file"),  # the daemon's own choice may be one whose logs can't be read
-            use_config_proxy=False,  # a proxy of the user's is not for the members' connections to each other
+            entrypoint=spec.entrypoint,
+            log_config=LogConfig(type="json-file"),  # the logs of the daemon's default driver may be unreadable
+            use_config_proxy=False,  # members must not reach each other through the user's proxy
         )
-        ports: dict[str, Any] = (
-            container.ports
-        )  # testcontainers says None or a number; it hands on what docker-py takes, an address too
+        # testcontainers declares None or a number, but passes an address on to docker-py too
+        ports: dict[str, Any] = container.ports
         ports.update(
-            {} if given.beside else {f"{inner}/tcp": ("127.0.0.1", outer) for inner, outer in given.ports.items()}
+            {} if spec.beside else {f"{inner}/tcp": ("127.0.0.1", outer) for inner, outer in spec.ports.items()}
         )
         return container.start()
 
     def remove(self, label: str) -> None:
         """Remove all that carries a label, ``key=value``: containers with their volumes, then networks.
 
-        One after another: while two containers leave one network, Docker before 20.10.27 may lock up for good (moby issue 46661).
+        One after another: while two containers leave one network, Docker before 20.10.27 may lock up for good (moby
+        issue 46661).
         """
         filters = {"label": label}
         for container in self._do(
             "list containers", lambda: self.client.containers.list(all=True, filters=filters, ignore_removed=True)
         ):
-            self._do("remove a container", partial(_gone, partial(container.remove, force=True, v=True)))
+            self._do("remove a container", partial(_remove_if_present, partial(container.remove, force=True, v=True)))
         for network in self._do("list networks", lambda: self.client.networks.list(filters=filters)):
-            self._do("remove a network", partial(_gone, network.remove))
+            self._do("remove a network", partial(_remove_if_present, network.remove))
 
     def remove_orphans(self) -> None:
-        """Remove what runs have left whose owner is dead, and whose lease lies where no run sweeps, or is gone with its folder."""
+        """Remove the leftovers of dead runs whose lease is in a folder that no run sweeps, or was deleted with it."""
         filters = {"label": orphans.LEASE}
         containers = self._do("list containers", lambda: self.client.api.containers(all=True, filters=filters))
         networks = self._do("list networks", lambda: self.client.api.networks(filters=filters))
@@ -182,13 +185,13 @@ class Daemon:
                     orphan.lease.unlink(missing_ok=True)
 
     def states(self, run: str) -> Mapping[str, str]:
-        """Return the states of a run's containers by name, in Docker's words: created, running, paused, exited, dead."""
+        """Return the Docker state of a run's containers by name: created, running, paused, exited or dead."""
         filters = {"label": f"{RUN}={run}"}
         found = self._do("list containers", lambda: self.client.api.containers(all=True, filters=filters))
         return {one["Names"][0].removeprefix("/"): str(one["State"]) for one in found}
 
-    def words(self, image: str, program: str, argument: str) -> str:
-        """Run a program of an image to its end and return what it wrote."""
+    def run_program(self, image: str, program: str, argument: str) -> str:
+        """Run a program in an image and return its output."""
 
         def run() -> str:
             written = self.client.containers.run(
@@ -205,7 +208,7 @@ class Daemon:
         return self._do(f"run {program} of {image}", run)
 
     def settle(self) -> None:
-        """Wait until requests whose waiting was interrupted have ended, so that what they have made can be removed."""
+        """Wait for interrupted requests to finish, so that what they created can be removed."""
         self._pool.shutdown(wait=True, cancel_futures=True)
         self._pool = ThreadPoolExecutor(_WORKERS, thread_name_prefix="kchaos-docker")
 
@@ -232,8 +235,9 @@ def _pull(image: str) -> None:
         client.images.pull(image)
     except (DockerException, requests.RequestException) as error:
         raise HarnessError(
-            f"the image {image} is not on this machine and can't be pulled ({_words(error)}): see that `docker pull {image}` works; "
-            f"in a checkout of kchaos on Debian, `make tools` makes the images that are run by default"
+            f"the image {image} is not on this machine and can't be pulled ({_error_text(error)}): "
+            f"check that `docker pull {image}` works; "
+            f"in a checkout of kchaos on Debian, `make tools` builds the default images"
         ) from error
     finally:
         client.close()
@@ -246,21 +250,25 @@ def _ended(futures: Sequence[Future[T]]) -> Iterator[Future[T]]:
 
 
 def guarded(doing: str, function: Callable[[], T]) -> T:
-    """Run a request; what goes wrong is a HarnessError whose sentence has ``doing`` in it."""
+    """Run a request, and turn a failure into a HarnessError that mentions ``doing``."""
     try:
         return function()
     except KchaosError:
         raise
     except NotFound as error:
-        raise HarnessError(f"Docker could not {doing}: it was removed by someone else ({_words(error)})") from error
+        raise HarnessError(
+            f"Docker could not {doing}: it was removed by someone else ({_error_text(error)})"
+        ) from error
     except APIError as error:
-        raise HarnessError(f"Docker could not {doing}: {_reason(_words(error))}") from error
+        raise HarnessError(f"Docker could not {doing}: {_reason(_error_text(error))}") from error
     except (DockerException, requests.RequestException, OSError) as error:
-        raise HarnessError(f"the Docker daemon no longer answers: it could not {doing} ({_words(error)})") from error
+        raise HarnessError(
+            f"the Docker daemon no longer answers: it could not {doing} ({_error_text(error)})"
+        ) from error
 
 
-def _gone(remove: Callable[[], None]) -> None:
-    """Remove something; that someone else was faster is no error (409: a removal is in progress)."""
+def _remove_if_present(remove: Callable[[], None]) -> None:
+    """Call ``remove``, and ignore that the object is already gone or being removed (409)."""
     try:
         remove()
     except NotFound:
@@ -270,24 +278,27 @@ def _gone(remove: Callable[[], None]) -> None:
             raise
 
 
-def _words(error: Exception) -> str:
-    told = str(error.explanation) if isinstance(error, APIError) and error.explanation else str(error)
-    return " ".join(told.split()).removesuffix(".")[:300]
+def _error_text(error: Exception) -> str:
+    text = str(error.explanation) if isinstance(error, APIError) and error.explanation else str(error)
+    return " ".join(text.split()).removesuffix(".")[:300]
 
 
-def _reason(words: str) -> str:
-    """Tell the common reasons in words that say what to do."""
-    if "already in use" in words or "already allocated" in words:
-        return f"a port that it publishes is taken by another program ({words})"
-    if "no space left on device" in words:
-        return f"the disk that holds Docker's data is full; free some, as by `docker system prune` ({words})"
-    if "executable file not found" in words or "no such file or directory" in words:
-        return f"the image holds no such program; is it an image of etcd or Toxiproxy? ({words})"
-    return words
+def _reason(message: str) -> str:
+    """Add advice to Docker's common error messages."""
+    if "already in use" in message or "already allocated" in message:
+        return f"a port that it publishes is taken by another program ({message})"
+    if "no space left on device" in message:
+        return (
+            f"the disk that holds Docker's data is full; free some space, "
+            f"for example with `docker system prune` ({message})"
+        )
+    if "executable file not found" in message or "no such file or directory" in message:
+        return f"the image holds no such program; is it an image of etcd or Toxiproxy? ({message})"
+    return message
 
 
 def owner() -> str:
-    """Return what :data:`OWNER` says of what this process starts."""
+    """Return the value of the :data:`OWNER` label for this process."""
     return f"{socket.gethostname()}:{os.getpid()}"
 
 
@@ -298,21 +309,22 @@ def _connect(timeout_s: float) -> DockerClient:
         installed = shutil.which("docker") is not None or shutil.which("dockerd") is not None
         raise HarnessError(unavailable(str(error), installed, os.environ.get("DOCKER_HOST", ""))) from error
     host = client.host()
-    if host not in _HERE:
+    if host not in _LOCAL_HOSTS:
         client.client.close()
         raise HarnessError(
-            f"the Docker daemon is on another host, {host}: not supported, ports are published on 127.0.0.1 ({OTHERWISE})"
+            f"the Docker daemon is on another host, {host}: not supported, "
+            f"ports are published on 127.0.0.1 ({OTHERWISE})"
         )
     return client
 
 
-def unavailable(words: str, installed: bool, host: str) -> str:
-    """Return the sentence that says why Docker can't be had, and how it can.
+def unavailable(message: str, installed: bool, host: str) -> str:
+    """Explain why Docker is unavailable and how to fix that.
 
-    ``words``: what the client library said; ``host``: DOCKER_HOST, "" if it is not set.
+    ``message`` is the client library's error. ``host`` is DOCKER_HOST, or "" if it is not set.
     """
     where = f" at DOCKER_HOST={host}" if host else ""
-    if "Permission denied" in words or "PermissionError" in words:
+    if "Permission denied" in message or "PermissionError" in message:
         return (
             f"the Docker daemon{where} may not be used by this user: run as root, or join the group docker; {OTHERWISE}"
         )
@@ -321,17 +333,17 @@ def unavailable(words: str, installed: bool, host: str) -> str:
             "Docker is not installed: install Docker Engine (on Debian as root `apt-get install docker.io`, "
             f"or `make tools` in a checkout of kchaos); {OTHERWISE}"
         )
-    why = next((told for sign, told in _WHY.items() if sign in words), " ".join(words.split())[:200])
-    advice = "see that DOCKER_HOST is right" if host else "start it (`systemctl start docker`, or `dockerd` as root)"
+    why = next((text for sign, text in _WHY.items() if sign in message), " ".join(message.split())[:200])
+    advice = "check that DOCKER_HOST is right" if host else "start it (`systemctl start docker`, or `dockerd` as root)"
     return f"the Docker daemon{where} does not answer ({why}): {advice}; {OTHERWISE}"
 
 
 @contextlib.contextmanager
 def ryuk(daemon: Daemon) -> Iterator[bool]:
-    """Let Ryuk watch over what is started meanwhile, where its image can be had; elsewhere testcontainers does without it meanwhile.
+    """Let Ryuk watch the containers started in this block if its image is available, and disable it otherwise.
 
-    Yields whether it watches. A setting of the user's that turns it off is left as it is. It is started here, so that a Ryuk that does not
-    come up is removed again, and not left half-started.
+    Yields whether Ryuk is active. It stays off if the user disabled it. It is started here so that a Ryuk that fails to
+    come up is removed, not left half-started.
     """
     with _ryuk_lock:
         before = testcontainers_config.ryuk_disabled
@@ -355,9 +367,8 @@ def _start_ryuk(daemon: Daemon) -> Callable[[], bool]:
             return False
         try:
             Reaper.get_instance()
-        except (
-            Exception
-        ):  # whatever keeps it from coming up (docker, sockets, its own time-outs): the run does without it
+        except Exception:
+            # whatever the cause (Docker, sockets, timeouts), continue without Ryuk
             Reaper.delete_instance()
             with contextlib.suppress(NotFound):
                 daemon.client.containers.get(f"testcontainers-ryuk-{SESSION_ID}").remove(force=True, v=True)

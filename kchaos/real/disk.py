@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote
 
 
 class RealDisk:
-    """Implements :class:`kchaos.runtime.Disk` on a folder; each path is one file whose name is the path, percent-encoded."""
+    """Implements :class:`kchaos.runtime.Disk` on a folder, with one file per percent-encoded path."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

@@ -1,4 +1,4 @@
-"""The container images that a real cluster runs unless told otherwise, by their official names.
+"""The default container images of a real cluster, by their official names.
 
 ``make tools`` builds the same versions (tools/servers.sh), and puts them under these names where the images are absent.
 """

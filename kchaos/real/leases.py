@@ -1,9 +1,10 @@
-"""What a run owns outside its own process, in a file that is locked as long as the run lives: whoever finds it unlocked cleans up.
+"""Leases: locked files that list a run's external resources, so that a later run can clean up after a dead one.
 
-A lease is a file of JSON lines in the user's state directory: processes (pid and create time), a folder, a Docker label. Its owner holds
-an flock on it, which the kernel drops when the owner ends, however that happens. :func:`sweep`, at the start of each run, takes the lock
-of every lease whose owner is dead and removes exactly what it lists: a pid only if its create time is the same, never a name. Every
-process also carries the lease's id in its environment (:data:`MARK`), for one that was started in the moment before it was written down.
+A lease is a file of JSON lines in the user's state directory: processes (pid and create time), a folder, a Docker
+label. Its owner holds an flock on it, which the kernel drops however the owner ends. At the start of each run,
+:func:`sweep` locks every lease whose owner is dead and removes exactly what it lists. Processes are matched by pid and
+create time, never by name. Each also has the lease's id in its environment (:data:`MARK`), in case the owner dies
+before recording it.
 """
 
 from __future__ import annotations
@@ -29,24 +30,24 @@ if TYPE_CHECKING:
 MARK = "KCHAOS_LEASE"
 GONE_WITHIN_S = 10.0
 TRIES = 50
-"""Files that are begun, if sweeps are quicker each time to lock them; one is rare, so that many in a row have another reason."""
+"""Attempts to create a lease when a sweep locks the new file first. That is rare, so 50 in a row have another cause."""
 Hook = Callable[[str], None]
-"""Called with a Docker label ``key=value``: remove what has it. Raises :class:`Later` if Docker can't be asked now."""
+"""Removes everything with a Docker label ``key=value``. Raises :class:`CleanupDeferred` if Docker is unavailable."""
 
 
 _LOG = logging.getLogger(__name__)
 
 
-class Later(Exception):
-    """What a lease lists can't be removed now; it stays, for a later sweep."""
+class CleanupDeferred(Exception):
+    """A lease's resources can't be removed now, and are left for a later sweep."""
 
 
-class Foreign(HarnessError):
-    """What a lease lists belongs to another user now: a run as root may have left it."""
+class OwnedByOtherUser(HarnessError):
+    """A lease's resource belongs to another user, for example after a run as root."""
 
 
 def home() -> Path:
-    """Return the folder of the leases, made if need be: ``$XDG_STATE_HOME/kchaos/leases``, or a folder of this user in the temp directory."""
+    """Create and return the lease folder: ``$XDG_STATE_HOME/kchaos/leases``, else a per-user temporary folder."""
     state = os.environ.get("XDG_STATE_HOME")
     choices = [
         (Path(state) if state else Path("~/.local/state").expanduser()) / "kchaos" / "leases",
@@ -60,7 +61,8 @@ def home() -> Path:
         if os.access(folder, os.W_OK | os.X_OK) and folder.stat().st_uid == os.getuid():
             return folder
     raise HarnessError(
-        f"kchaos can't keep a list of what it starts: neither {choices[0]} nor {choices[1]} can be written (set XDG_STATE_HOME)"
+        f"kchaos can't keep a list of what it starts: neither {choices[0]} nor {choices[1]} can be written (set "
+        f"XDG_STATE_HOME)"
     )
 
 
@@ -70,58 +72,58 @@ class Lease:
     def __init__(self, folder: Path | None = None) -> None:
         folder = folder or home()
         for _ in range(TRIES):
-            if self._begun(folder):
+            if self._create(folder):
                 return
         raise HarnessError(
-            f"no lease in {folder} can be locked: is it on a file system that knows flock? (set XDG_STATE_HOME to another folder)"
+            f"no lease in {folder} can be locked: is it on a file system that supports flock? (set XDG_STATE_HOME to "
+            f"another folder)"
         )
 
-    def _begun(self, folder: Path) -> bool:
-        """Make the file; False if a sweep has taken it for a dead run's in the moment between its making and its lock."""
+    def _create(self, folder: Path) -> bool:
+        """Create and lock the file. Return False if a sweep mistook it for a dead run's before it was locked."""
         self.id = uuid.uuid4().hex
         self.path = folder / f"{self.id}.lease"
-        young = folder / f"{self.id}.young"
+        pending = folder / f"{self.id}.young"
         # locked before it has its name: a sweep never sees a lease without its owner's lock
-        self._file: IO[bytes] = young.open("x+b", buffering=0)
+        self._file: IO[bytes] = pending.open("x+b", buffering=0)
         try:
-            begun = _lock(self._file) and _same(self._file, young)
-            if begun:
+            locked = _lock(self._file) and _same(self._file, pending)
+            if locked:
                 self._write({"owner": os.getpid()})
-                young.rename(self.path)
-            else:  # the sweep that holds it, or has removed it, does the rest; ours is not in use yet
+                pending.rename(self.path)
+            else:  # a sweep holds or has removed the file, which is not in use yet
                 self._file.close()
-                young.unlink(missing_ok=True)
+                pending.unlink(missing_ok=True)
         except BaseException:
             self._file.close()
-            young.unlink(missing_ok=True)
+            pending.unlink(missing_ok=True)
             self.path.unlink(missing_ok=True)
             raise
-        return begun
+        return locked
 
     def _write(self, line: Mapping[str, Any]) -> None:
         try:
-            self._file.write(
-                json.dumps(line).encode() + b"\n"
-            )  # one call, unbuffered: a line is there, or cut off and then ignored
+            # one unbuffered call: a line is either complete, or truncated and ignored
+            self._file.write(json.dumps(line).encode() + b"\n")
         except OSError as error:
             raise HarnessError(f"the lease {self.path} can't be written: {error.strerror}") from error
 
     def own_folder(self, path: Path) -> Path:
-        """Make a folder that goes with the run; it is written down first."""
+        """Record a folder to remove with the run, then create it."""
         self._write({"folder": str(path)})
         path.mkdir(parents=True, mode=0o700)
         return path
 
     def own_process(self, pid: int) -> None:
-        """Write down a child; to be called at once after its start."""
+        """Record a child process. Call it right after starting the child."""
         import psutil
 
-        # a child that has ended already is nobody's to kill
+        # a child that has already exited needs no cleanup
         with contextlib.suppress(psutil.NoSuchProcess):
             self._write({"pid": pid, "created": psutil.Process(pid).create_time()})
 
     def own_label(self, label: str) -> None:
-        """Write down the ``key=value`` label of containers, networks and images, before the first of them is made."""
+        """Record the ``key=value`` label of containers, networks and images, before creating the first of them."""
         self._write({"docker": label})
 
     def environment(self) -> dict[str, str]:
@@ -129,17 +131,17 @@ class Lease:
         return {MARK: self.id}
 
     def release(self) -> None:
-        """Give the lease back; what it lists must be gone (or call :meth:`clean` first). May be called twice."""
+        """Delete the lease; its resources must be gone (see :meth:`clean`). Safe to call twice."""
         if not self._file.closed:
             self.path.unlink(missing_ok=True)
             self._file.close()
 
     def leave(self) -> None:
-        """Let go of it without giving it back: what it lists could not be removed now, the next run will try."""
+        """Unlock the lease but keep its file, so that the next run retries the cleanup."""
         self._file.close()
 
     def clean(self, hook: Hook | None = None) -> None:
-        """Remove all that the lease lists, as a sweep would do, then give it back; also if someone has removed the file meanwhile."""
+        """Remove the lease's resources as a sweep would, then release it. Works even if the file was deleted."""
         self._file.seek(0)
         _clear(self.id, list(_lines(self._file.read())), hook)
         self.release()
@@ -163,16 +165,16 @@ def entries(path: Path) -> Iterator[Mapping[str, Any]]:
 def _lines(content: bytes) -> Iterator[Mapping[str, Any]]:
     for line in content.splitlines():
         with contextlib.suppress(ValueError):
-            told = json.loads(line)
-            if isinstance(told, dict):
-                yield told
+            entry = json.loads(line)
+            if isinstance(entry, dict):
+                yield entry
 
 
 def sweep(folder: Path | None = None, hook: Hook | None = None) -> list[str]:
-    """Remove what runs that are dead have left; return the ids of their leases.
+    """Remove the leftovers of dead runs, and return the ids of their leases.
 
-    ``hook`` removes what has a Docker label; a lease with a label stays, for a later sweep, while there is no hook, or Docker can't be asked.
-    What belongs to another user stays, too, with a warning in the log.
+    ``hook`` removes everything with a Docker label. Without a hook or without Docker, a lease with a label is kept for
+    a later sweep. Resources of another user are kept too, with a warning in the log.
     """
     folder = folder or home()
     swept = []
@@ -183,7 +185,8 @@ def sweep(folder: Path | None = None, hook: Hook | None = None) -> list[str]:
             continue
         except PermissionError:
             _LOG.warning(
-                "warning: the lease %s of an earlier run is another user's; remove it, and what it lists, as that user",
+                "warning: the lease %s of an earlier run belongs to another user; remove it, and what it lists, "
+                "as that user",
                 path,
             )
             continue
@@ -193,10 +196,10 @@ def sweep(folder: Path | None = None, hook: Hook | None = None) -> list[str]:
             labelled = any("docker" in line for line in entries(path))
             try:
                 clear(path, hook)
-            except Later:
+            except CleanupDeferred:
                 continue
-            except Foreign as error:
-                _LOG.warning("warning: %s (the list of what that run has left is %s)", error, path)
+            except OwnedByOtherUser as error:
+                _LOG.warning("warning: %s (that run's leftovers are listed in %s)", error, path)
                 continue
             if labelled and hook is None:
                 continue
@@ -207,7 +210,7 @@ def sweep(folder: Path | None = None, hook: Hook | None = None) -> list[str]:
 
 @contextlib.contextmanager
 def free(path: Path) -> Iterator[bool | None]:
-    """Tell whether the owner of a lease is dead, and hold its lock meanwhile; None if there is no such file."""
+    """Yield whether a lease's owner is dead, holding its lock during the block; None if the file does not exist."""
     try:
         info = path.stat()
         if not stat.S_ISREG(info.st_mode) or info.st_uid != os.getuid():
@@ -250,13 +253,13 @@ def _end(lease: str, listed: Mapping[int, float]) -> None:
     """Kill the listed processes, and those that carry the lease's mark, and wait until they are gone."""
     import psutil
 
-    ends, foreign = [], []
+    killed, foreign = [], []
     for process in psutil.process_iter():
         if process.pid == os.getpid():
             continue
         try:
             ours = listed.get(process.pid) == process.create_time() or process.environ().get(MARK) == lease
-        except (psutil.Error, OSError):  # gone, or another user's: then it is none that we have started
+        except (psutil.Error, OSError):  # gone, or another user's and so not started by us
             continue
         if ours:
             try:
@@ -266,36 +269,39 @@ def _end(lease: str, listed: Mapping[int, float]) -> None:
             except psutil.NoSuchProcess:
                 pass
             else:
-                ends.append(process)
+                killed.append(process)
     until = time.monotonic() + GONE_WITHIN_S
-    while left := [one for one in ends if not _ended(one)]:
+    while left := [one for one in killed if not _ended(one)]:
         if time.monotonic() > until:
             raise HarnessError(
-                f"process {left[0].pid} of an earlier run does not end {GONE_WITHIN_S:.0f} s after SIGKILL; end it by hand"
+                f"process {left[0].pid} of an earlier run is still running {GONE_WITHIN_S:.0f} s after SIGKILL; "
+                f"end it by hand"
             )
         time.sleep(0.005)
     if foreign:
-        raise Foreign(f"process {foreign[0].pid} of an earlier run is another user's; end it as that user")
+        raise OwnedByOtherUser(
+            f"process {foreign[0].pid} of an earlier run belongs to another user; end it as that user"
+        )
 
 
 def _ended(process: psutil.Process) -> bool:
-    """Tell whether a process is gone, or holds nothing any more: a zombie that its parent, or a container's lazy init, has not asked for."""
+    """Return whether a process is gone, or is a zombie that its parent or a container's init has not reaped."""
     import psutil
 
     try:
-        if not process.is_running():  # its pid may be another's by now
+        if not process.is_running():  # its pid may have been reused
             return True
         if process.status() != psutil.STATUS_ZOMBIE:
             return False
     except psutil.NoSuchProcess:
         return True
-    with contextlib.suppress(ChildProcessError):  # a child of ours whose start was broken off: nobody else asks for it
+    with contextlib.suppress(ChildProcessError):  # reap our own child whose start was interrupted
         os.waitpid(process.pid, os.WNOHANG)
     return True
 
 
 def remove(folder: Path) -> None:
-    """Remove a folder with all that is in it; one that is being written to is tried again for a moment."""
+    """Remove a folder recursively, retrying briefly if it is still being written to."""
     until = time.monotonic() + 2.0
     while True:
         try:
@@ -304,7 +310,7 @@ def remove(folder: Path) -> None:
             if not folder.exists():
                 return
         except PermissionError as error:
-            raise Foreign(
+            raise OwnedByOtherUser(
                 f"the folder {folder} of a run can't be removed: {error.strerror}; remove it by hand"
             ) from error
         except OSError as error:

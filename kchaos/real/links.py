@@ -1,18 +1,21 @@
-"""Cuts and toxics of directed pairs, decided purely: what is laid now says which toxics each proxy must have, and a difference is applied.
+"""Cuts and toxics between members: computes the toxics that each proxy should have, and applies the difference.
 
-A connection carries data both ways, and which side dialled it is etcd's affair (a follower dials the stream on which it is sent the log).
-So what concerns the data from a to b is laid on the upstream of proxy a->b *and* on the downstream of b->a.
+A connection carries data both ways, and etcd decides which side dials (a follower dials the stream on which it receives
+the log). So a toxic for the data from a to b goes on the upstream of proxy a->b *and* on the downstream of b->a.
 
-A cut is a ``timeout`` toxic of 0 ms: it takes data in and drops it, as a network does that loses every packet; when it goes, Toxiproxy
-closes the connections that have lost data, so no stream is ever resumed with a hole. Disabling the proxy a->b instead, the other way to
-stop it, closes the connections a has dialled, and with them the streams on which b answers: a one-way cut would be none (measured: see
-docs/adr/0007-peer-proxies-of-processes.md).
+A cut is a ``timeout`` toxic of 0 ms, which drops all data like a network that loses every packet. When it is removed,
+Toxiproxy closes the connections that lost data, so no stream resumes with a gap. Disabling the proxy a->b instead would
+close the connections that a dialled, including the streams on which b responds, so the cut would not be one-way
+(measured in docs/adr/0007-peer-proxies-of-processes.md).
 
-A stream of a proxy has one toxic at a time: where a cut overlaps with something else the cut counts, else what was laid last. With several,
-Toxiproxy 2.12 crashes: it forgets to take a toxic off a connection that is about to end, and if a later toxic (slow close, latency) still
-holds that one, the next toxic finds one place too many (``index out of range`` in ToxicLink.AddToxic, link.go; seen here within a minute).
-And it waits for ever, with its lock held, to lay a toxic on a connection whose receiver does not read (a paused member, once the kernel's
-buffers are full). So the connections of such a proxy, and of one that is cut both ways, are closed before, by disabling it for a moment.
+Each stream of a proxy has one toxic at a time: a cut if there is one, otherwise the latest. With several, Toxiproxy
+2.12 crashes: it does not remove a toxic from a connection that is about to end, and if a later toxic (slow close,
+latency) keeps that connection open, the next toxic finds one slot too many (``index out of range`` in
+ToxicLink.AddToxic, link.go; reproduced within a minute).
+
+Toxiproxy also blocks forever, holding its lock, when it adds a toxic to a connection whose receiver does not read (a
+paused member, once the kernel's buffers are full). So such a proxy, or one that is cut both ways, is first disabled
+briefly to close its connections.
 """
 
 from __future__ import annotations
@@ -36,11 +39,11 @@ ATTRIBUTES = {
     "reset_peer": ("timeout",),
     "slow_close": ("delay",),
 }
-"""What each toxic takes (https://github.com/Shopify/toxiproxy#toxics): ms, but for rate in KB/s."""
+"""The attributes of each toxic (https://github.com/Shopify/toxiproxy#toxics): rate in KB/s, all others in ms."""
 
 
 class Layer(NamedTuple):
-    """One cut or toxic that is laid on the data of some pairs."""
+    """One active cut or toxic on the data of some pairs."""
 
     pairs: tuple[Pair, ...]
     kind: str
@@ -58,7 +61,7 @@ class Spot(NamedTuple):
 
 
 class Toxic(NamedTuple):
-    """What is laid at a spot."""
+    """The kind and attributes of the toxic at a spot."""
 
     kind: str
     attributes: Attributes
@@ -76,7 +79,7 @@ class Change(NamedTuple):
 
 
 def wanted(layers: Iterable[Layer]) -> Wanted:
-    """Return which toxic must be where for these layers, the earliest first: a cut before all else, then the later one."""
+    """Return the toxic that each spot should have. ``layers`` are oldest first; a cut wins, otherwise the latest."""
     found: dict[Spot, Toxic] = {}
     for layer in layers:
         toxic = Toxic(layer.kind, layer.attributes)
@@ -88,7 +91,7 @@ def wanted(layers: Iterable[Layer]) -> Wanted:
 
 
 def difference(now: Wanted, then: Wanted) -> tuple[Change, ...]:
-    """Return the calls that lead from one state to another: additions first, so that no pair is whole for a moment between two layers."""
+    """Return the calls from one state to another, additions first so that no pair is briefly healthy in between."""
     added = [Change(spot, toxic, True) for spot, toxic in then.items() if spot not in now]
     changed: list[Change] = []
     for spot, toxic in then.items():
@@ -100,11 +103,11 @@ def difference(now: Wanted, then: Wanted) -> tuple[Change, ...]:
 
 
 HOLD = ("latency", "bandwidth", "slow_close")
-"""Toxics that hold data back. Toxiproxy 2.12, which takes one off a connection that nobody reads any more, waits 5 s for each piece held (link.go)."""
+"""Toxics that buffer data. To remove one from an unread connection, Toxiproxy 2.12 waits 5 s per chunk (link.go)."""
 
 
 def to_renew(now: Wanted, then: Wanted) -> tuple[Pair, ...]:
-    """Return the proxies that lose a toxic which holds data back: they are made anew, so that none is taken off an open connection."""
+    """Return the proxies that lose a buffering toxic. They are recreated instead of changing open connections."""
     lost = (
         spot
         for spot, toxic in now.items()
@@ -114,10 +117,7 @@ def to_renew(now: Wanted, then: Wanted) -> tuple[Pair, ...]:
 
 
 def to_close(changes: Iterable[Change], then: Wanted, silent: Callable[[str], bool]) -> tuple[Pair, ...]:
-    """Return the proxies whose connections are closed before these changes.
-
-    Those that are cut both ways from now on, or that lead from or to the silent.
-    """
+    """Return the proxies whose connections must be closed first: those cut both ways, or of a paused member."""
 
     def closes(change: Change) -> bool:
         pair = change.spot.proxy
@@ -131,10 +131,10 @@ def to_close(changes: Iterable[Change], then: Wanted, silent: Callable[[str], bo
 
 
 class ToxicLinks:
-    """Implements :class:`kchaos.real.cluster.Links`. ``proxies``: the server and the proxy's name of each directed pair.
+    """Implements :class:`kchaos.real.cluster.Links`; thread-safe.
 
-    ``traffic`` counts what passes while connections live; without it, what Toxiproxy counts of those that have ended is all there is.
-    ``silent`` tells of a member whether it is paused now. Calls may come from several threads.
+    ``proxies`` has the server and proxy name of each directed pair. ``traffic`` counts the bytes of open connections;
+    without it only ended connections are counted. ``silent`` returns whether a member is paused.
     """
 
     def __init__(
@@ -148,29 +148,28 @@ class ToxicLinks:
         self._silent = silent
         self._disabled: set[Pair] = set()
         self._unsure: dict[Pair, None] = {}
-        """Proxies of which a call failed, so that nobody knows what they have; in order."""
-        self._homes: dict[Pair, Proxy] = {}
-        """Where the proxies listen that were made anew, or are about to be."""
+        """Proxies whose state is unknown because a call failed, in order."""
+        self._addresses: dict[Pair, Proxy] = {}
+        """The addresses of the proxies that were or are being recreated."""
         self._layers: dict[int, Layer] = {}
-        self._laid: dict[Spot, Toxic] = {}
+        self._applied: dict[Spot, Toxic] = {}
         self._number = 0
         self._lock = threading.Lock()
 
     def cut(self, pairs: Sequence[Pair]) -> Undo:
-        """Let no data pass from source to target until undone."""
-        return self._lay(Layer(self._known(pairs), CUT, (("timeout", 0),)))
+        """Block the data from source to target until undone."""
+        return self._add_layer(Layer(self._known(pairs), CUT, (("timeout", 0),)))
 
     def toxic(self, pairs: Sequence[Pair], kind: str, **attributes: int) -> Undo:
-        """Lay a toxic on the data from source to target of each pair until undone. Raises InvalidScenario for one that does not exist."""
-        takes = ATTRIBUTES.get(kind)
-        if takes is None or kind == CUT:
+        """Add a toxic from source to target of each pair until undone. Raises InvalidScenario for an unknown one."""
+        allowed = ATTRIBUTES.get(kind)
+        if allowed is None or kind == CUT:
             raise InvalidScenario(f"there is no toxic {kind}", hint="latency, bandwidth, reset_peer, slow_close")
-        if strange := [name for name in attributes if name not in takes]:
-            raise InvalidScenario(f"the toxic {kind} takes no {strange[0]}", hint=", ".join(takes))
-        full = tuple(
-            (name, attributes.get(name, 0)) for name in takes
-        )  # all, so that a change leaves nothing of what was before
-        return self._lay(Layer(self._known(pairs), kind, full))
+        if unknown := [name for name in attributes if name not in allowed]:
+            raise InvalidScenario(f"the toxic {kind} takes no {unknown[0]}", hint=", ".join(allowed))
+        # set all attributes, so that an update keeps no old value
+        full = tuple((name, attributes.get(name, 0)) for name in allowed)
+        return self._add_layer(Layer(self._known(pairs), kind, full))
 
     def heal(self) -> None:
         """Undo everything at once."""
@@ -179,13 +178,14 @@ class ToxicLinks:
             self._apply()
 
     def bytes(self) -> Mapping[Pair, LinkBytes]:
-        """Return what was sent and what arrived of the data of each directed pair."""
+        """Return the byte counts of each directed pair."""
         return self._traffic() if self._traffic is not None else self.ended()
 
     def ended(self) -> Mapping[Pair, LinkBytes]:
-        """Return what Toxiproxy 2.12 has counted (link.go): received when a connection's source ends it, sent when its target is told so.
+        """Return the bytes of ended connections, as Toxiproxy 2.12 counts them (link.go).
 
-        A connection whose end slow close holds back has been received and is not sent yet.
+        They count as received when the source closes the connection, and as sent when the close reaches the target.
+        While slow close delays that, they are received but not yet sent.
         """
         pages = {
             id(server): server.passed() for server, _ in {id(one[0]): one for one in self._proxies.values()}.values()
@@ -202,20 +202,19 @@ class ToxicLinks:
         return found
 
     def _known(self, pairs: Sequence[Pair]) -> tuple[Pair, ...]:
-        if strange := [pair for pair in pairs if pair not in self._proxies]:
-            raise InvalidScenario(f"there is no link from {strange[0][0]} to {strange[0][1]}")
+        if unknown := [pair for pair in pairs if pair not in self._proxies]:
+            raise InvalidScenario(f"there is no link from {unknown[0][0]} to {unknown[0][1]}")
         return tuple(pairs)
 
-    def _lay(self, layer: Layer) -> Undo:
+    def _add_layer(self, layer: Layer) -> Undo:
         with self._lock:
             self._number += 1
             number = self._number
             self._layers[number] = layer
             try:
                 self._apply()
-            except (
-                BaseException
-            ):  # whoever laid it gets no undo: what is there of it is taken back with the next change at the latest
+            except BaseException:
+                # the caller gets no undo, so the next change reverts what was applied
                 del self._layers[number]
                 raise
 
@@ -227,11 +226,11 @@ class ToxicLinks:
         return undo
 
     def _apply(self) -> None:
-        """Bring Toxiproxy to what the layers want; what was done is noted call by call, so that a failure in the middle loses nothing."""
+        """Make Toxiproxy match the layers. Each call is recorded at once, so a failure midway loses nothing."""
         then = wanted(self._layers.values())
-        for pair in dict.fromkeys((*self._unsure, *to_renew(self._laid, then))):
+        for pair in dict.fromkeys((*self._unsure, *to_renew(self._applied, then))):
             self._renew(pair, then)
-        changes = difference(self._laid, then)
+        changes = difference(self._applied, then)
         try:
             for pair in to_close(changes, then, self._silent):
                 server, proxy = self._proxies[pair]
@@ -248,22 +247,22 @@ class ToxicLinks:
                 self._disabled.discard(pair)
 
     def _renew(self, pair: Pair, then: Wanted) -> None:
-        """Take a proxy away with its connections and toxics, and make it again where it was.
+        """Delete a proxy with its connections and toxics, and recreate it at the same address.
 
-        It listens only when it has its toxics, so that nothing passes through a cut meanwhile. If a call of these fails, it may be there or not,
-        whatever the answer would have been: so the next try looks first.
+        It listens only once it has its toxics, so nothing slips through a cut. After a failed call the proxy may or may
+        not exist, so each attempt checks first.
         """
         server, name = self._proxies[pair]
         self._unsure[pair] = None
-        there = server.proxies().get(name)
-        home = self._homes.setdefault(pair, there) if there is not None else self._homes.get(pair)
-        if home is None:
+        existing = server.proxies().get(name)
+        address = self._addresses.setdefault(pair, existing) if existing is not None else self._addresses.get(pair)
+        if address is None:
             raise HarnessError(f"Toxiproxy's proxy {name} was removed by someone else")
-        if there is not None:
+        if existing is not None:
             server.delete(name)
-        for spot in [spot for spot in self._laid if spot.proxy == pair]:
-            del self._laid[spot]
-        server.create(name, home.listen, home.upstream, enabled=False)
+        for spot in [spot for spot in self._applied if spot.proxy == pair]:
+            del self._applied[spot]
+        server.create(name, address.listen, address.upstream, enabled=False)
         for spot, toxic in then.items():
             if spot.proxy == pair:
                 self._change(Change(spot, toxic, True))
@@ -277,10 +276,10 @@ class ToxicLinks:
         name = f"kchaos_{spot.stream}"
         if change.toxic is None:
             server.remove_toxic(proxy, name)
-            del self._laid[spot]
+            del self._applied[spot]
             return
         if change.new:
             server.add_toxic(proxy, name, change.toxic.kind, spot.stream, dict(change.toxic.attributes))
         else:
             server.update_toxic(proxy, name, dict(change.toxic.attributes))
-        self._laid[spot] = change.toxic
+        self._applied[spot] = change.toxic

@@ -1,6 +1,6 @@
-"""What goes to etcd and comes back, as immutable values instead of protobuf messages.
+"""etcd's requests and responses as immutable values instead of protobuf messages.
 
-Keys and values are text, UTF-8 on the wire; bytes of others that are no UTF-8 are read with backslash escapes.
+Keys and values are strings, UTF-8 on the wire. Invalid UTF-8 from other clients is read with backslash escapes.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class KeyValue(NamedTuple):
 
 
 class Target(Enum):
-    """What of a key a transaction compares; an absent key has version and revisions 0."""
+    """The attribute of a key that a transaction compares; an absent key has version and revisions 0."""
 
     VERSION = auto()
     CREATE = auto()
@@ -35,7 +35,7 @@ class Target(Enum):
 
 
 class Result(Enum):
-    """How what is there must compare with what is expected."""
+    """How the actual value must compare with the expected one."""
 
     EQUAL = auto()
     GREATER = auto()
@@ -62,7 +62,7 @@ class Get(NamedTuple):
 
 
 class Put(NamedTuple):
-    """A write; ``previous``: answer with what was there before."""
+    """A write; ``previous`` requests the old value."""
 
     key: str
     value: str
@@ -70,7 +70,7 @@ class Put(NamedTuple):
 
 
 class Delete(NamedTuple):
-    """A deletion; ``previous``: answer with what was there."""
+    """A deletion; ``previous`` requests the deleted values."""
 
     key: str
     end: str = ""
@@ -81,10 +81,10 @@ Request = Get | Put | Delete
 
 
 class Answer(NamedTuple):
-    """etcd's answer to a get, put, delete or transaction.
+    """etcd's response to a get, put, delete or transaction.
 
-    ``found`` has one entry for each request that was carried out, in order: what a get found, what was there before a put or delete
-    that asked for it, else nothing.
+    ``found`` has one entry per executed request, in order: the keys that a get found, or the old values of a put or
+    delete that requested them; otherwise it is empty.
     """
 
     revision: int
@@ -106,7 +106,11 @@ class Event(NamedTuple):
 
 
 class WatchAnswer(NamedTuple):
-    """One WatchResponse. Without events, and neither created nor cancelled, it is a progress notification: nothing up to ``revision`` is missing."""
+    """One WatchResponse.
+
+    If it has no events and is neither created nor cancelled, it is a progress notification: all events up to
+    ``revision`` were delivered.
+    """
 
     revision: int
     created: bool
@@ -117,12 +121,12 @@ class WatchAnswer(NamedTuple):
 
     @property
     def progress(self) -> bool:
-        """Tell whether it only says how far the watch has come."""
+        """Return whether this is only a progress notification."""
         return not (self.created or self.canceled or self.events)
 
 
 class Status(NamedTuple):
-    """What a member says of itself; ``leader`` and ``member_id`` are etcd's ids (0: no leader)."""
+    """A member's own status; ``leader`` and ``member_id`` are etcd's ids (0: no leader)."""
 
     member_id: int
     version: str
@@ -136,7 +140,7 @@ class Status(NamedTuple):
 
 
 class Hash(NamedTuple):
-    """HashKV: the hash over all revisions after ``compact_revision`` up to the asked one."""
+    """HashKV: the hash over all revisions after ``compact_revision`` up to the requested one."""
 
     hash: int
     compact_revision: int
@@ -144,7 +148,7 @@ class Hash(NamedTuple):
     """The member's newest revision."""
 
 
-class Named(NamedTuple):
+class MemberInfo(NamedTuple):
     """A member as the cluster knows it."""
 
     member_id: int
@@ -158,22 +162,22 @@ def prefix_end(prefix: str) -> str:
 
 
 def text_of(raw: bytes) -> str:
-    """Return bytes as text. Each text is kept once: the same keys and values come back in answers, watches and histories, millions of times."""
+    """Decode and intern bytes: the same keys and values recur millions of times in responses and histories."""
     return intern(raw.decode(errors="backslashreplace"))
 
 
 def pair(kv: pb.KeyValue) -> KeyValue:
-    """Return one key of an answer."""
+    """Return one key of a response."""
     return KeyValue(text_of(kv.key), text_of(kv.value), kv.mod_revision, kv.version, kv.create_revision)
 
 
 def pairs(kvs: Any) -> tuple[KeyValue, ...]:
-    """Return the keys of an answer."""
+    """Return the keys of a response."""
     return tuple(map(pair, kvs))
 
 
 def before(done: pb.PutResponse) -> tuple[KeyValue, ...]:
-    """Return what was there before a put, if it asked for it and there was something."""
+    """Return the value that a put replaced, if it was requested and existed."""
     return (pair(done.prev_kv),) if done.HasField("prev_kv") else ()
 
 

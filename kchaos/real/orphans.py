@@ -1,9 +1,10 @@
-"""What dead runs have left in Docker, found by the labels of the things themselves, for runs whose lease no other run looks for.
+"""Finds the Docker leftovers of dead runs by their labels, for runs whose lease no sweep would find.
 
-A lease lies in its user's state folder, where each run sweeps. One that lay elsewhere (XDG_STATE_HOME in a test's own folder) is met by none.
-So each container and network also tells its lease's path, and from where that path is seen: the same user, boot and namespaces of Linux. Only
-what tells the same place as ours is judged: elsewhere (another container that shares Docker's socket, another machine) the path says nothing.
-There its owner is dead if the lease is there and its lock is free, or if it is gone, with its folder, and so is the process that held it.
+Each run sweeps its user's state folder, so it misses a lease elsewhere (XDG_STATE_HOME in a test's own folder).
+Therefore each container and network is labelled with its lease's path and with the place where that path is valid: the
+user, boot and Linux namespaces. Only objects from our own place are considered, since a path from another machine, or
+from another container that shares Docker's socket, means nothing here. The owner is dead if the lease exists and is
+unlocked, or if both the lease and the owning process are gone.
 """
 
 from __future__ import annotations
@@ -31,21 +32,21 @@ class Orphan(NamedTuple):
 
 
 def place() -> str:
-    """Return from where this process sees files and processes, "" where the system does not tell (then nothing here is anyone's orphan)."""
+    """Return this process's user, boot and namespaces; "" if they are unknown, and then nothing counts as an orphan."""
     try:
-        seen = [str(Path(f"/proc/self/ns/{one}").readlink()) for one in _NAMESPACES]
-        return " ".join((f"uid:{os.getuid()}", f"boot:{_BOOT.read_text(encoding='ascii').strip()}", *seen))
+        namespaces = [str(Path(f"/proc/self/ns/{one}").readlink()) for one in _NAMESPACES]
+        return " ".join((f"uid:{os.getuid()}", f"boot:{_BOOT.read_text(encoding='ascii').strip()}", *namespaces))
     except OSError:  # no Linux, or no /proc
         return ""
 
 
 def candidates(labels: Iterable[Mapping[str, str]], run: str, owner: str, here: str) -> list[Orphan]:
-    """Return the runs of this place among the labels of all that is in Docker, each once; ``run``, ``owner``: the names of those labels."""
+    """Return the distinct runs from the place ``here`` among Docker's labels. ``run`` and ``owner`` are label keys."""
     found: dict[str, Orphan] = {}
     for one in labels:
         pid = one.get(owner, "").rpartition(":")[2]
         lease = Path(one.get(LEASE, ""))
-        # a path that is not this run's own file is nobody's
+        # ignore a path that is not this run's own lease
         if (
             here
             and one.get(PLACE) == here
@@ -59,7 +60,7 @@ def candidates(labels: Iterable[Mapping[str, str]], run: str, owner: str, here: 
 
 @contextmanager
 def dead(orphan: Orphan) -> Iterator[bool]:
-    """Tell whether a run's owner is dead; meanwhile no other run sweeps it."""
+    """Yield whether a run's owner is dead; no other run sweeps it during the block."""
     import psutil
 
     with free(orphan.lease) as unlocked:

@@ -1,7 +1,8 @@
-"""Free ports on the loopback address that stay ours: also while the server that uses them is down.
+"""Reserves free loopback ports, even while the server that uses them is down.
 
-A member that is killed frees its port until it is started again. So each port is held by a UDP socket of the same number, which no TCP
-server minds and which everybody who chooses ports this way sees; the kernel lets go of it when this process ends, however it ends.
+A killed member frees its TCP port until it restarts. So each port is held by a UDP socket with the same number, which
+does not disturb TCP servers but is visible to everyone who picks ports this way. The kernel releases it however this
+process ends.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from kchaos.errors import HarnessError
 
 HOST = "127.0.0.1"
 FIRST, LAST = 20_000, 32_000
-"""Below what Linux, macOS and FreeBSD give to outgoing connections (32,768 and up), so that none of these takes a port by chance."""
+"""Below the ephemeral ports of Linux, macOS and FreeBSD (32,768 and up), which outgoing connections could take."""
 TRIES = 400
 
 
@@ -24,17 +25,16 @@ class Ports:
         self._held: list[socket.socket] = []
 
     def take(self) -> int:
-        """Return a port on which nobody listens and that nobody holds. Raises HarnessError if none is found."""
-        draw = random.SystemRandom()  # xdist seeds the workers' generators alike
+        """Reserve and return an unused port. Raises HarnessError if none is found."""
+        rng = random.SystemRandom()  # xdist seeds the workers' generators alike
         for _ in range(TRIES):
-            port = draw.randrange(FIRST, LAST)
+            port = rng.randrange(FIRST, LAST)
             holder = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
             try:
                 holder.bind((HOST, port))
                 with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
-                    probe.setsockopt(
-                        socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
-                    )  # a port whose last connections fade away is free
+                    # a port with connections in TIME_WAIT counts as free
+                    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                     probe.bind((HOST, port))
             except OSError:
                 holder.close()
@@ -46,6 +46,6 @@ class Ports:
         )
 
     def close(self) -> None:
-        """Let go of all; may be called twice."""
+        """Release all ports. Safe to call twice."""
         while self._held:
             self._held.pop().close()

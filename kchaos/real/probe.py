@@ -1,7 +1,7 @@
-"""What a member says of itself over plain HTTP: whether it serves, and the counters of its peer connections (Prometheus text).
+"""Reads a member's health and peer connection counters (Prometheus text) over plain HTTP.
 
-Both are on etcd's client port (https://etcd.io/docs/v3.6/op-guide/monitoring/). They stand beside the workload's own client, so that a
-fault's evidence does not hang on the calls that it disturbs.
+Both are on etcd's client port (https://etcd.io/docs/v3.6/op-guide/monitoring/). This is separate from the workload's
+client, so that a fault's evidence does not depend on the calls that the fault disturbs.
 """
 
 from __future__ import annotations
@@ -20,17 +20,16 @@ PEER_TROUBLE = (
 )
 """Counters that rise when a connection to a peer breaks, or a message to it can't be sent."""
 _SAMPLE = re.compile(r"^(\w+)(?:\{[^}]*\})? (\S+)$", re.MULTILINE)
-_OPENER = urllib.request.build_opener(
-    urllib.request.ProxyHandler({})
-)  # a proxy of the environment is not for a local member
+# members are local: ignore proxy settings
+_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def serves(endpoint: str, timeout_s: float = TIMEOUT_S) -> bool:
-    """Tell whether a member answers a linearizable read (what its ``/health`` asks)."""
+    """Return whether a member serves a linearizable read, which is what ``/health`` checks."""
     try:
-        with _OPENER.open(f"http://{endpoint}/health", timeout=timeout_s) as answer:
-            return bool(answer.status == 200)
-    except (OSError, HTTPException):  # refused, reset, too late, cut off, or 503: all of it means no
+        with _OPENER.open(f"http://{endpoint}/health", timeout=timeout_s) as response:
+            return bool(response.status == 200)
+    except (OSError, HTTPException):  # refused, reset, timed out, truncated, or 503
         return False
 
 
@@ -44,9 +43,9 @@ def counters(text: str, names: tuple[str, ...] = PEER_TROUBLE) -> Mapping[str, f
 
 
 def peer_trouble(endpoint: str, timeout_s: float = TIMEOUT_S) -> float | None:
-    """Return how often a member's connections to its peers broke or failed since it started; None if it does not answer."""
+    """Return how often a member's peer connections broke or failed since it started; None if it does not respond."""
     try:
-        with _OPENER.open(f"http://{endpoint}/metrics", timeout=timeout_s) as answer:
-            return sum(counters(answer.read().decode()).values())
-    except (OSError, HTTPException, ValueError):  # a page that was cut off as its member ended is no page
+        with _OPENER.open(f"http://{endpoint}/metrics", timeout=timeout_s) as response:
+            return sum(counters(response.read().decode()).values())
+    except (OSError, HTTPException, ValueError):  # includes a page truncated because the member exited
         return None

@@ -1,8 +1,11 @@
-"""A cluster of local processes: any etcd binary, no root, no Docker; what each member sends to each peer goes through a proxy of its own.
+"""An etcd cluster of local processes, with one proxy per directed pair.
 
-Members advertise addresses that exist nowhere (192.0.2.0/24, RFC 5737 TEST-NET-1), and dial their peers through a SOCKS5 front
-(:mod:`kchaos.real.socks`), to which each has a port of its own. So the front knows who dials whom, and hands the connection to Toxiproxy's
-proxy of that directed pair, which forwards it to where the peer really listens. Why so: docs/adr/0007-peer-proxies-of-processes.md.
+Needs any etcd binary, but no root or Docker.
+
+Members advertise unroutable addresses (192.0.2.0/24, RFC 5737 TEST-NET-1) and dial their peers through a SOCKS5 front
+(:mod:`kchaos.real.socks`), each on its own port. So the front knows who dials whom, and hands the connection to that
+pair's Toxiproxy proxy, which forwards it to the peer's real address. The reasons are in
+docs/adr/0007-peer-proxies-of-processes.md.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from pathlib import Path
 
 from kchaos.errors import HarnessError
 from kchaos.real import binaries
-from kchaos.real.base import Base, from_outside, held
+from kchaos.real.base import Base, from_outside, paused_from_outside
 from kchaos.real.leases import Hook, Lease, remove, sweep
 from kchaos.real.links import ToxicLinks
 from kchaos.real.logs import TAKEN, exited, reason
@@ -34,12 +37,15 @@ PEER_PORT = 2380
 READY_WITHIN_S = 30.0
 POLL_S = 0.01
 RECOVERS_WITHIN_S = 0.5
-"""How long a restarted member is looked on while it reads its data (measured: 10 to 25 ms for little of it) before it is let alone."""
+"""How long to watch a restarted member while it reads its data (measured: 10 to 25 ms for little data)."""
 STARTED = "became follower at term"
-"""In the log of a member that has begun with Raft. Before that a new member asks each peer for the cluster that it may belong to already
-(etcd: isMemberBootstrapped), and a peer that listens but does not serve yet costs it a second; one that refuses costs it nothing."""
+"""The log line of a member that has started Raft.
+
+Before that, a new member asks each peer whether it already belongs to a cluster (etcd: isMemberBootstrapped). A peer
+that listens but does not serve yet costs a second; one that refuses the connection costs nothing.
+"""
 TRIES = 3
-"""Starts with new ports, if another program was quicker to take one."""
+"""Attempts to start, each with new ports, in case another program takes one first."""
 FLAGS = (
     # etcd's own defaults, written out since elections and the settling time of a run depend on them
     "--heartbeat-interval",
@@ -62,12 +68,12 @@ def address(index: int) -> str:
     return f"192.0.2.{index}"
 
 
-class _Taken(HarnessError):
+class _PortTaken(HarnessError):
     """Another program has taken a port between its choice and its use."""
 
 
 class Member:
-    """One etcd server: what it is started with, and the process that runs now, if one does."""
+    """One etcd server: its command line, and its current process if it has one."""
 
     def __init__(self, name: str, command: Sequence[str], environ: Mapping[str, str], log: Path, client: int) -> None:
         self.name = name
@@ -83,7 +89,8 @@ class Member:
 class ProcessCluster(Base):
     """Implements :class:`kchaos.real.cluster.Cluster` on local processes.
 
-    ``binary`` and ``toxiproxy`` are paths, or names on PATH. ``hook`` removes what dead runs of the other backend have left, by label.
+    ``binary`` and ``toxiproxy`` are paths, or names on PATH. ``hook`` removes what dead runs of the other backend have
+    left, by label.
     """
 
     def __init__(
@@ -99,9 +106,9 @@ class ProcessCluster(Base):
         self._binary = binary
         self._toxiproxy = toxiproxy
         self._hook = hook
-        self._forget()
+        self._reset()
 
-    def _forget(self) -> None:
+    def _reset(self) -> None:
         self._lease: Lease | None = None
         self._folder: Path | None = None
         self._ports = Ports()
@@ -126,9 +133,8 @@ class ProcessCluster(Base):
                 return
             except HarnessError as error:
                 self._clean()
-                taken = isinstance(error, _Taken) or TAKEN in str(
-                    error
-                )  # the second in Toxiproxy's words, of one of its proxies
+                # the latter is Toxiproxy's error for a proxy's port
+                taken = isinstance(error, _PortTaken) or TAKEN in str(error)
                 if not taken or attempt == TRIES - 1:
                     raise
             except OSError as error:
@@ -141,8 +147,8 @@ class ProcessCluster(Base):
                 raise
 
     def stop(self) -> None:
-        """Leave no process, port or directory; may be called twice, and after a start that failed."""
-        if self._elsewhere():
+        """Remove all processes, ports and folders. Safe to call twice, and after a failed start."""
+        if self._is_fork():
             return
         with self._lock:
             if self._lease is None:
@@ -153,7 +159,7 @@ class ProcessCluster(Base):
                 self._clean()
 
     def _end_all(self) -> None:
-        """Kill all that are known, at once, then wait for each."""
+        """Kill all known processes at once, then wait for each."""
         processes = [member.process for member in self._running.values() if member.process is not None]
         processes += self._parts.values()
         for process in processes:
@@ -166,7 +172,7 @@ class ProcessCluster(Base):
                 process.stdout.close()
 
     def _clean(self) -> None:
-        """Remove whatever there is of the cluster, also what a start that was broken off has not written down yet."""
+        """Remove everything of the cluster, including what an interrupted start has not recorded yet."""
         lease, folder, ports = self._lease, self._folder, self._ports
         try:
             self._end_all()
@@ -176,7 +182,7 @@ class ProcessCluster(Base):
                 remove(folder)
         finally:
             ports.close()
-            self._forget()
+            self._reset()
             atexit.unregister(self.stop)
 
     def _start(self, etcd: str, server: str) -> None:
@@ -240,7 +246,7 @@ class ProcessCluster(Base):
         for member in self._running.values():
             self._launch(member)
         self._wait_for_members(lambda member: STARTED in self._text(member.name))
-        self._tell_front(front, "open")  # its answer need not be waited for: members dial again
+        self._send_to_front(front, "open")  # no need to wait for the reply: members dial again
         self._wait_for_members(lambda member: reads(HOST, member.client))
 
     def _run(
@@ -297,7 +303,7 @@ class ProcessCluster(Base):
             self._ended("Toxiproxy", "toxiproxy")
         return toxiproxy.version()
 
-    def _tell_front(self, front: subprocess.Popen[bytes], line: str) -> None:
+    def _send_to_front(self, front: subprocess.Popen[bytes], line: str) -> None:
         assert front.stdin is not None
         try:
             front.stdin.write(line.encode() + b"\n")
@@ -309,7 +315,7 @@ class ProcessCluster(Base):
         self, front: subprocess.Popen[bytes], routes: Mapping[str, Mapping[str, int]]
     ) -> Mapping[str, int]:
         assert front.stdout is not None
-        self._tell_front(front, json.dumps(routes))
+        self._send_to_front(front, json.dumps(routes))
         line = front.stdout.readline()
         if not line:
             self._ended("the SOCKS front", "front")
@@ -318,7 +324,7 @@ class ProcessCluster(Base):
 
     def _ended(self, what: str, log: str) -> None:
         why = reason(self._text(log))
-        raise (_Taken if "taken by another program" in why else HarnessError)(f"{what} has ended: {why}")
+        raise (_PortTaken if "taken by another program" in why else HarnessError)(f"{what} has ended: {why}")
 
     def _wait_for_members(self, good: Callable[[Member], bool]) -> None:
         waiting = dict(self._running)
@@ -335,28 +341,28 @@ class ProcessCluster(Base):
             _until(ready, "")
         except TimeoutError:
             names = ", ".join(waiting)
-            told = reason(self._text(next(iter(waiting))))
+            last = reason(self._text(next(iter(waiting))))
             raise HarnessError(
-                f"etcd {names} serves nobody {READY_WITHIN_S:g} s after its start; the last it said: {told}"
+                f"etcd {names} is not serving {READY_WITHIN_S:g} s after its start; last log message: {last}"
             ) from None
 
     # members
 
     def endpoint(self, member: str) -> str:
-        """Return where clients reach it, host:port; the same over restarts."""
+        """Return a member's client address as host:port; it survives restarts."""
         return f"{HOST}:{self._member(member).client}"
 
     def kill(self, member: str) -> None:
-        """SIGKILL it, and wait until it is gone; nothing happens if it does not run."""
+        """Send SIGKILL to a member, if it is running, and wait until it is gone."""
         with self._lock:
             process = self._process(member)
-            if process.poll() is None:  # who is dead already was killed by another
+            if process.poll() is None:  # if it is already dead, kchaos did not kill it
                 self._member(member).killed = True
             process.kill()
             process.wait()
 
     def restart(self, member: str) -> None:
-        """Start a member that does not run with its data; returns when it has read that. Raises HarnessError if it exits at once."""
+        """Restart a stopped member, and wait until it has read its data. Raises HarnessError if it exits at once."""
         with self._lock:
             found = self._member(member)
             if self._process(member).poll() is None:
@@ -374,15 +380,15 @@ class ProcessCluster(Base):
                     raise exited(member, text)
                 return STARTED in text
 
-            with suppress(TimeoutError):  # much data, a slow machine: whoever needs it to serve asks it
+            with suppress(TimeoutError):  # much data or a slow machine: callers check whether it serves
                 _until(ready, "", RECOVERS_WITHIN_S)
 
     def pause(self, member: str) -> None:
-        """SIGSTOP it, and wait until it stands; nothing happens if it does not run."""
+        """Send SIGSTOP to a member, if it is running, and wait until it has stopped."""
         self._signal(member, signal.SIGSTOP, True)
 
     def resume(self, member: str) -> None:
-        """SIGCONT it; nothing happens if it does not run."""
+        """Send SIGCONT to a member, unless it has exited."""
         self._signal(member, signal.SIGCONT, False)
 
     def _signal(self, member: str, number: int, stopped: bool) -> None:
@@ -395,11 +401,11 @@ class ProcessCluster(Base):
             process.send_signal(number)
             self._member(member).paused = stopped
             with suppress(psutil.NoSuchProcess, TimeoutError):
-                seen = psutil.Process(process.pid)
-                _until(lambda: (seen.status() == psutil.STATUS_STOPPED) == stopped, "", 1.0)
+                watched = psutil.Process(process.pid)
+                _until(lambda: (watched.status() == psutil.STATUS_STOPPED) == stopped, "", 1.0)
 
     def state(self, member: str) -> str:
-        """Return running, paused or exited. Raises HarnessError if what stands between the members has ended."""
+        """Return running, paused or exited. Raises HarnessError if Toxiproxy or the SOCKS front has ended."""
         found = self._member(member)
         for name, process in self._parts.items():
             if process.poll() is not None:
@@ -419,22 +425,22 @@ class ProcessCluster(Base):
                 return "" if found.killed else from_outside(member, code)
             with suppress(psutil.NoSuchProcess):
                 if not found.paused and psutil.Process(process.pid).status() == psutil.STATUS_STOPPED:
-                    return held(member)
+                    return paused_from_outside(member)
             return ""
 
     def log(self, member: str) -> str:
-        """Return what it wrote, over all its starts."""
+        """Return a member's log, across all restarts."""
         return self._text(self._member(member).name)
 
     def keep_logs(self, folder: Path) -> Sequence[Path]:
-        """Copy the logs of all members and proxies into a folder, which is made if need be."""
+        """Copy the logs of all members and proxies into a folder, creating it if needed."""
         if self._folder is None:
             raise HarnessError("the cluster is not started, and has no logs")
         try:
             folder.mkdir(parents=True, exist_ok=True)
             return [Path(shutil.copy2(path, folder)) for path in sorted(self._folder.glob("*.log"))]
         except OSError as error:
-            raise HarnessError(f"the logs can't be kept in {folder}: {error.strerror}") from error
+            raise HarnessError(f"the logs can't be saved in {folder}: {error.strerror}") from error
 
     def _text(self, name: str) -> str:
         if self._folder is None:
@@ -442,7 +448,7 @@ class ProcessCluster(Base):
         return (self._folder / f"{name}.log").read_text(encoding="utf-8", errors="replace")
 
     def _member(self, member: str) -> Member:
-        self._known(member)
+        self._check_member(member)
         if member not in self._running:
             raise HarnessError("the cluster is not started")
         return self._running[member]
@@ -455,7 +461,10 @@ class ProcessCluster(Base):
 
 
 def _until(ready: Callable[[], bool], late: str, within_s: float = 0.0) -> None:
-    """Ask until it is so. Raises HarnessError(late) after that time (0: :data:`READY_WITHIN_S`), TimeoutError if ``late`` is empty."""
+    """Poll until ``ready`` is true, for at most ``within_s`` (0: :data:`READY_WITHIN_S`).
+
+    Then raise HarnessError with the message ``late``, or TimeoutError if that is empty.
+    """
     within_s = within_s or READY_WITHIN_S
     until = time.monotonic() + within_s
     while not ready():
@@ -473,15 +482,15 @@ def _listens(host: str, port: int) -> bool:
 
 
 def reads(host: str, port: int, timeout_s: float = 1.0) -> bool:
-    """Tell whether a member answers a linearizable read: a quorum has a leader, and this member has caught up with it."""
+    """Return whether a member serves a linearizable read: there is a leader, and the member has caught up with it."""
     connection = http.client.HTTPConnection(host, port, timeout=timeout_s)
     try:
         connection.request("POST", "/v3/kv/range", b'{"key":"AA=="}', {"Content-Type": "application/json"})
-        answer = connection.getresponse()
-        answer.read()
+        response = connection.getresponse()
+        response.read()
     except (OSError, http.client.HTTPException):  # not yet listening, not yet serving
         return False
     else:
-        return answer.status == 200
+        return response.status == 200
     finally:
         connection.close()

@@ -1,6 +1,7 @@
-"""The Runtime on stock asyncio: the components of a cluster as tasks of one event loop, in real time, with real files.
+"""The Runtime on plain asyncio: a cluster's components as tasks of one event loop, in real time, with real files.
 
-Messages between the processes pass inside the program, in order, one turn of the loop later; sockets belong to the backends of real servers.
+Messages between processes stay inside the program and arrive in order, one loop iteration later. Only the backends of
+real servers use sockets.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ from kchaos.runtime import Handler, Refused
 
 
 class RealWorld:
-    """Hosts and processes in this program. ``folder`` holds the disks; ``failure`` is the first error of a task or callback."""
+    """Hosts and processes in this program.
+
+    ``folder`` holds the disks; ``failure`` is the first error of a task or callback.
+    """
 
     def __init__(self, folder: Path, seed: int = 0) -> None:
         self.seed = seed
@@ -40,7 +44,7 @@ class RealWorld:
             self.failure = error
 
     def deliver(self, sender: str, address: str, payload: Any) -> None:
-        """Hand a message to whoever listens, or return it."""
+        """Deliver a message, or return it to its sender as Refused if nothing listens."""
         target = self.processes.get(address)
         if target is not None and target.handler is not None:
             target.guarded(target.handler, sender, payload)
@@ -97,7 +101,7 @@ class RealGate:
 
 
 class RealRuntime:
-    """What a component may touch; made by :meth:`RealWorld.start`, inside a running loop."""
+    """The Runtime of one process, created by :meth:`RealWorld.start` inside a running loop."""
 
     def __init__(self, world: RealWorld, host: str, name: str, disk: RealDisk) -> None:
         self._world = world
@@ -124,7 +128,7 @@ class RealRuntime:
         return time.time()
 
     def guarded(self, callback: Callable[..., None], *args: Any) -> None:
-        """Call back; what it raises is a failure of the whole run."""
+        """Run a callback; an exception in it fails the whole run."""
         try:
             callback(*args)
         except Exception as error:  # kept, and raised when the world closes
@@ -186,7 +190,7 @@ class RealRuntime:
         self._loop.call_soon(self._world.deliver, self.address, address, payload)
 
     async def stop(self) -> None:
-        """End the process: no timer fires any more, tasks are cancelled, nobody listens."""
+        """End the process: cancel its timers and tasks, and stop listening."""
         self.handler = None
         self._world.processes.pop(self.address, None)
         for timer in list(self.timers):

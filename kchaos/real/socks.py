@@ -1,12 +1,14 @@
-"""A SOCKS5 front that gives each source of a cluster its own way to every peer: ``python -m kchaos.real.socks``.
+"""A SOCKS5 front that routes each pair of members through its own proxy: ``python -m kchaos.real.socks``.
 
-etcd dials its peers through the proxy of its environment (``http.ProxyFromEnvironment`` in its transport, 3.4 to 3.6). One listener per
-source member tells who dials; the address asked for tells whom; the pair has a Toxiproxy proxy. Beyond the handshake (RFC 1928: no
-authentication, CONNECT) no byte is looked at. It reads one line of JSON, ``{source: {"address:port": local port}}``, and answers with one,
-``{source: port it listens on}``. It refuses everybody until it reads a second line, which it answers by ``open``, and ends when its
-standard input closes, so that it never outlives its parent.
+etcd dials its peers through the proxy in its environment (``http.ProxyFromEnvironment`` in its transport, 3.4 to 3.6).
+One listener per member identifies the source, the requested address identifies the target, and each pair has a
+Toxiproxy proxy. Nothing after the handshake (RFC 1928: no authentication, CONNECT) is inspected.
 
-Run as a module of its own, it must start fast: nothing but the standard library is imported.
+The front reads one line of JSON, ``{source: {"address:port": local port}}``, and replies with ``{source: port it
+listens on}``. It refuses all connections until it reads a second line, to which it replies ``open``. It exits when its
+standard input closes, so it never outlives its parent.
+
+It must start fast, so it imports only the standard library.
 """
 
 from __future__ import annotations
@@ -24,13 +26,13 @@ _RESET = struct.pack("ii", 1, 0)
 
 
 class _Side(asyncio.Protocol):
-    """One end of a pair of connections: what arrives at it leaves at the other; a full one stops the other's reading."""
+    """One of two joined connections: forwards its data to the other, and pauses the other while its buffer is full."""
 
     def __init__(self) -> None:
         self.transport: asyncio.Transport | None = None
         self.other: _Side | None = None
         self.ended = False
-        """It sends no more; when both have ended, the connections are closed."""
+        """Whether this side has sent EOF; when both have, the connections are closed."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport)
@@ -41,7 +43,7 @@ class _Side(asyncio.Protocol):
             self.other.transport.write(data)
 
     def eof_received(self) -> bool:
-        """Pass a half-close on; the other half lives until it ends too (False: asyncio closes this one, which closes the other)."""
+        """Forward a half-close. Returning False makes asyncio close this side, which closes the other."""
         self.ended = True
         if self.other is None or self.other.ended or self.other.transport is None:
             return False
@@ -61,7 +63,7 @@ class _Side(asyncio.Protocol):
         self.transport = None
         if other is None:
             return
-        if isinstance(error, ConnectionResetError):  # a reset stays one: whoever is behind must see what Toxiproxy did
+        if isinstance(error, ConnectionResetError):  # forward a reset as a reset: etcd must see what Toxiproxy did
             other.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
             other.abort()
         else:
@@ -69,7 +71,7 @@ class _Side(asyncio.Protocol):
 
 
 class _Client(_Side):
-    """A connection from a member, which says first where it wants to go."""
+    """A connection from a member, which starts with the SOCKS handshake."""
 
     def __init__(self, routes: Mapping[str, int], opened: asyncio.Event) -> None:
         super().__init__()
@@ -92,16 +94,15 @@ class _Client(_Side):
             self._greeted, self._head = True, head[2 + head[1] :]
             self.transport.write(b"\x05\x00")
             head = self._head
-        if (
-            len(head) < 10
-        ):  # version, CONNECT, reserved, IPv4 (Go sends an address that is a literal as one), address, port
+        # version, CONNECT, reserved, IPv4 (Go sends IP literals as such), address, port
+        if len(head) < 10:
             return
-        wish = (
+        destination = (
             f"{socket.inet_ntoa(head[4:8])}:{int.from_bytes(head[8:10], 'big')}"
             if head[1] == 1 and head[3] == 1
             else ""
         )
-        port = self._routes.get(wish)
+        port = self._routes.get(destination)
         self._head = b""
         if port is None:
             self.transport.write(_FORBIDDEN)
@@ -136,7 +137,7 @@ async def serve() -> None:
     opened = asyncio.Event()
     ports = {}
     for source, routes in config.items():
-        server = await loop.create_server(lambda routes=routes: _Client(routes, opened), HOST, 0)  # type: ignore[misc]  # its default is its type
+        server = await loop.create_server(lambda routes=routes: _Client(routes, opened), HOST, 0)  # type: ignore[misc]
         ports[source] = server.sockets[0].getsockname()[1]
     sys.stdout.write(json.dumps(ports) + "\n")
     sys.stdout.flush()

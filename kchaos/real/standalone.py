@@ -1,4 +1,4 @@
-"""A Toxiproxy server alone, between whatever a test puts on its two sides; gone with its owner, like a cluster."""
+"""A standalone Toxiproxy server for a test's own services, cleaned up with its owner like a cluster."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ POLL_S = 0.02
 
 
 class ToxiproxyServer:
-    """One ``toxiproxy-server`` process; :attr:`api` is what it is told by. Proxies that listen on port 0 get a free one."""
+    """One ``toxiproxy-server`` process, controlled through :attr:`api`.
+
+    Proxies that listen on port 0 get a free port.
+    """
 
     def __init__(self, binary: str = "toxiproxy-server") -> None:
         self._binary = binary
@@ -39,7 +42,7 @@ class ToxiproxyServer:
         return self._api
 
     def start(self) -> None:
-        """Start it, and wait until it answers. Raises HarnessError; then nothing is left."""
+        """Start the server, and wait until it responds. Raises HarnessError, after cleaning up."""
         if self._lease is not None:
             raise HarnessError("the Toxiproxy server is started already")
         path = binaries.toxiproxy(self._binary)
@@ -79,7 +82,7 @@ class ToxiproxyServer:
                 time.sleep(POLL_S)
 
     def stop(self) -> None:
-        """End it; may be called twice."""
+        """Stop the server. Safe to call twice."""
         if os.getpid() != self._owner:  # a fork of the program that has started it
             return
         if self._process is not None:

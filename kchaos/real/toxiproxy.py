@@ -1,10 +1,12 @@
-"""A Toxiproxy server at one address: its proxies, toxics and byte counters, with time-outs and real errors.
+"""A client of one Toxiproxy server: proxies, toxics and byte counters, with timeouts and clear errors.
 
-Stands on toxiproxy-python 0.1.1, and works around what that library does: it keeps host and port on a class that all servers share (each
-:class:`Toxiproxy` makes a subclass of its ``APIConsumer`` for itself, and stays off the ``Toxiproxy`` and ``Proxy`` classes, whose methods
-call the shared one); it sets no time-out (each call here passes one); it lets HTTP 500 through as if it were an answer, which ends as a
-KeyError (here the status is looked at, and Toxiproxy's own words are told); it changes proxies and toxics by POST, which Toxiproxy >= 2.6
-calls deprecated (here by PATCH). Rules of the interface: https://github.com/Shopify/toxiproxy#http-api.
+The API is https://github.com/Shopify/toxiproxy#http-api. Built on toxiproxy-python 0.1.1, with these workarounds:
+
+- The library keeps host and port on a class that all servers share. Each :class:`Toxiproxy` subclasses ``APIConsumer``
+  and avoids the library's ``Toxiproxy`` and ``Proxy``, whose methods call the shared class.
+- It sets no timeout. Each call here passes one.
+- It treats HTTP 500 as success, which ends in a KeyError. Here the status is checked and Toxiproxy's error is reported.
+- It updates proxies and toxics with POST, deprecated since Toxiproxy 2.6. Here PATCH is used.
 """
 
 from __future__ import annotations
@@ -21,16 +23,16 @@ from toxiproxy.toxic import Toxic
 from kchaos.errors import HarnessError
 
 TIMEOUT_S = 20.0
-"""A call takes some ms; one that takes a toxic off a connection that ends just then waits 5 s for each packet in it (toxic.go, WriteOutput)."""
+"""A call takes milliseconds, but removing a toxic from a closing connection 5 s per packet (toxic.go, WriteOutput)."""
 OLDEST = (2, 6)
-"""The first version that takes PATCH."""
-_DIRECT = {"no_proxy": "*"}  # a proxy of the user's environment is not for a server of ours
+"""The first version that supports PATCH."""
+_DIRECT = {"no_proxy": "*"}  # the server is local: ignore proxy settings
 _SAMPLE = re.compile(r"^toxiproxy_proxy_(received|sent)_bytes_total\{([^}]*)\} (\S+)$", re.MULTILINE)
 _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 
 
 class Proxy(NamedTuple):
-    """One proxy as Toxiproxy tells of it; addresses are host:port."""
+    """One proxy as Toxiproxy reports it; addresses are host:port."""
 
     name: str
     listen: str
@@ -39,14 +41,14 @@ class Proxy(NamedTuple):
 
 
 class Passed(NamedTuple):
-    """Bytes of the connections of a proxy that have *ended*: Toxiproxy 2.12 adds a connection's bytes when it closes (link.go)."""
+    """The bytes of a proxy's *ended* connections: Toxiproxy 2.12 counts a connection when it closes (link.go)."""
 
     received: int
     sent: int
 
 
 class Toxiproxy:
-    """One server. Every method raises HarnessError in one sentence if the server does not answer in time, or answers with an error."""
+    """The client. Every method raises a one-sentence HarnessError on a timeout or an error response."""
 
     def __init__(self, host: str, port: int, timeout_s: float = TIMEOUT_S) -> None:
         self.address = f"{host}:{port}"
@@ -57,52 +59,56 @@ class Toxiproxy:
         options: dict[str, Any] = {"timeout": self._timeout_s, "proxies": _DIRECT}
         try:
             if verb == "GET":
-                answer = self._api.get(path, **options)
+                response = self._api.get(path, **options)
             elif verb == "DELETE":
-                answer = self._api.delete(path, **options)
+                response = self._api.delete(path, **options)
             elif verb == "POST":
-                answer = self._api.post(path, json=json, **options)
+                response = self._api.post(path, json=json, **options)
             else:  # the library has no PATCH
-                answer = validate_response(requests.patch(f"http://{self.address}{path}", json=json, **options))
+                response = validate_response(requests.patch(f"http://{self.address}{path}", json=json, **options))
         except (InvalidToxic, NotFound, ProxyExists) as error:
-            raise HarnessError(f"Toxiproxy at {self.address} refused {verb} {path}: {_words(error.args[0])}") from error
+            raise HarnessError(
+                f"Toxiproxy at {self.address} refused {verb} {path}: {_error_text(error.args[0])}"
+            ) from error
         except requests.Timeout as error:
             raise HarnessError(
                 f"Toxiproxy at {self.address} did not answer {verb} {path} within {self._timeout_s:g} s"
             ) from error
         except requests.RequestException as error:
             raise HarnessError(
-                f"Toxiproxy at {self.address} can't be reached: it has ended, or its port is another program's"
+                f"Toxiproxy at {self.address} can't be reached: it has ended, or another program has its port"
             ) from error
-        if not answer.ok:
+        if not response.ok:
             raise HarnessError(
-                f"Toxiproxy at {self.address} failed {verb} {path}: {_words(answer.content)} (HTTP {answer.status_code})"
+                f"Toxiproxy at {self.address} failed {verb} {path}: {_error_text(response.content)} (HTTP "
+                f"{response.status_code})"
             )
-        return answer  # type: ignore[no-any-return]  # the library brings no types
+        return response  # type: ignore[no-any-return]  # the library is untyped
 
     def version(self) -> str:
-        """Return the server's version, such as ``2.12.0``; ``git`` for one that was built from source without a number.
+        """Return the server's version, such as ``2.12.0``, or ``git`` for an unnumbered build from source.
 
-        Raises HarnessError for one that is too old to take PATCH.
+        Raises HarnessError if the server is too old to support PATCH.
         """
         text = self._ask("GET", "/version").text.strip()
         named = re.search(r'"version"\s*:\s*"([^"]+)"', text)  # 2.1 answers plain text, later ones JSON
-        told = named[1] if named else text
-        numbers = re.match(r"(\d+)\.(\d+)", told)
+        version = named[1] if named else text
+        numbers = re.match(r"(\d+)\.(\d+)", version)
         if named is None and numbers is None:
-            raise HarnessError(f"what listens at {self.address} is no Toxiproxy: it calls its version {text[:60]!r}")
+            raise HarnessError(f"the server at {self.address} is not Toxiproxy: it reports the version {text[:60]!r}")
         if numbers is not None and (int(numbers[1]), int(numbers[2])) < OLDEST:
             raise HarnessError(
-                f"Toxiproxy {told} at {self.address} is too old: kchaos needs 2.6 or newer (`make tools` brings 2.12)"
+                f"Toxiproxy {version} at {self.address} is too old: kchaos needs 2.6 or newer (`make tools` installs "
+                f"2.12)"
             )
-        return told
+        return version
 
     def proxies(self) -> Mapping[str, Proxy]:
         """Return all proxies by name."""
-        return {name: _proxy(told) for name, told in self._ask("GET", "/proxies").json().items()}
+        return {name: _proxy(data) for name, data in self._ask("GET", "/proxies").json().items()}
 
     def create(self, name: str, listen: str, upstream: str, enabled: bool = True) -> Proxy:
-        """Make a proxy that listens at once, or when it is enabled; port 0 in ``listen`` stands for any free port, the answer says which."""
+        """Create a proxy, which listens while enabled. Port 0 in ``listen`` picks a free port, given in the result."""
         return _proxy(
             self._ask(
                 "POST", "/proxies", {"name": name, "listen": listen, "upstream": upstream, "enabled": enabled}
@@ -110,7 +116,7 @@ class Toxiproxy:
         )
 
     def enable(self, name: str, enabled: bool = True) -> None:
-        """Let a proxy listen, or not: disabled, its connections are closed and new ones are refused."""
+        """Enable or disable a proxy. Disabling closes its connections and refuses new ones."""
         self._ask("PATCH", f"/proxies/{name}", {"enabled": enabled})
 
     def delete(self, name: str) -> None:
@@ -122,7 +128,7 @@ class Toxiproxy:
         return {one["name"]: Toxic(**one) for one in self._ask("GET", f"/proxies/{proxy}/toxics").json()}
 
     def add_toxic(self, proxy: str, name: str, kind: str, stream: str, attributes: Mapping[str, int]) -> None:
-        """Lay a toxic on a proxy's ``upstream`` (client to server) or ``downstream``; open connections get it too."""
+        """Add a toxic to a proxy's ``upstream`` (client to server) or ``downstream``, open connections included."""
         toxic = {"name": name, "type": kind, "stream": stream, "toxicity": 1.0, "attributes": dict(attributes)}
         self._ask("POST", f"/proxies/{proxy}/toxics", toxic)
 
@@ -131,11 +137,11 @@ class Toxiproxy:
         self._ask("PATCH", f"/proxies/{proxy}/toxics/{name}", {"attributes": dict(attributes)})
 
     def remove_toxic(self, proxy: str, name: str) -> None:
-        """Take a toxic away; connections that a ``timeout`` toxic has held are closed."""
+        """Remove a toxic. Connections held by a ``timeout`` toxic are closed."""
         self._ask("DELETE", f"/proxies/{proxy}/toxics/{name}")
 
     def passed(self) -> Mapping[tuple[str, str], Passed]:
-        """Return the bytes of each (proxy, upstream or downstream) whose connections have ended; needs ``-proxy-metrics``."""
+        """Return the bytes of ended connections by (proxy, upstream or downstream); needs ``-proxy-metrics``."""
         return parse_metrics(self._ask("GET", "/metrics").text)
 
 
@@ -155,16 +161,16 @@ def parse_metrics(text: str) -> Mapping[tuple[str, str], Passed]:
     return found
 
 
-def _proxy(told: Mapping[str, Any]) -> Proxy:
-    return Proxy(told["name"], told["listen"], told["upstream"], told["enabled"])
+def _proxy(data: Mapping[str, Any]) -> Proxy:
+    return Proxy(data["name"], data["listen"], data["upstream"], data["enabled"])
 
 
-def _words(body: bytes) -> str:
-    """Return what an error's body says: ``{"error": …}``, or ``title`` in old versions; else its text."""
+def _error_text(body: bytes) -> str:
+    """Return the message in an error body: ``error``, or ``title`` in old versions, or else the whole text."""
     import msgspec
 
     try:
-        told = msgspec.json.decode(body)
+        data = msgspec.json.decode(body)
     except msgspec.DecodeError:
-        return body.decode(errors="replace").strip()[:200] or "no word of why"
-    return str(told.get("error") or told.get("title") or told) if isinstance(told, dict) else str(told)
+        return body.decode(errors="replace").strip()[:200] or "no reason given"
+    return str(data.get("error") or data.get("title") or data) if isinstance(data, dict) else str(data)

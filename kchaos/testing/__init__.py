@@ -1,1 +1,4 @@
-"""What the pytest plugin is made of: the question that a test asks, the run and the cluster that it gets, the session's report."""
+"""The parts of the pytest plugin: options, the ``@chaos`` mark, the objects behind the fixtures, the session report.
+
+The hooks are in :mod:`kchaos.plugin`. May import reports, the engine and the layers below them, but not commands.
+"""

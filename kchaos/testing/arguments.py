@@ -1,4 +1,4 @@
-"""What a test gives to ``cluster``: refused in one sentence if it can't be meant."""
+"""Checks the arguments of the ``cluster`` fixture's methods, and rejects bad ones with a one-sentence error."""
 
 from __future__ import annotations
 
@@ -8,49 +8,50 @@ from typing import Any, TypeGuard
 
 from kchaos.errors import InvalidScenario
 
-MOMENT_S = 0.001
+RESOLUTION_S = 0.001
 """The shortest time that can pass: session times are rounded to it."""
 
 
 def json_tree(what: str, value: object) -> Any:
-    """Return a value of Python as what JSON makes of it: tuples are lists, keys are text."""
+    """Return a value after a JSON round trip: tuples become lists, keys become strings."""
     try:
         return json.loads(json.dumps(value, allow_nan=False))
     except (TypeError, ValueError) as error:
         raise InvalidScenario(
-            f"{what} can't be written as JSON: {error}", hint="dicts, lists, texts, numbers, True, False and None can"
+            f"{what} can't be written as JSON: {error}",
+            hint="use only dicts, lists, strings, numbers, True, False and None",
         ) from None
 
 
 def check_name(what: str, name: object) -> None:
-    """Refuse what is no text where something is named."""
+    """Reject a name that is not a string."""
     if not isinstance(name, str):
         raise InvalidScenario(
-            f"{name!r} can't be {what}", hint="write a text, such as Deployment/default/web or node-power-loss"
+            f"{name!r} can't be {what}", hint="write a string, such as Deployment/default/web or node-power-loss"
         )
 
 
 def is_number(value: object) -> TypeGuard[float]:
-    """Tell whether a value is a finite number."""
+    """Return whether a value is a finite number."""
     return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
 
 
-def in_words(seconds: object) -> str:
-    """Return what was given as seconds, as people write it."""
+def format_seconds(seconds: object) -> str:
+    """Format an argument that should be a number of seconds."""
     return f"{seconds} s" if isinstance(seconds, int | float) else repr(seconds)
 
 
-def check_spans(**spans: float) -> None:
-    """Refuse spans of virtual time in which no time passes: whoever waits in such steps waits for ever. The clock counts milliseconds."""
+def check_durations(**spans: float) -> None:
+    """Reject durations below the clock's resolution of a millisecond: waiting in such steps would never end."""
     for name, value in spans.items():
-        if not is_number(value) or value < MOMENT_S:
-            raise InvalidScenario(f"{name} is {value!r}", hint=f"write seconds, {MOMENT_S} or more")
+        if not is_number(value) or value < RESOLUTION_S:
+            raise InvalidScenario(f"{name} is {value!r}", hint=f"write seconds, {RESOLUTION_S} or more")
 
 
-def check_claim(method: str, claim: object) -> None:
-    """Refuse what can't be asked again: a value in the place of a function."""
-    if not callable(claim):
+def check_condition(method: str, condition: object) -> None:
+    """Reject a condition that is a value instead of a function."""
+    if not callable(condition):
         raise InvalidScenario(
-            f"cluster.{method}() asks a claim again and again, and {claim!r} is no function",
-            hint="write lambda: before what shall hold",
+            f"cluster.{method}() calls its condition repeatedly, but {condition!r} is not a function",
+            hint="write lambda: before the condition",
         )

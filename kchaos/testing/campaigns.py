@@ -1,4 +1,4 @@
-"""From ``@chaos`` to its answer: the question is made of the mark, the options and the files; what fails is kept in the user's repository."""
+"""Runs the campaign of a ``@chaos`` mark, and saves its failures to the corpus in the user's repository."""
 
 from __future__ import annotations
 
@@ -32,149 +32,150 @@ from kchaos.models.api.versions import DEFAULT
 from kchaos.properties.catalog import CATALOG
 from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
-from kchaos.testing.files import Files, shown, stem_of
-from kchaos.testing.marks import Asked
+from kchaos.testing.files import Files, display_path, stem_of
+from kchaos.testing.marks import ChaosArgs
 from kchaos.testing.options import Options
-from kchaos.testing.run import ChaosRun, Shown
+from kchaos.testing.run import ChaosRun, SavedFailure
 
-KEPT = 3
-"""Failures of one campaign that are written to the corpus."""
+MAX_SAVED = 3
+"""How many failures of one campaign are saved to the corpus."""
 
 
-class Place(NamedTuple):
-    """Whose question it is: the name that people know it by (a node id of pytest), and where files are looked for."""
+class Origin(NamedTuple):
+    """Where a campaign is declared: its pytest node id, and the folders in which files are looked up."""
 
     name: str
     folder: Path
     root: Path
 
 
-def ask(asked: Asked, options: Options, place: Place) -> ChaosRun:
-    """Run the campaign; if somebody stops it, what was found until then is kept as well. Raises InvalidScenario for what the author must mend."""
-    if asked.wrong:
-        raise InvalidScenario(asked.wrong)
+def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
+    """Run the campaign and save its failures, even if it is interrupted. Raises InvalidScenario for bad input."""
+    if args.wrong:
+        raise InvalidScenario(args.wrong)
     folder = options.corpus / stem_of(place.name)
-    kept, problems = _kept(folder, options)
+    kept, problems = _saved_scenarios(folder, options)
     files = Files(place.folder, place.root)
-    question, config = _question(asked, options, place, files, kept)
+    question, config = _question(args, options, place, files, kept)
     began = time.monotonic()
     try:
         with listening():
             answer = execute(question)
     except NothingToRun as error:
-        told = [f"{note.file}:{note.line}: {note.message}" for note in error.notes]
-        raise InvalidScenario("; ".join([error.message, *told]), hint=error.hint) from error
-    heard: list[KeyboardInterrupt] = []
-    with listening(heard):  # what was found is written, whatever comes
+        details = [f"{note.file}:{note.line}: {note.message}" for note in error.notes]
+        raise InvalidScenario("; ".join([error.message, *details]), hint=error.hint) from error
+    interrupts: list[KeyboardInterrupt] = []
+    with listening(interrupts):  # an interrupt must not keep the findings from being saved
         result = msgspec.structs.replace(answer.result, duration_s=round(time.monotonic() - began, 3))
         for file, why in result.corpus.get("why", {}).items():
             if options.replay is not None:
                 raise InvalidScenario(
-                    f"{file} makes no sense here: {why}", hint="its steps name what the manifests do not have any more"
+                    f"{file} does not apply here: {why}",
+                    hint="its steps refer to something that is no longer in the manifests",
                 )
-            problems.append(f"not tried again: {file}: {why}")
-        manifests = () if asked.values or asked.sets else _paths(files, asked)
+            problems.append(f"not replayed: {file}: {why}")
+        manifests = () if args.values or args.sets else _paths(files, args)
         claims = {one.id: one.claim for one in CATALOG.values()} | {one.id: one.claim for one in result.properties}
-        case = partial(_case, place=place, manifests=manifests, config=config, asked=asked, claims=claims)
+        case = partial(_case, place=place, manifests=manifests, config=config, args=args, claims=claims)
         saved, more = _save(answer, result, folder, case)
         where = {one.fingerprint: one.scenario for one in saved}
         findings = tuple(msgspec.structs.replace(one, replay=where.get(one.fingerprint, "")) for one in result.findings)
         result = msgspec.structs.replace(result, findings=findings)
-    stopped = answer.result.examples.interrupted or bool(heard)
+    stopped = answer.result.examples.interrupted or bool(interrupts)
     return ChaosRun(result, answer.replays, partial(_healthy, question), tuple(saved), (*problems, *more), stopped)
 
 
-def _kept(folder: Path, options: Options) -> tuple[list[Kept], list[str]]:
+def _saved_scenarios(folder: Path, options: Options) -> tuple[list[Kept], list[str]]:
     if options.replay is None:
         found, problems = read_corpus(folder)
-        return [one._replace(file=shown(Path(one.file))) for one in found], problems
+        return [one._replace(file=display_path(Path(one.file))) for one in found], problems
     named = re.search(r"-([0-9a-f]{8})\.scenario\.json$", options.replay.name)
-    return [Kept(shown(options.replay), named[1] if named else "", load_scenario(options.replay))], []
+    return [Kept(display_path(options.replay), named[1] if named else "", load_scenario(options.replay))], []
 
 
 def _question(
-    asked: Asked, options: Options, place: Place, files: Files, kept: list[Kept]
+    args: ChaosArgs, options: Options, place: Origin, files: Files, kept: list[Kept]
 ) -> tuple[Question, Path | None]:
-    check_namespace(asked.namespace)
-    for_charts = [name for name in ("values", "sets") if getattr(asked, name)]
-    check_chart_options(for_charts, (files.find(one) for one in (*asked.manifests, *asked.context) if "\n" not in one))
-    settings, config = files.settings(asked.config, asked.manifests)
+    check_namespace(args.namespace)
+    for_charts = [name for name in ("values", "sets") if getattr(args, name)]
+    check_chart_options(for_charts, (files.find(one) for one in (*args.manifests, *args.context) if "\n" not in one))
+    settings, config = files.settings(args.config, args.manifests)
     version = settings.kubernetes or DEFAULT
     helm = HelmOptions(
-        values=tuple(str(files.find(one)) for one in asked.values),
-        sets=asked.sets,
-        namespace=asked.namespace,
+        values=tuple(str(files.find(one)) for one in args.values),
+        sets=args.sets,
+        namespace=args.namespace,
         kubernetes=version,
     )
-    if asked.fail_on not in list(Severity):
-        raise InvalidScenario(f"fail_on is {asked.fail_on!r}", hint=f"write {', '.join(Severity)}")
-    given = of_file(files.find(asked.topology)) if asked.topology else None
-    budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(asked.examples)
+    if args.fail_on not in list(Severity):
+        raise InvalidScenario(f"fail_on is {args.fail_on!r}", hint=f"write {', '.join(Severity)}")
+    given = of_file(files.find(args.topology)) if args.topology else None
+    budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(args.examples)
     question = Question(
-        texts=files.texts(asked.manifests, helm),
-        context=files.texts(asked.context, helm, "context"),
+        texts=files.texts(args.manifests, helm),
+        context=files.texts(args.context, helm, "context"),
         settings=settings,
-        faults=asked.faults,
-        machines=partial(_machines, asked, given),
+        faults=args.faults,
+        machines=partial(_nodes, args, given),
         budget=budget._replace(level1=True),
-        seed=asked.seed if options.seed is None else options.seed,
-        fail_on=Severity(asked.fail_on),
+        seed=args.seed if options.seed is None else options.seed,
+        fail_on=Severity(args.fail_on),
         kubernetes=version,
-        namespace=asked.namespace,
+        namespace=args.namespace,
         command=f"python -m pytest '{place.name}'",
         corpus=kept,
-        properties=asked.properties,
+        properties=args.properties,
         only_corpus=options.replay is not None,
         smaller=False,
-        again=_again(asked, files, config),
+        again=_replay_arguments(args, files, config),
     )
     return question, config
 
 
-def _machines(asked: Asked, given: Machines | None, objects: Sequence[Obj]) -> Machines:
-    """Return the machines of a topology file, or those for the numbers; how to change them on a command line has no place here."""
+def _nodes(args: ChaosArgs, given: Machines | None, objects: Sequence[Obj]) -> Machines:
+    """Return the nodes of the topology file or of the given counts, without the hint about command-line flags."""
     if given is not None:
         return given
-    found = of_numbers(asked.nodes, asked.zones, objects)
+    found = of_numbers(args.nodes, args.zones, objects)
     return found._replace(words=found.words.replace(" (--nodes, --zones or --topology change it)", ""))
 
 
-def _again(asked: Asked, files: Files, config: Path | None) -> str:
-    """Return what `kchaos replay` takes to ask about the same files."""
+def _replay_arguments(args: ChaosArgs, files: Files, config: Path | None) -> str:
+    """Return the arguments that `kchaos replay` needs to use the same files."""
 
     def found(names: Sequence[str]) -> tuple[str, ...]:
-        return tuple(one if "\n" in one else shown(files.find(one)) for one in names)
+        return tuple(one if "\n" in one else display_path(files.find(one)) for one in names)
 
     return again(
-        found(asked.manifests),
+        found(args.manifests),
         {
-            "nodes": asked.nodes,
-            "zones": asked.zones,
-            "topology": "".join(found([asked.topology] if asked.topology else [])),
-            "beside": found(asked.context),
-            "config": shown(config) if config is not None else None,
-            "namespace": asked.namespace,
-            "values": found(asked.values),
-            "sets": asked.sets,
+            "nodes": args.nodes,
+            "zones": args.zones,
+            "topology": "".join(found([args.topology] if args.topology else [])),
+            "beside": found(args.context),
+            "config": display_path(config) if config is not None else None,
+            "namespace": args.namespace,
+            "values": found(args.values),
+            "sets": args.sets,
         },
     )
 
 
-def _paths(files: Files, asked: Asked) -> tuple[str, ...]:
+def _paths(files: Files, args: ChaosArgs) -> tuple[str, ...]:
     """Return the manifests as paths that a pytest file can name; none if one of them is YAML text."""
-    if any("\n" in one for one in asked.manifests):
+    if any("\n" in one for one in args.manifests):
         return ()
-    return tuple(str(files.find(one)) for one in asked.manifests)
+    return tuple(str(files.find(one)) for one in args.manifests)
 
 
 def _case(
     scenario: Scenario,
     finding: Finding,
     *,
-    place: Place,
+    place: Origin,
     manifests: tuple[str, ...],
     config: Path | None,
-    asked: Asked,
+    args: ChaosArgs,
     claims: dict[str, str],
 ) -> Saved:
     title = f"{place.name}: {finding.id} {finding.property}: {finding.summary}"
@@ -189,36 +190,36 @@ def _case(
         test_file=test_name_of(stem_of(place.name), problem),
         manifests=manifests,
         config=config,
-        fail_on=Severity(asked.fail_on),
-        namespace=asked.namespace,
+        fail_on=Severity(args.fail_on),
+        namespace=args.namespace,
     )
 
 
-def _save(answer: Answer, result: Result, folder: Path, case: partial[Saved]) -> tuple[list[Shown], list[str]]:
-    """Write the worst failures to the corpus, as the application is now; return where each of them is, and what went wrong."""
-    out: list[Shown] = []
+def _save(answer: Answer, result: Result, folder: Path, case: partial[Saved]) -> tuple[list[SavedFailure], list[str]]:
+    """Save the worst failures to the corpus with the current manifests. Return their files, and any problems."""
+    out: list[SavedFailure] = []
     problems: dict[str, None] = {}
     for finding in result.findings:
         replay = answer.replays.get(finding.fingerprint)
         scenario = replay.scenario if replay is not None else answer.scenarios.get(name_of(finding))
-        if scenario is None or not finding.fails(Severity(result.fail_on)) or len(out) >= KEPT:
+        if scenario is None or not finding.fails(Severity(result.fail_on)) or len(out) >= MAX_SAVED:
             continue
         saved: Saved = case(scenario, finding)
         places, more = write(saved, folder)
         problems |= dict.fromkeys(more)
         if places:
-            out.append(Shown(finding.fingerprint, shown(places[0]), shown(places[1])))
+            out.append(SavedFailure(finding.fingerprint, display_path(places[0]), display_path(places[1])))
     return out, list(problems)
 
 
 def _healthy(question: Question) -> Run:
-    """Return a run in which nothing is done to the application."""
+    """Return a run without faults."""
     prepared = prepare(question)
     return run(prepared.system, prepared.booted, Scenario(seed=question.seed)).run
 
 
 def owners(scenario: Path, names: Sequence[str]) -> Sequence[str]:
-    """Return the campaigns, of some names, that a saved scenario belongs to: the one that found it; all, if none is named in it."""
-    said = load_scenario(scenario).name
-    mine = [name for name in names if said.startswith(f"{name}: ")]
-    return mine or (() if "::" in said.partition(": ")[0] else names)
+    """Return the campaigns in ``names`` that own a saved scenario: the one that found it, or all if it names none."""
+    title = load_scenario(scenario).name
+    matching = [name for name in names if title.startswith(f"{name}: ")]
+    return matching or (() if "::" in title.partition(": ")[0] else names)

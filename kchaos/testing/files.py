@@ -1,4 +1,4 @@
-"""The files that a test names: from its own folder on, else from pytest's rootdir; what is nowhere is told with both places."""
+"""Finds the files that a test names, relative to its own folder or else to pytest's rootdir."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from kchaos.hints import closest
 from kchaos.models.manifests.load import Text
 
 LONGEST = 60
-"""Letters of a folder's or file's name that a test's name is made into."""
+"""How many characters of a test's name are used in a file or folder name."""
 
 
 class Files:
-    """Where a test's paths begin."""
+    """Resolves the paths of one test."""
 
     def __init__(self, folder: Path, root: Path) -> None:
         self.folder = folder
@@ -34,32 +34,33 @@ class Files:
             if place.exists() or (any(char in name for char in "*?[") and any(_matches(place))):
                 return place
         what = "no file matches" if any(char in name for char in "*?[") else "no such file or folder:"
-        where = " nor in ".join(shown(base) for base in self._bases)
+        where = " or in ".join(display_path(base) for base in self._bases)
         near = next(
-            (hint for place in places if (hint := _near(place))), "paths begin at the test's own file, or at rootdir"
+            (hint for place in places if (hint := _suggestion(place))),
+            "paths are relative to the test file or to rootdir",
         )
         raise InvalidScenario(f"{what} {name} in {where}", hint=near)
 
     def texts(self, manifests: Iterable[str], helm: HelmOptions | None = None, name: str = "manifests") -> list[Text]:
-        """Return the texts behind paths, globs, folders and charts, and YAML texts themselves, which have more than one line."""
+        """Read paths, globs, folders and charts. A string of more than one line is YAML text itself."""
         out: dict[str, Text] = {}
         for index, one in enumerate(manifests):
             found = (
                 [Text(f"{name}[{index}]", one.encode("utf-8"))]
                 if "\n" in one
-                else read_paths([shown(self.find(one))], helm)
+                else read_paths([display_path(self.find(one))], helm)
             )
             out |= {text.name: text for text in found}
         return list(out.values())
 
     def settings(self, config: str, manifests: Sequence[str]) -> tuple[Settings, Path | None]:
-        """Return the kchaos.yaml that is named, else the one beside the manifests, the test, or in rootdir; and its path."""
+        """Return the settings and path of the given kchaos.yaml, else of one by the manifests, test or rootdir."""
         if config:
             path = self.find(config)
-            return load_settings(Path(shown(path))), path
+            return load_settings(Path(display_path(path))), path
         for folder in (*self._beside(manifests), *self._bases):
             if (folder / FILE).is_file():
-                return load_settings(Path(shown(folder / FILE))), folder / FILE
+                return load_settings(Path(display_path(folder / FILE))), folder / FILE
         return Settings(), None
 
     def _beside(self, manifests: Sequence[str]) -> Iterator[Path]:
@@ -75,20 +76,20 @@ def _matches(place: Path) -> Iterator[str]:
     return glob.iglob(str(place), recursive=True)  # noqa: PTH207  (patterns may be absolute)
 
 
-def shown(path: Path) -> str:
-    """Return a path as people at the current folder would write it."""
+def display_path(path: Path) -> str:
+    """Return a path relative to the current folder, for messages."""
     try:
         return Path(os.path.relpath(path)).as_posix()
     except ValueError:  # another drive
         return str(path)
 
 
-def _near(place: Path) -> str:
+def _suggestion(place: Path) -> str:
 
     if not place.parent.is_dir():
         return ""
     near = closest(place.name, sorted(one.name for one in place.parent.iterdir()))
-    return f"did you mean {shown(place.parent / near)}?" if near else ""
+    return f"did you mean {display_path(place.parent / near)}?" if near else ""
 
 
 def stem_of(name: str) -> str:

@@ -1,4 +1,4 @@
-"""``@chaos``: what a test asks of its manifests, as data on a mark. Nothing of kchaos is imported until a test asks for its answer."""
+"""The ``@chaos`` mark, which only stores its arguments. The rest of kchaos is not imported until a campaign runs."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ if TYPE_CHECKING:
 
 MARK = "kchaos"
 """The mark's name: ``pytest -m kchaos`` selects the tests that have it."""
-Words = str | PathLike[str] | Sequence[str | PathLike[str]]
+Strings = str | PathLike[str] | Sequence[str | PathLike[str]]
 
 
-class Asked(NamedTuple):
+class ChaosArgs(NamedTuple):
     """The arguments of one ``@chaos``, as they were written."""
 
     manifests: tuple[str, ...]
@@ -34,7 +34,7 @@ class Asked(NamedTuple):
     properties: tuple[Any, ...] = ()
     """Declarations of properties (``Declared``)."""
     wrong: str = ""
-    """What can't be right about them whatever the files say, in words."""
+    """Why the arguments are invalid, whatever the files contain; empty if they are valid."""
 
 
 def chaos(
@@ -45,22 +45,27 @@ def chaos(
     nodes: int | None = None,
     zones: int | None = None,
     topology: str | PathLike[str] = "",
-    context: Words = (),
+    context: Strings = (),
     config: str | PathLike[str] = "",
     fail_on: str = "error",
     namespace: str = "default",
-    values: Words = (),
-    sets: Words = (),
+    values: Strings = (),
+    sets: Strings = (),
     properties: Sequence[Any] = (),
 ) -> pytest.MarkDecorator:
-    """Run a campaign over manifests, and give the test its answer as ``run``. See docs/pytest.md.
+    """Run a campaign over manifests, and pass its result to the test as ``run``. See docs/pytest.md.
 
-    ``manifests``: paths, globs, folders, charts, kustomizations, from the test's file on (or from pytest's rootdir), or YAML text.
-    ``faults``: names and groups of `kchaos faults`, as a list or with commas; None: all of level 1. ``examples``: how many at least;
-    level 1 always runs whole, and with None some pairs and drawn scenarios after it. ``nodes`` and ``zones``, or a ``topology`` file:
-    on which machines. ``context``: objects that exist and are not under test. ``config``: a kchaos.yaml; without it one beside the
-    manifests or the test, or in rootdir. ``fail_on``: from which severity on a finding fails. ``values`` and ``sets``: for a chart. ``properties``: functions
-    under ``@always``, ``@never`` and ``@eventually``, judged beside those of kchaos.yaml.
+    - ``manifests``: YAML text, or paths, globs, folders, charts and kustomizations relative to the test file or
+      rootdir.
+    - ``faults``: names and groups from `kchaos faults`, as a list or with commas. None means all of level 1.
+    - ``examples``: how many to run at least. Level 1 always runs in full; None adds some pairs and random scenarios.
+    - ``nodes`` and ``zones``, or a ``topology`` file: the cluster's nodes.
+    - ``context``: objects that exist but are not under test.
+    - ``config``: a kchaos.yaml; by default the one next to the manifests or the test, or in rootdir.
+    - ``fail_on``: the lowest severity that fails the test.
+    - ``values`` and ``sets``: values for a chart.
+    - ``properties``: ``@always``, ``@never`` and ``@eventually`` functions, checked in addition to those of
+      kchaos.yaml.
     """
     import pytest
 
@@ -78,14 +83,14 @@ def chaos(
         },
     )
     if not wrong and not _is_list(properties):
-        wrong = f"properties is {properties!r}: write a list of functions under @always, @never or @eventually"
+        wrong = f"properties is {properties!r}: write a list of functions decorated with @always, @never or @eventually"
     mark: pytest.MarkDecorator = getattr(pytest.mark, MARK)
-    if wrong:  # what was written may not even be comparable: nothing of it is kept
-        return mark(Asked((), wrong=wrong))
-    asked = Asked(
-        manifests=_words(manifests),
-        context=_words(context),
-        faults=None if faults is None else ",".join(_words(faults)),
+    if wrong:  # invalid arguments may not even be comparable, so none are kept
+        return mark(ChaosArgs((), wrong=wrong))
+    args = ChaosArgs(
+        manifests=_strings(manifests),
+        context=_strings(context),
+        faults=None if faults is None else ",".join(_strings(faults)),
         examples=examples,
         seed=seed,
         nodes=nodes,
@@ -94,16 +99,16 @@ def chaos(
         config=fspath(config),
         fail_on=fail_on,
         namespace=namespace,
-        values=_words(values),
-        sets=_words(sets),
+        values=_strings(values),
+        sets=_strings(sets),
         properties=tuple(getattr(one, "declared", None) for one in properties),
     )
-    if wrong := _wrong(asked):
-        return mark(Asked((), wrong=wrong))
-    return mark(asked)
+    if wrong := _wrong(args):
+        return mark(ChaosArgs((), wrong=wrong))
+    return mark(args)
 
 
-def _words(found: Words) -> tuple[str, ...]:
+def _strings(found: Strings) -> tuple[str, ...]:
     return (fspath(found),) if isinstance(found, (str, PathLike)) else tuple(fspath(one) for one in found)
 
 
@@ -117,39 +122,39 @@ def wrong_types(
     texts: Mapping[str, object] = MappingProxyType({}),
     lists: Mapping[str, object] = MappingProxyType({}),
 ) -> str:
-    """Return in words which argument is of another type than can be asked; empty if none is. A mark is made at import: nothing is raised."""
+    """Describe the first argument of a wrong type, or return "". Never raises, as marks are created at import time."""
     for name, value in texts.items():
         if not isinstance(value, str):
-            return f"{name} is {value!r}: write a text"
+            return f"{name} is {value!r}: write a string"
     for name, value in paths.items():
         if not isinstance(value, str | PathLike):
             return f"{name} is {value!r}: write a path"
     for name, value in lists.items():
         for one in value if isinstance(value, Sequence) and _is_list(value) else (value,):
             if not isinstance(one, str | PathLike):
-                return f"one of {name} is {one!r}: write a text"
+                return f"one of {name} is {one!r}: write a string"
     return ""
 
 
-def _wrong(asked: Asked) -> str:
-    if not asked.manifests:
+def _wrong(args: ChaosArgs) -> str:
+    if not args.manifests:
         return 'no manifests: write @chaos("deploy/*.yaml"), or YAML text'
-    if None in asked.properties:
-        return 'one of properties is none: write @always(id="SHOP-1") above its function'
+    if None in args.properties:
+        return 'one of properties is not a property: write @always(id="SHOP-1") above its function'
     return wrong_numbers(
-        examples=asked.examples, nodes=asked.nodes, zones=asked.zones, seed=asked.seed, topology=asked.topology
+        examples=args.examples, nodes=args.nodes, zones=args.zones, seed=args.seed, topology=args.topology
     )
 
 
 def wrong_numbers(*, nodes: object, zones: object, seed: object, topology: object, examples: object = None) -> str:
-    """Return in words what is wrong with numbers as they were written in a test; empty if nothing is."""
+    """Describe the first invalid numeric argument, or return ""."""
     for name, value in (("examples", examples), ("nodes", nodes), ("zones", zones)):
         if value is not None and not _is_whole(value, 1):
-            return f"{name} is {value!r}: write a number from 1 on"
+            return f"{name} is {value!r}: write a whole number, 1 or more"
     if not _is_whole(seed, 0):
-        return f"seed is {seed!r}: write a number from 0 on"
+        return f"seed is {seed!r}: write a whole number, 0 or more"
     if topology and (nodes or zones):
-        return "topology says which machines there are: leave out nodes and zones"
+        return "topology already defines the nodes: leave out nodes and zones"
     return ""
 
 

@@ -1,4 +1,4 @@
-"""The plugin's options: ``--kchaos-…`` on the command line, some of them in pytest's ini file too; checked before anything is collected."""
+"""The plugin's ``--kchaos-…`` options and ini keys, validated before tests are collected."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ BACKENDS = ("simulated",)
 REPORTS = (".html", ".json")
 CORPUS = "kchaos-corpus"
 OUT = ".kchaos/pytest"
-"""Where what a session writes goes, from rootdir on."""
+"""The session's output folder, relative to rootdir."""
 REPORT = f"{OUT}/report.html"
 
 
@@ -21,7 +21,7 @@ ETCD_SIZES = ("1", "3", "5")
 
 
 class EtcdOptions(NamedTuple):
-    """What the fixture ``etcd_cluster`` is."""
+    """The options of the ``etcd_cluster`` fixture."""
 
     backend: str = "process"
     members: int = 3
@@ -30,7 +30,7 @@ class EtcdOptions(NamedTuple):
 
 
 class Options(NamedTuple):
-    """What the whole session was asked for. None: each test has its own."""
+    """The options of the whole session. None means that each test uses its own value."""
 
     corpus: Path
     reports: tuple[Path, ...]
@@ -49,7 +49,7 @@ def add_options(parser: pytest.Parser) -> None:
     group.addoption(
         "--kchaos-budget",
         metavar="N|30s|2m",
-        help="examples of each @chaos test, instead of its own (level 1 runs whole), or for how long it may search",
+        help="examples of each @chaos test, instead of its own (level 1 runs in full), or its time limit",
     )
     group.addoption("--kchaos-replay", metavar="FILE", help="run only this scenario, in the test that found it")
     group.addoption(
@@ -80,27 +80,27 @@ def add_options(parser: pytest.Parser) -> None:
         "--kchaos-etcd-members", metavar="N", default="3", help="members of `etcd_cluster`: 1, 3 (default) or 5"
     )
     group.addoption(
-        "--kchaos-etcd-binary", metavar="PATH", help="the etcd of `etcd_cluster` as processes (default: etcd on PATH)"
+        "--kchaos-etcd-binary", metavar="PATH", help="etcd binary for the process backend (default: etcd on PATH)"
     )
     group.addoption(
         "--kchaos-etcd-image",
         metavar="NAME",
         help="the image of `etcd_cluster` in containers (default: the official one)",
     )
-    parser.addini("kchaos_corpus", "where failures of @chaos tests are kept, from rootdir on", default=CORPUS)
+    parser.addini("kchaos_corpus", "where failures of @chaos tests are kept, relative to rootdir", default=CORPUS)
     parser.addini(
-        "kchaos_report", "report of the session, .html or .json, from rootdir on; none: no report", default=REPORT
+        "kchaos_report", "report of the session, .html or .json, relative to rootdir; none: no report", default=REPORT
     )
 
 
 def read_options(config: pytest.Config) -> Options:
-    """Return the options. Raises pytest.UsageError for what makes no sense."""
+    """Return the options. Raises pytest.UsageError for invalid ones."""
     backend = config.getoption("--kchaos-backend")
     if backend not in BACKENDS:
-        raise _refused(f"--kchaos-backend: there is no {backend!r}", f"write {' or '.join(BACKENDS)}")
+        raise _usage_error(f"--kchaos-backend: unknown backend {backend!r}", f"write {' or '.join(BACKENDS)}")
     seed = config.getoption("--kchaos-seed")
     if seed is not None and not (seed.isascii() and seed.isdecimal()):
-        raise _refused(f"--kchaos-seed: {seed!r} is no seed", "write a whole number from 0 on")
+        raise _usage_error(f"--kchaos-seed: {seed!r} is not a seed", "write a whole number, 0 or more")
     budget = config.getoption("--kchaos-budget")
     if budget is not None:
         _check_budget(budget)
@@ -109,10 +109,10 @@ def read_options(config: pytest.Config) -> Options:
         _check_scenario(config.invocation_params.dir / replay)
     etcd = _etcd(config)
     here, root = config.invocation_params.dir, config.rootpath
-    asked, ini = config.getoption("--kchaos-corpus"), config.getini("kchaos_corpus")
+    corpus, ini = config.getoption("--kchaos-corpus"), config.getini("kchaos_corpus")
     reports = config.getoption("--kchaos-report")
     return Options(
-        corpus=here / asked if asked else root / ini,
+        corpus=here / corpus if corpus else root / ini,
         reports=_reports("--kchaos-report", reports, here)
         if reports
         else _reports("kchaos_report", [config.getini("kchaos_report")], root),
@@ -127,17 +127,17 @@ def _etcd(config: pytest.Config) -> EtcdOptions:
     backend, members = config.getoption("--kchaos-etcd-backend"), config.getoption("--kchaos-etcd-members")
     binary, image = config.getoption("--kchaos-etcd-binary"), config.getoption("--kchaos-etcd-image")
     if backend not in ETCD_BACKENDS:
-        raise _refused(f"--kchaos-etcd-backend: there is no {backend!r}", f"write {' or '.join(ETCD_BACKENDS)}")
+        raise _usage_error(f"--kchaos-etcd-backend: unknown backend {backend!r}", f"write {' or '.join(ETCD_BACKENDS)}")
     if members not in ETCD_SIZES:
-        raise _refused(f"--kchaos-etcd-members: a cluster of {members!r} can't be had", "write 1, 3 or 5")
+        raise _usage_error(f"--kchaos-etcd-members: a cluster of {members!r} is not supported", "write 1, 3 or 5")
     if binary is not None and backend != "process":
-        raise _refused("--kchaos-etcd-binary is for processes", "name an image by --kchaos-etcd-image")
+        raise _usage_error("--kchaos-etcd-binary is for processes", "name an image with --kchaos-etcd-image")
     if image is not None and backend != "containers":
-        raise _refused("--kchaos-etcd-image is for containers", "add --kchaos-etcd-backend containers")
+        raise _usage_error("--kchaos-etcd-image is for containers", "add --kchaos-etcd-backend containers")
     return EtcdOptions(backend, int(members), binary, image)
 
 
-def _refused(what: str, instead: str) -> Exception:
+def _usage_error(what: str, instead: str) -> Exception:
     import pytest
 
     return pytest.UsageError(f"{what} ({instead})")
@@ -149,12 +149,12 @@ def _reports(option: str, given: list[str], base: Path) -> tuple[Path, ...]:
         if one == "none":
             continue
         if Path(one).suffix not in REPORTS:
-            raise _refused(
-                f"{option}: {one!r} is no report that can be written",
+            raise _usage_error(
+                f"{option}: {one!r} is not a supported report format",
                 f"write a file that ends in {' or '.join(REPORTS)}, or none",
             )
         if (base / one).is_dir():
-            raise _refused(f"{option}: {one!r} is a folder", f"write a file in it, such as {one}/report.html")
+            raise _usage_error(f"{option}: {one!r} is a folder", f"write a file in it, such as {one}/report.html")
         out.append(base / one)
     return tuple(dict.fromkeys(out))
 
@@ -166,7 +166,7 @@ def _check_budget(text: str) -> None:
     try:
         BudgetOption.of(text)
     except InvalidScenario as error:
-        raise _refused(f"--kchaos-budget: {error.message}", error.hint) from None
+        raise _usage_error(f"--kchaos-budget: {error.message}", error.hint) from None
 
 
 def _check_scenario(path: Path) -> None:
@@ -176,7 +176,7 @@ def _check_scenario(path: Path) -> None:
     try:
         load(path)
     except InvalidScenario as error:
-        raise _refused(
+        raise _usage_error(
             f"--kchaos-replay: {error.location}: {error.message}",
-            error.hint or "give a .scenario.json of kchaos-corpus",
+            error.hint or "give a .scenario.json from kchaos-corpus",
         ) from None

@@ -1,4 +1,4 @@
-"""Fixtures of real servers: what is missing fails the test in one sentence that says how to get it."""
+"""Support for the fixtures of real servers: short setup errors, and a check of the etcd logs."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def refused(fixture: str) -> Iterator[None]:
-    """Turn the errors of an environment into a failed test without a traceback."""
+def fail_on_setup_error(fixture: str) -> Iterator[None]:
+    """Turn an environment error into a test failure without a traceback."""
     import pytest
 
     from kchaos.errors import KchaosError
@@ -30,8 +30,8 @@ def refused(fixture: str) -> Iterator[None]:
         ) from None
 
 
-def look_back(cluster: Cluster, out: Path, *, failed: bool) -> None:
-    """Scan the members' logs at the end of a session, and keep them if a test has failed or a member has panicked, which is an error then."""
+def check_logs(cluster: Cluster, out: Path, *, failed: bool) -> None:
+    """Fail if a member's log shows a panic at the end of the session. Save the logs then, or if a test failed."""
     import pytest
 
     from kchaos.real.logs import alarms

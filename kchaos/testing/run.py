@@ -1,4 +1,4 @@
-"""``run``: what a ``@chaos`` test gets: the verdict of its campaign, the findings, a history to look at, and a text that tells it all."""
+"""The ``run`` fixture of a ``@chaos`` test: the campaign's verdict, findings, history and failure text."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.support.output import harmless
 from kchaos.history.record import Run
-from kchaos.reports.columns import headline
+from kchaos.reports.summary import headline
 
 LISTED = 5
 """Further findings that a failure text names; the report has all."""
 
 
-class Shown(NamedTuple):
-    """Where a failure can be seen again: its scenario, its pytest file (empty: there is none), the worst finding they show."""
+class SavedFailure(NamedTuple):
+    """The files that replay a finding: its scenario, and its pytest file (empty if there is none)."""
 
     fingerprint: str
     scenario: str
@@ -29,30 +29,30 @@ class Shown(NamedTuple):
 
 
 class ChaosRun:
-    """The answer of a campaign. A test that does not look at what it came to (verdict, findings, result) passes only if the verdict is pass."""
+    """The result of a campaign. A test that reads no verdict, findings or result passes only if the verdict is pass."""
 
     def __init__(
         self,
         result: Result,
         replays: dict[str, Replay],
         healthy: Callable[[], Run],
-        shown: tuple[Shown, ...],
+        saved: tuple[SavedFailure, ...],
         problems: tuple[str, ...],
         stopped: bool = False,
     ) -> None:
         self._result = result
         self.problems = problems
-        """What went wrong beside it, in words: files that could not be read or written."""
+        """Warnings about files that could not be read or written."""
         self.stopped = stopped
-        """Somebody has stopped it: it holds what was found until then."""
+        """Whether the campaign was interrupted; the result then holds what was found so far."""
         self._replays = replays
         self._healthy = healthy
-        self._shown = {one.fingerprint: one for one in shown}
+        self._saved = {one.fingerprint: one for one in saved}
         self._judged = False
 
     @property
     def result(self) -> Result:
-        """Return the whole answer, as in result.json (docs/result.md)."""
+        """Return the whole result, as in result.json (docs/reference/result.md)."""
         self._judged = True
         return self._result
 
@@ -63,7 +63,7 @@ class ChaosRun:
 
     @property
     def reasons(self) -> tuple[str, ...]:
-        """Return why the verdict is *unknown*, in words."""
+        """Return why the verdict is *unknown*."""
         return self.result.reasons
 
     @property
@@ -82,12 +82,12 @@ class ChaosRun:
 
     @property
     def passed(self) -> bool:
-        """Tell whether the verdict is pass, without judging."""
+        """Return whether the verdict is pass, without setting :attr:`judged`."""
         return self._result.verdict == "pass"
 
     @property
     def judged(self) -> bool:
-        """Tell whether the test has looked at what the campaign came to."""
+        """Return whether the test has read the campaign's result."""
         return self._judged
 
     @cached_property
@@ -103,18 +103,18 @@ class ChaosRun:
         """Return the worst finding's story, sentence by sentence; empty if there is none."""
         return next((one.story for one in self._result.findings if one.story), ())
 
-    def again(self) -> ChaosRun:
-        """Return the same answer for another test, which has not looked at it yet."""
+    def unread_copy(self) -> ChaosRun:
+        """Return a copy for another test, which has not read it yet."""
         found = copy.copy(self)
         found._judged = False
         return found
 
-    def told(self) -> str:
-        """Return what the text of a failed test ends with; empty if the campaign itself passed."""
+    def failure_text(self) -> str:
+        """Return the text to append to a failed test's output; empty if the campaign passed."""
         return "" if self._result.verdict == "pass" else str(self)
 
-    def plain(self) -> dict[str, Any]:
-        """Return what the session's report needs, as plain values."""
+    def report_entry(self) -> dict[str, Any]:
+        """Return the campaign's entry for the session report, as JSON values."""
         return {"result": self._result.to_json().decode("utf-8"), "problems": list(self.problems)}
 
     def __repr__(self) -> str:
@@ -129,28 +129,28 @@ class ChaosRun:
         lines += [f"why: {reason}" for reason in result.reasons] if result.verdict == "unknown" else []
         if not bad:
             return lines + self._warnings()
-        worst = next((one for one in bad if one.fingerprint in self._shown), bad[0])
+        worst = next((one for one in bad if one.fingerprint in self._saved), bad[0])
         lines += ["", *_title(worst)]
         if worst.fault:
             lines.append(f"  after: {worst.fault}")
-        lines += ["", "how it came to that:", *(f"  {sentence}" for sentence in worst.story)] if worst.story else []
+        lines += ["", "what happened:", *(f"  {sentence}" for sentence in worst.story)] if worst.story else []
         others = [one for one in bad if one is not worst]
         lines += ["", f"and {len(others)} more:"] if others else []
         lines += [f"  {_line(one)}" for one in others[:LISTED]]
         lines += [f"  … and {len(others) - LISTED} more in the report"] if len(others) > LISTED else []
-        return [*lines, *self._warnings(), "", *self._again(worst)]
+        return [*lines, *self._warnings(), "", *self._replay_lines(worst)]
 
     def _warnings(self) -> list[str]:
         return ["", *(f"warning: {problem}" for problem in self.problems)] if self.problems else []
 
-    def _again(self, worst: Finding) -> list[str]:
-        shown = self._shown.get(worst.fingerprint)
-        if shown is None:
+    def _replay_lines(self, worst: Finding) -> list[str]:
+        saved = self._saved.get(worst.fingerprint)
+        if saved is None:
             return [f"kchaos explain {worst.id}"]
         return [
-            "the same again:",
-            f"  {replay_command(shown.scenario, self._result.again)}",
-            *([f"  python -m pytest {shown.test}"] if shown.test else []),
+            "to replay it:",
+            f"  {replay_command(saved.scenario, self._result.again)}",
+            *([f"  python -m pytest {saved.test}"] if saved.test else []),
         ]
 
 

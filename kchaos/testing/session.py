@@ -1,7 +1,8 @@
-"""One report per pytest session: what each campaign and state machine came to, gathered where the session is led, also from workers that died later.
+"""Collects the results of all campaigns and state machines into one report per pytest session.
 
-A worker's entry travels on the report of the test phase in which its campaign ended, as plain JSON. Which campaigns have begun is noted in
-a folder of the session, so that one during which a worker died is told too.
+A pytest-xdist worker attaches its entry, as plain JSON, to the report of the test phase in which the campaign ended, so
+the controller has it even if the worker dies later. Workers also record in a folder which campaigns they have started,
+so that a campaign during which a worker died is reported too.
 """
 
 from __future__ import annotations
@@ -21,36 +22,36 @@ import pytest
 from kchaos.testing.options import Options
 
 ATTRIBUTE = "_kchaos"
-"""Of a pytest report: what the plugin has to tell of it, a dict of plain values."""
+"""The attribute of a pytest report that carries a campaign's entry, a dict of JSON values."""
 FOLDER = "kchaos_begun"
-"""Of a worker's input: where it notes which campaigns it has begun."""
+"""The key in a worker's input that names the folder of started campaigns."""
 
 
-def begin(config: pytest.Config, nodeid: str) -> None:
-    """Note that a worker begins the campaign of a test; where nobody else leads, nothing has to be noted."""
+def record_start(config: pytest.Config, nodeid: str) -> None:
+    """Record that a worker starts a test's campaign. Does nothing without pytest-xdist."""
     folder = getattr(config, "workerinput", {}).get(FOLDER)
     if folder and Path(folder).is_dir():  # a worker on another machine has no such folder
-        (Path(folder) / _note(nodeid)).touch()
+        (Path(folder) / _marker_name(nodeid)).touch()
 
 
 def no_owner(scenario: Path) -> str:
-    """Return in words that a scenario was to be run and belongs to no test."""
-    return f"no test that was collected has found {scenario.name} (`kchaos replay` shows it alone)"
+    """Return the message for a scenario that should be replayed but belongs to no test."""
+    return f"{scenario.name} belongs to no collected test (`kchaos replay` runs it without one)"
 
 
-def stopped(told: dict[str, Any], nodeid: str) -> KeyboardInterrupt:
-    """Return what ends a session, with what a campaign had found until then: no report of a test is made any more that could carry it."""
-    stop = KeyboardInterrupt(told.get("text") or f"{nodeid}: what was found so far is kept")
-    setattr(stop, ATTRIBUTE, {**told, "test": nodeid})
+def stopped(reported: dict[str, Any], nodeid: str) -> KeyboardInterrupt:
+    """Return an interrupt that carries a campaign's partial result, since no test report will follow to carry it."""
+    stop = KeyboardInterrupt(reported.get("text") or f"{nodeid}: what was found so far is kept")
+    setattr(stop, ATTRIBUTE, {**reported, "test": nodeid})
     return stop
 
 
-def _note(nodeid: str) -> str:
+def _marker_name(nodeid: str) -> str:
     return hashlib.sha256(nodeid.encode("utf-8", "replace")).hexdigest()
 
 
 class Session:
-    """The campaigns of a session by name, and what their tests came to: a plugin of pytest where the session is led."""
+    """The pytest plugin in the controlling process that collects campaigns by name, with their tests' outcomes."""
 
     def __init__(self, options: Options) -> None:
         self._options = options
@@ -63,42 +64,42 @@ class Session:
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
-        """Tell a worker of pytest-xdist where to note what it begins."""
+        """Give a pytest-xdist worker the folder of started campaigns."""
         if self._folder is None:
             self._folder = Path(tempfile.mkdtemp(prefix="kchaos-session-"))
         node.workerinput[FOLDER] = str(self._folder)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        """Take what a report carries, and the test's outcome."""
-        told = getattr(report, ATTRIBUTE, None)
-        if told is not None:
-            self._take(told, report.nodeid)
+        """Store a report's campaign entry and the test's outcome."""
+        reported = getattr(report, ATTRIBUTE, None)
+        if reported is not None:
+            self._store(reported, report.nodeid)
         if report.when == "call" or report.outcome != "passed":
             for entry in self._entries.values():
                 before = entry["tests"].get(report.nodeid)
-                if before is not None and before != "failed":  # what has failed in any phase stays so
+                if before is not None and before != "failed":  # a failure in any phase is final
                     entry["tests"][report.nodeid] = report.outcome
 
-    def _take(self, told: Mapping[str, Any], nodeid: str) -> None:
-        entry = self._entries.setdefault(told["name"], {"name": told["name"], "tests": {}, "result": None})
+    def _store(self, reported: Mapping[str, Any], nodeid: str) -> None:
+        entry = self._entries.setdefault(reported["name"], {"name": reported["name"], "tests": {}, "result": None})
         entry["tests"].setdefault(nodeid, "not finished")
-        entry |= {name: told[name] for name in ("verdict", "words", "text") if name in told}
-        if told.get("result"):
-            entry["result"] = json.loads(told["result"])
+        entry |= {name: reported[name] for name in ("verdict", "words", "text") if name in reported}
+        if reported.get("result"):
+            entry["result"] = json.loads(reported["result"])
             entry["verdict"] = entry["result"]["verdict"]
-            self._problems |= dict.fromkeys(told["problems"])
+            self._problems |= dict.fromkeys(reported["problems"])
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
-        """Take what a campaign had found when it was stopped."""
-        told = getattr(excinfo.value, ATTRIBUTE, None)
-        if told is not None:
-            self._take(told, told["test"])
+        """Store the partial result of an interrupted campaign."""
+        reported = getattr(excinfo.value, ATTRIBUTE, None)
+        if reported is not None:
+            self._store(reported, reported["test"])
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_handlecrashitem(self, crashitem: str) -> None:
-        """Take note of the test during which a worker died, if its campaign had begun and has not been told."""
-        told = any(crashitem in entry["tests"] for entry in self._entries.values())
-        if self._folder is not None and not told and (self._folder / _note(crashitem)).exists():
+        """Record a test whose worker died after starting its campaign and before reporting it."""
+        reported = any(crashitem in entry["tests"] for entry in self._entries.values())
+        if self._folder is not None and not reported and (self._folder / _marker_name(crashitem)).exists():
             self._lost[crashitem] = None
 
     def pytest_sessionfinish(self) -> None:
@@ -117,7 +118,7 @@ class Session:
                 self._problems[f"can't write the report {path}: {error.strerror or error}"] = None
 
     def pytest_unconfigure(self) -> None:
-        """Take the folder away, however the session ended."""
+        """Remove the folder, however the session ended."""
         if self._folder is not None:
             shutil.rmtree(self._folder, ignore_errors=True)
 
@@ -127,7 +128,7 @@ class Session:
         return {"format": "kchaos-session", "version": 1, "campaigns": entries, "lost": sorted(self._lost)}
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Say in a few lines what the campaigns came to, and where the report is."""
+        """Print a short summary of the campaigns and the path of the report."""
         if not self._entries and not self._lost:
             if self._options.replay is not None:
                 terminalreporter.write_line(f"kchaos: {no_owner(self._options.replay)}")
@@ -144,12 +145,10 @@ class Session:
             + ", ".join(f"{n} {word}" for word, n in counts.items() if n)
         )
         for nodeid in self._lost:
-            terminalreporter.write_line(
-                f"kchaos: a worker died during the campaign of {nodeid}: what it would have found is not known"
-            )
+            terminalreporter.write_line(f"kchaos: a worker died during the campaign of {nodeid}: its result is unknown")
         for one in results:
             for file in one["corpus"].get("mended", ()):
-                terminalreporter.write_line(f"kchaos: mended: {file} does not fail any more")
+                terminalreporter.write_line(f"kchaos: fixed: {file} no longer fails")
         for problem in self._problems:
             terminalreporter.write_line(f"kchaos: warning: {problem}")
         for path in self._written:

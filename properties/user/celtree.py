@@ -1,8 +1,8 @@
 """The syntax tree of a checked CEL expression, read from its serialized form.
 
-The library compiles and evaluates; to know which fields an expression reads, we look at the tree itself. Its form is ``cel.expr.CheckedExpr``
-in an ``Any`` (github.com/google/cel-spec: proto/cel/expr/syntax.proto, checked.proto), in protobuf's wire format
-(https://protobuf.dev/programming-guides/encoding/). Only what is needed is read.
+The library compiles and evaluates; to know which fields an expression reads, we look at the tree itself. Its form is
+``cel.expr.CheckedExpr`` in an ``Any`` (github.com/google/cel-spec: proto/cel/expr/syntax.proto, checked.proto), in
+protobuf's wire format (https://protobuf.dev/programming-guides/encoding/). Only what is needed is read.
 """
 
 from __future__ import annotations
@@ -11,40 +11,42 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 VALUE = 2
-"""Of ``Any``."""
+"""Field number in ``Any``."""
 EXPR, SOURCE_INFO = 4, 5
-"""Of ``CheckedExpr``."""
+"""Field numbers in ``CheckedExpr``."""
 POSITIONS = 4
-"""Of ``SourceInfo``: a map from a node's id to its offset in code points."""
-SORTS = {3: "const", 4: "name", 5: "select", 6: "call", 7: "list", 8: "map", 9: "fold"}
+"""Field number in ``SourceInfo`` of the map from a node's id to its offset in code points."""
+KINDS = {3: "const", 4: "name", 5: "select", 6: "call", 7: "list", 8: "map", 9: "fold"}
 """Alternatives of ``Expr``, by field number."""
 TEXT, NUMBERS = 6, (3, 4, 5)
-"""Of ``Constant``: string_value; int64, uint64 and double."""
+"""Field numbers in ``Constant``: string_value; int64, uint64 and double."""
 BOOL = 2
 
 
 class Node(NamedTuple):
-    """One node. ``text``: a name, a field, a function, or a constant's text; ``below``: operands, the target of a call first.
+    """A node of the syntax tree.
 
-    ``fold`` (what macros such as ``exists`` become) has five below: range, start, condition, step, result; ``text`` is the variable.
+    ``text`` is a name, field, function or string constant. ``children`` are the operands, a call's target first. A
+    ``fold`` (what macros such as ``exists`` expand to) has five children: range, start, condition, step and result; its
+    ``text`` is the loop variable.
     """
 
-    sort: str
+    kind: str
     text: str
-    below: tuple[Node, ...] = ()
+    children: tuple[Node, ...] = ()
     id: int = 0
     tests: bool = False
-    """A select that asks whether the field is there: ``has(x.y)``."""
+    """Whether a select only tests that the field exists: ``has(x.y)``."""
     type: str = ""
-    """Of a constant: text, number, bool, or empty."""
+    """A constant's type: text, number, bool, or empty."""
     has_target: bool = False
     """A call of the form ``x.f(y)``."""
-    collects: str = ""
-    """Of a fold: the name of what it collects in."""
+    accumulator: str = ""
+    """The name of a fold's accumulator variable."""
 
 
 class Tree(NamedTuple):
-    """The root, and where nodes stand in the source, by id."""
+    """The root, and each node's offset in the source by id."""
 
     root: Node
     positions: dict[int, int]
@@ -52,13 +54,13 @@ class Tree(NamedTuple):
 
 def read(serialized: bytes) -> Tree:
     """Return the tree of a serialized expression."""
-    message = _one(serialized, VALUE)
+    message = _bytes_field(serialized, VALUE)
     positions = {}
-    for number, value in _fields(_one(message, SOURCE_INFO)):
+    for number, value in _fields(_bytes_field(message, SOURCE_INFO)):
         if number == POSITIONS and isinstance(value, bytes):
             entry = dict(_fields(value))
             positions[_int(entry.get(1, 0))] = _int(entry.get(2, 0))
-    return Tree(_node(_one(message, EXPR)), positions)
+    return Tree(_node(_bytes_field(message, EXPR)), positions)
 
 
 def _varint(data: bytes, at: int) -> tuple[int, int]:
@@ -87,7 +89,7 @@ def _fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
         at += length
 
 
-def _one(data: bytes, number: int) -> bytes:
+def _bytes_field(data: bytes, number: int) -> bytes:
     return next((value for found, value in _fields(data) if found == number and isinstance(value, bytes)), b"")
 
 
@@ -100,16 +102,16 @@ def _text(value: int | bytes) -> str:
 
 
 def _node(data: bytes) -> Node:
-    ident, sort, body = 0, "", b""
+    ident, kind, body = 0, "", b""
     for number, value in _fields(data):
-        if number in SORTS and isinstance(value, bytes):
-            sort, body = SORTS[number], value
+        if number in KINDS and isinstance(value, bytes):
+            kind, body = KINDS[number], value
         elif number == 2:
             ident = _int(value)
     fields = list(_fields(body))
     known = dict(fields)
-    if sort == "const":
-        kind = (
+    if kind == "const":
+        const_type = (
             "text"
             if TEXT in known
             else "number"
@@ -118,27 +120,27 @@ def _node(data: bytes) -> Node:
             if BOOL in known
             else ""
         )
-        return Node(sort, _text(known.get(TEXT, b"")), id=ident, type=kind)
-    if sort == "name":
-        return Node(sort, _text(known.get(1, b"")), id=ident)
-    if sort == "select":
-        return Node(sort, _text(known.get(2, b"")), (_node(_one(body, 1)),), ident, tests=bool(known.get(3)))
-    if sort == "call":
-        below = tuple(
+        return Node(kind, _text(known.get(TEXT, b"")), id=ident, type=const_type)
+    if kind == "name":
+        return Node(kind, _text(known.get(1, b"")), id=ident)
+    if kind == "select":
+        return Node(kind, _text(known.get(2, b"")), (_node(_bytes_field(body, 1)),), ident, tests=bool(known.get(3)))
+    if kind == "call":
+        children = tuple(
             _node(value) for number in (1, 3) for found, value in fields if found == number and isinstance(value, bytes)
         )
-        return Node(sort, _text(known.get(2, b"")), below, ident, has_target=1 in known)
-    if sort == "list":
+        return Node(kind, _text(known.get(2, b"")), children, ident, has_target=1 in known)
+    if kind == "list":
         return Node(
-            sort, "", tuple(_node(value) for found, value in fields if found == 1 and isinstance(value, bytes)), ident
+            kind, "", tuple(_node(value) for found, value in fields if found == 1 and isinstance(value, bytes)), ident
         )
-    if sort == "fold":
-        parts = tuple(_node(_one(body, number)) for number in (2, 4, 5, 6, 7))
-        return Node(sort, _text(known.get(1, b"")), parts, ident, collects=_text(known.get(3, b"")))
+    if kind == "fold":
+        parts = tuple(_node(_bytes_field(body, number)) for number in (2, 4, 5, 6, 7))
+        return Node(kind, _text(known.get(1, b"")), parts, ident, accumulator=_text(known.get(3, b"")))
     entries = [
-        _node(_one(value, number))
+        _node(_bytes_field(value, number))
         for found, value in fields
         if found == 2 and isinstance(value, bytes)
         for number in (3, 4)
     ]
-    return Node(sort, "", tuple(entries), ident)
+    return Node(kind, "", tuple(entries), ident)

@@ -1,8 +1,9 @@
-"""Properties that users declare: always, never, and eventually within a bound, of a predicate over the state of the cluster.
+"""Monitors for user-defined properties: a predicate over the cluster holds always, never, or eventually.
 
-The forms are the specification patterns of Dwyer, Avrunin and Corbett ("Patterns in property specifications for finite-state verification",
-ICSE 1999): universality, absence, and bounded response; ``for_s`` is what Prometheus' alerting rules call ``for``. Time is virtual, and only a
-change can make a predicate change: so what lies between two entries is known exactly.
+The forms are the specification patterns of Dwyer, Avrunin and Corbett ("Patterns in property specifications for
+finite-state verification", ICSE 1999): universality, absence, and bounded response. ``for_s`` is what Prometheus'
+alerting rules call ``for``. Time is virtual and a predicate changes only with a history entry, so its value between two
+entries is known exactly.
 """
 
 from __future__ import annotations
@@ -21,23 +22,23 @@ from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.disruption import FELT_S, fault_words
 from kchaos.properties.user.expression import Watch, compiled
-from kchaos.properties.user.functions import Called, Function
+from kchaos.properties.user.functions import Function, FunctionPredicate
 from kchaos.properties.user.state import MARKS, SOURCES, State, Undecided, Value
 
 Form = Literal["always", "never", "eventually"]
 FORMS: tuple[Form, ...] = get_args(Form)
 NAME_AT_MOST = 40
 UNDECIDED = "undecided"
-"""Key of the figures of what could not be told: no breach, but no pass either."""
+"""The key in ``Violation.figures`` that marks a property as undecided: neither violated nor passed."""
 
 
 def undecided(violation: Violation) -> bool:
-    """Tell whether this only says that a property could not be told."""
+    """Return whether a violation only reports that its property could not be decided."""
     return bool(violation.figures.get(UNDECIDED))
 
 
 class Declared(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One declaration. ``says`` and ``when`` are expressions, or functions in Python; ``file`` and ``line`` are where it stands."""
+    """A property declared at ``file`` and ``line``. ``says`` and ``when`` are CEL expressions or Python functions."""
 
     id: str
     title: str
@@ -46,39 +47,39 @@ class Declared(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     when: str | Function = ""
     """Only while (always, never) or whenever (eventually) this is true."""
     for_s: float = 0.0
-    """always, never: how long it may be broken."""
+    """For always and never: how long a violation is tolerated."""
     within_s: float | None = None
-    """eventually: how soon; from healing on, or from the moment at which ``when`` becomes true."""
+    """For eventually: the deadline, counted from healing or from the moment ``when`` becomes true."""
     severity: Severity = Severity.ERROR
     source: str = ""
     except_during: tuple[str, ...] = ()
-    """Faults while which nothing is claimed."""
+    """Faults during which the property is not checked."""
     faults_at_once: int | None = None
-    """Up to how many faults at once it is claimed for; what more bring about is told as info."""
+    """The most simultaneous faults that the property must survive; a violation under more is reported as info."""
     file: str = ""
     line: int = 0
 
     @property
     def words(self) -> str:
-        """Return what is claimed, as it was written."""
+        """Return the property as one line, with its expressions as they were written."""
         when = (
-            f" whenever {_told(self.when)}"
+            f" whenever {_source_text(self.when)}"
             if self.when and self.form == "eventually"
-            else f" while {_told(self.when)}"
+            else f" while {_source_text(self.when)}"
             if self.when
             else ""
         )
         lasts = (
-            f", but for up to {self.for_s:g} s"
+            f", except for up to {self.for_s:g} s"
             if self.for_s
             else f" within {self.within_s:g} s"
             if self.within_s is not None
             else ""
         )
-        return f"{self.form} {_told(self.says)}{when}{lasts}"
+        return f"{self.form} {_source_text(self.says)}{when}{lasts}"
 
 
-def _told(one: str | Function) -> str:
+def _source_text(one: str | Function) -> str:
     return " ".join(one.split()) if isinstance(one, str) else f"{one.name}()"
 
 
@@ -94,14 +95,14 @@ def property_of(one: Declared) -> Property:
         source=one.source or f"{one.file}:{one.line}",
         guarantee=Guarantee.ALWAYS if one.form != "eventually" or one.when else Guarantee.WITHOUT_FAULTS,
         liveness=one.form == "eventually",
-        monitor=Judged(one),
+        monitor=MonitorFactory(one),
         file=one.file,
         line=one.line,
     )
 
 
-class Judged(msgspec.Struct, frozen=True):
-    """Makes the monitor of a declaration; it can be sent to another process."""
+class MonitorFactory(msgspec.Struct, frozen=True):
+    """Creates the monitor of a declaration. It can be sent to another process."""
 
     declared: Declared
 
@@ -109,7 +110,7 @@ class Judged(msgspec.Struct, frozen=True):
         """Return a monitor for one run."""
         declared = self.declared
         if declared.form != "eventually":
-            return _Lasting(declared, context)
+            return _Invariant(declared, context)
         return _Response(declared, context) if declared.when else _Eventually(declared, context)
 
 
@@ -117,21 +118,21 @@ class Predicate(Protocol):
     """Something that is true, false or undecided now."""
 
     def value(self) -> Value:
-        """Return it."""
+        """Return the current value."""
 
-    def told(self) -> str:
-        """Return in words what it is made of."""
+    def explain(self) -> str:
+        """Describe the values that the result depends on."""
 
 
 class _Faults:
-    """Which faults are felt, and since when and until when: as long as they last, and FELT_S after."""
+    """Tracks the faults in effect: each from its injection until FELT_S after it ends."""
 
     def __init__(self, excepted: Iterable[str]) -> None:
         self._excepted = tuple(excepted)
         self.injected: list[dict[str, Any]] = []
         self.most = 0
-        """How many were felt at once so far."""
-        self._felt: dict[tuple[int, str], float] = {}
+        """The most faults in effect at once so far."""
+        self._effect_ends: dict[tuple[int, str], float] = {}
 
     def take(self, mark: Mark) -> None:
         data = mark.data
@@ -140,18 +141,22 @@ class _Faults:
         step = int(data.get("step", -1))
         if data["action"] == "injected":
             self.injected.append(data)
-            self._felt[step, data["name"]] = mark.t + FELT_S if data["name"] in faults_with(Trait.AT_ONCE) else math.inf
-            self.most = max(self.most, sum(until > mark.t for until in self._felt.values()))
-        elif data["action"] == "healed" and self._felt.get((step, data["name"])) == math.inf:
-            self._felt[step, data["name"]] = mark.t + FELT_S
+            self._effect_ends[step, data["name"]] = (
+                mark.t + FELT_S if data["name"] in faults_with(Trait.AT_ONCE) else math.inf
+            )
+            self.most = max(self.most, sum(until > mark.t for until in self._effect_ends.values()))
+        elif data["action"] == "healed" and self._effect_ends.get((step, data["name"])) == math.inf:
+            self._effect_ends[step, data["name"]] = mark.t + FELT_S
 
     def excepted_until(self) -> float:
-        """Return until when one of the excepted faults is felt; minus infinity if none ever was."""
-        return max((until for (_, name), until in self._felt.items() if name in self._excepted), default=-math.inf)
+        """Return when the effect of the excepted faults ends; minus infinity if none was injected."""
+        return max(
+            (until for (_, name), until in self._effect_ends.items() if name in self._excepted), default=-math.inf
+        )
 
 
 class _Monitor(ABC):
-    """What all forms share: the state, the faults, and what is said of a breach."""
+    """The base of all forms: tracks the state and the faults, and builds violations."""
 
     def __init__(self, declared: Declared, context: Context) -> None:
         self.declared = declared
@@ -161,61 +166,61 @@ class _Monitor(ABC):
         self._state = State.of(context)
         self._faults = _Faults(declared.except_during)
         self._tables: dict[str, None] = {}
-        self._says = self._predicate(declared.says)
+        self._condition = self._predicate(declared.says)
         self._when = self._predicate(declared.when) if declared.when else None
         self._chaos_s: float | None = None
         self._undecided: tuple[float, str] | None = None
-        self._told = False
+        self._violated = False
         self._object = self._named()
 
     @property
     def exercised(self) -> bool:
-        """Tell whether it was put to the test: it is broken, or it was judged and never undecided."""
-        return self._told or (self._judged and self._undecided is None)
+        """Return whether the property was tested: it was violated, or it was checked and never undecided."""
+        return self._violated or (self._judged and self._undecided is None)
 
     def _predicate(self, one: str | Function) -> Predicate:
-        found: Watch | Called
+        found: Watch | FunctionPredicate
         if isinstance(one, str):
             found = Watch(compiled(one), self._state)
             self._tables |= dict.fromkeys(compiled(one).reads.tables)
         else:
-            found = Called(one, self._state)
+            found = FunctionPredicate(one, self._state)
             self._tables |= dict.fromkeys(SOURCES)
         return found
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
-        """Return a handler for what its tables are made of."""
+        """Return a handler for each resource behind the tables that the property reads."""
         return {resource: self._entry for table in self._tables for resource in SOURCES[table]}
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        """Return a handler for what the state takes."""
+        """Return a handler for each mark that the state needs."""
         return {what: self._entry for what in MARKS if what != "members" or "workloads" in self._tables}
 
     def _entry(self, entry: Entry) -> Iterable[Violation]:
         self._state.feed(entry)
         if self._chaos_s is not None:
-            yield from self._pass(entry.t)
+            yield from self._advance(entry.t)
         if isinstance(entry, Mark) and entry.what == "fault":
             self._faults.take(entry)
         elif isinstance(entry, Mark) and entry.what == "phase":
             self._phase(entry)
-        if self._chaos_s is not None and not self._told:
-            yield from self._look(entry.t)
+        if self._chaos_s is not None and not self._violated:
+            yield from self._check(entry.t)
 
     def _phase(self, mark: Mark) -> None:
         if mark.data["name"] == "chaos":
             self._chaos_s = mark.t
 
-    def _pass(self, t: float) -> Iterable[Violation]:
-        """Let time pass until ``t``."""
+    def _advance(self, t: float) -> Iterable[Violation]:
+        """Yield the violations caused by time passing until ``t``."""
         return ()
 
     @abstractmethod
-    def _look(self, t: float) -> Iterable[Violation]:
-        """Judge what is now."""
+    def _check(self, t: float) -> Iterable[Violation]:
+        """Check the current state."""
 
     def _value(self, one: Predicate, t: float, counts: bool = True) -> bool | None:
-        """Return what a predicate is; None if that is undecided, which is told in the end if it ``counts``."""
+        """Return a predicate's value, or None if it is undecided. If it ``counts``, that is reported at the end."""
         value = one.value()
         if isinstance(value, Undecided):
             if self._undecided is None and counts:
@@ -223,24 +228,24 @@ class _Monitor(ABC):
             return None
         return value
 
-    def _breach(self, t: float, how: str, met: str = "") -> Violation:
-        """Return a breach at ``t``."""
-        self._told = True
+    def _violation(self, t: float, how: str, details: str = "") -> Violation:
+        """Return a violation at ``t``, and stop checking."""
+        self._violated = True
         declared, most = self.declared, self.declared.faults_at_once
         beyond = most is not None and self._faults.most > most
         during = fault_words(self._faults.injected)
-        text = f"{declared.title}: {how}, during {during}" + (f" ({met})" if met else "")
+        text = f"{declared.title}: {how}, during {during}" + (f" ({details})" if details else "")
         return Violation(
             t=t,
             object=self._object,
             summary=text,
             severity=Severity.INFO if beyond else declared.severity,
             root=declared.id,
-            advice=f"{self._faults.most} faults at once are more than is claimed" if beyond else "",
+            advice=f"{self._faults.most} faults at once are more than the property covers" if beyond else "",
         )
 
     def _named(self) -> str:
-        """Return the workload or Service that the expression names first, as users name objects."""
+        """Return the id of the first workload or Service that the expression names."""
         reads = compiled(self.declared.says).reads.tables if isinstance(self.declared.says, str) else {}
         for table in ("workloads", "endpoints"):
             for key in reads[table].named if table in reads else ():
@@ -253,16 +258,16 @@ class _Monitor(ABC):
         return f"{t - (self._chaos_s or 0.0):.1f} s"
 
     def finish(self, t: float) -> Iterable[Violation]:
-        """Return what only the end shows, and whether something was undecided."""
-        yield from self._pass(t)
-        if not self._told and self._chaos_s is not None:
+        """Yield the violations that show only at the end of the run, and one more if the property was undecided."""
+        yield from self._advance(t)
+        if not self._violated and self._chaos_s is not None:
             yield from self._end(t)
         if self._undecided is not None:
             at, why = self._undecided
             yield Violation(
                 t=at,
                 object=self._object,
-                summary=f"{self.declared.title}: can't be told at {self._since(at)}: {why}",
+                summary=f"{self.declared.title}: can't be decided at {self._since(at)}: {why}",
                 severity=Severity.INFO,
                 root=f"{self.declared.id} {UNDECIDED}",
                 advice=_ADVICE[isinstance(self.declared.says, str)],
@@ -270,71 +275,73 @@ class _Monitor(ABC):
             )
 
     def _end(self, t: float) -> Iterable[Violation]:
-        """Judge what the end shows."""
+        """Check the state at the end of the run."""
         return ()
 
 
 _ADVICE = {
-    True: 'ask first whether it is there: has(p.labels.app) && …, "shop/web" in workloads && …',
-    False: "let the function say True or False where something is missing",
+    True: 'check first that it exists: has(p.labels.app) && …, "shop/web" in workloads && …',
+    False: "make the function return True or False when something is missing",
 }
 
 
 class _Bounded(_Monitor):
-    """Something opens at a moment, and must close before a limit."""
+    """A monitor with a deadline: a period in which the predicate is wrong opens, and must close within a limit."""
 
     def __init__(self, declared: Declared, context: Context) -> None:
         super().__init__(declared, context)
         self._opened: float | None = None
-        self._met = ""
-        """What the predicate was made of when it opened."""
+        self._details = ""
+        """The values behind the predicate when the period opened."""
         self._limit = declared.for_s
 
-    def _pass(self, t: float) -> Iterable[Violation]:
-        if self._opened is not None and not self._told and t - self._opened > self._limit:
+    def _advance(self, t: float) -> Iterable[Violation]:
+        if self._opened is not None and not self._violated and t - self._opened > self._limit:
             yield self._broken(self._opened)
 
     def _open(self, t: float) -> None:
         if self._opened is None:
-            self._opened, self._met = t, self._says.told()
+            self._opened, self._details = t, self._condition.explain()
 
     @abstractmethod
     def _broken(self, opened: float) -> Violation:
-        """Return the breach of what opened then."""
+        """Return the violation for the period that started at ``opened``."""
 
     def _end(self, t: float) -> Iterable[Violation]:
         if self._opened is None:
             return
         if self._context.facts.get("at_rest", True):
-            how = f"not so from {self._since(self._opened)} on, and {t - self._opened:.0f} s later nothing was left to happen"
-            yield self._breach(t, how, self._met)
+            how = (
+                f"not met from {self._since(self._opened)} on, and the cluster had settled {t - self._opened:.0f} s "
+                f"later"
+            )
+            yield self._violation(t, how, self._details)
         elif self._undecided is None:
-            self._undecided = (t, "the run ended before its time was over")
+            self._undecided = (t, "the run ended before the property's deadline")
 
 
-class _Lasting(_Bounded):
-    """Always and never: judged at every change."""
+class _Invariant(_Bounded):
+    """Always and never: checked at every change."""
 
     def __init__(self, declared: Declared, context: Context) -> None:
         super().__init__(declared, context)
         self._wrong: bool | None = None
-        """Whether it is broken now; None: undecided, or nothing is claimed now."""
-        self._looked_s = -math.inf
+        """Whether it is violated now; None if it is undecided or does not apply now."""
+        self._checked_s = -math.inf
 
-    def _pass(self, t: float) -> Iterable[Violation]:
+    def _advance(self, t: float) -> Iterable[Violation]:
         again = self._faults.excepted_until()
-        if (
-            self._looked_s < again <= t and not self._told
-        ):  # from here on it is claimed again, though nothing has changed
-            self._looked_s = again
+        # the property applies again, though nothing has changed
+        if self._checked_s < again <= t and not self._violated:
+            self._checked_s = again
             yield from self._judge(again)
-        yield from super()._pass(t)
+        yield from super()._advance(t)
 
-    def _look(self, t: float) -> Iterable[Violation]:
-        self._looked_s = t
+    def _check(self, t: float) -> Iterable[Violation]:
+        self._checked_s = t
         excepted = t < self._faults.excepted_until()
         when = self._value(self._when, t, not excepted) if self._when is not None else True
-        says = self._value(self._says, t, not excepted) if when else None
+        says = self._value(self._condition, t, not excepted) if when else None
         self._wrong = says is (self.declared.form == "never") if says is not None else False if when is False else None
         self._judged |= says is not None and not excepted
         if excepted:
@@ -352,18 +359,18 @@ class _Lasting(_Bounded):
 
     def _broken(self, opened: float) -> Violation:
         lasting = f" for more than {self._limit:g} s" if self._limit else ""
-        return self._breach(opened + self._limit, f"broken{lasting} from {self._since(opened)} on", self._met)
+        return self._violation(opened + self._limit, f"broken{lasting} from {self._since(opened)} on", self._details)
 
 
 class _Response(_Bounded):
-    """Eventually with a ``when``: each time that becomes true, the other follows within the bound."""
+    """Eventually with ``when``: each time ``when`` becomes true, the predicate must follow within the bound."""
 
     def __init__(self, declared: Declared, context: Context) -> None:
         super().__init__(declared, context)
         self._limit = declared.within_s if declared.within_s is not None else math.inf
         self._was = False
 
-    def _look(self, t: float) -> Iterable[Violation]:
+    def _check(self, t: float) -> Iterable[Violation]:
         assert self._when is not None
         excepted = t < self._faults.excepted_until()
         when = self._value(self._when, t, not excepted)
@@ -374,53 +381,57 @@ class _Response(_Bounded):
             self._opened = None
         elif begins or self._opened is not None:
             self._judged |= begins
-            if self._value(self._says, t):
+            if self._value(self._condition, t):
                 self._opened = None
             else:
                 self._open(t)
         return ()
 
     def _broken(self, opened: float) -> Violation:
-        return self._breach(
-            opened + self._limit, f"did not come about in the {self._limit:g} s after {self._since(opened)}", self._met
+        return self._violation(
+            opened + self._limit,
+            f"did not become true in the {self._limit:g} s after {self._since(opened)}",
+            self._details,
         )
 
 
 class _Eventually(_Monitor):
-    """Eventually without a ``when``: it holds at the end, and has done so since no later than ``within_s`` after healing."""
+    """Eventually without ``when``: the predicate holds from at most ``within_s`` after healing until the end."""
 
     def __init__(self, declared: Declared, context: Context) -> None:
         super().__init__(declared, context)
         self._healed_s: float | None = None
         self._true_s: float | None = None
-        self._met = ""
+        self._details = ""
 
     def _phase(self, mark: Mark) -> None:
         super()._phase(mark)
         if mark.data["name"] == "heal":
             self._healed_s = mark.t
 
-    def _look(self, t: float) -> Iterable[Violation]:
+    def _check(self, t: float) -> Iterable[Violation]:
         if self._healed_s is None:
             return ()
-        value = self._says.value()
+        value = self._condition.value()
         if value is True:
             self._true_s = t if self._true_s is None else self._true_s
             return ()
-        if value is False and (self._true_s is not None or not self._met):
-            self._met = self._says.told()
+        if value is False and (self._true_s is not None or not self._details):
+            self._details = self._condition.explain()
         self._true_s = None
         return ()
 
     def _end(self, t: float) -> Iterable[Violation]:
         if self._healed_s is None or self._faults.excepted_until() > -math.inf:
             return
-        value, within = self._value(self._says, t), self.declared.within_s
+        value, within = self._value(self._condition, t), self.declared.within_s
         if value is None:
             return
         self._judged = True
         if not value:
-            yield self._breach(t, f"not so {t - self._healed_s:.0f} s after healing, at the end", self._says.told())
+            yield self._violation(
+                t, f"still false {t - self._healed_s:.0f} s after healing, at the end", self._condition.explain()
+            )
         elif within is not None and self._true_s is not None and self._true_s - self._healed_s > within:
-            how = f"so only {self._true_s - self._healed_s:.0f} s after healing, not within {within:g} s"
-            yield self._breach(self._healed_s + within, how, self._met)
+            how = f"true only {self._true_s - self._healed_s:.0f} s after healing, not within {within:g} s"
+            yield self._violation(self._healed_s + within, how, self._details)

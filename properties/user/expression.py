@@ -1,7 +1,7 @@
-"""CEL expressions over a :class:`~kchaos.properties.user.state.State`: compiled once, checked against the rows' fields, evaluated when needed.
+"""Compiles, checks and evaluates CEL expressions over a :class:`~kchaos.properties.user.state.State`.
 
-The language is https://github.com/google/cel-spec; parsed, checked and evaluated by its authors' library (``cel-expr-python``), which is loaded
-when the first expression is. What it can't know, because rows are plain maps to it, is checked here: names of fields, and what they hold.
+The language is https://github.com/google/cel-spec. Its authors' library (``cel-expr-python``) does the work and is
+imported with the first expression. To the library rows are plain maps, so field names and types are checked here.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ from typing import Any, NamedTuple
 
 from kchaos.errors import InvalidScenario
 from kchaos.hints import closest
-from kchaos.properties.user.reads import Mistake, Reads, reads_of
+from kchaos.properties.user.reads import ExpressionError, Reads, reads_of
 from kchaos.properties.user.state import MAPS, ROWS, State, Undecided, Value
 
 PHASE = "phase"
 INSTALL = f"{sys.executable} -m pip install 'kchaos[cel]'"
-"""By the Python that has kchaos: the name is on no package index, so that any other would not find it."""
+"""Uses the Python that has kchaos installed: kchaos is on no package index, so another Python would not find it."""
 NAMES = (*ROWS, PHASE)
 """The variables of an expression."""
 
 
 class Compiled(NamedTuple):
-    """An expression that can be evaluated: the library's program, what it reads, and the left side of its comparison, if it is one."""
+    """A compiled expression: its source, the library's program, and what it reads."""
 
     source: str
     program: Any
@@ -52,7 +52,7 @@ def _environment() -> Any:
 
 @functools.lru_cache(maxsize=256)
 def compiled(source: str) -> Compiled:
-    """Compile an expression that is true or false. Raises InvalidScenario, without a location."""
+    """Compile a boolean expression. Raises InvalidScenario, without a location."""
     source = source.rstrip()
     if not source:
         raise InvalidScenario(
@@ -63,11 +63,11 @@ def compiled(source: str) -> Compiled:
         program = _environment().compile(source)
         kind = program.return_type().name().upper().partition("<")[0]
     except RuntimeError as error:
-        raise _explained(source, str(error)) from error
+        raise _compile_error(source, str(error)) from error
     try:
         reads = reads_of(program.serialize())
-    except Mistake as error:
-        raise InvalidScenario(f"{_place(source, error.offset)}{error.message}", hint=error.hint) from error
+    except ExpressionError as error:
+        raise InvalidScenario(f"{_position_text(source, error.offset)}{error.message}", hint=error.hint) from error
     if kind not in ("BOOL", "DYN") or reads.gives not in ("", "bool"):
         gives = {"INT": "a number", "DOUBLE": "a number", "STRING": "text", "LIST": "a list", "MAP": "a map"}.get(
             kind, f"a {kind.lower()}"
@@ -80,7 +80,7 @@ def compiled(source: str) -> Compiled:
 _GIVES = {"int": "a number", "str": "text", "dict": "a map", "tuple": "a list"}
 
 
-def _place(source: str, offset: int | None) -> str:
+def _position_text(source: str, offset: int | None) -> str:
     if offset is None:
         return ""
     above = source[:offset].split("\n")
@@ -119,27 +119,25 @@ _FUNCTIONS = (
 )
 
 
-def _explained(source: str, said: str) -> InvalidScenario:
-    """Return what the compiler says in words for people; its first mistake, or the first unknown name."""
+def _compile_error(source: str, output: str) -> InvalidScenario:
+    """Turn the compiler's output into a readable error about its first mistake or unknown name."""
     found = [
         (int(line), int(column), text.removesuffix(" [INVALID_ARGUMENT]"))
-        for line, column, text in _ERROR.findall(said)
+        for line, column, text in _ERROR.findall(output)
     ]
     if not found:
-        first = said.strip().partition("\n")[0].partition(" [")[0].rpartition("ARGUMENT: ")[2]
-        return InvalidScenario(
-            f"the expression can't be used: {first}", hint="write less at once, in more than one property"
-        )
+        first = output.strip().partition("\n")[0].partition(" [")[0].rpartition("ARGUMENT: ")[2]
+        return InvalidScenario(f"the expression can't be used: {first}", hint="split it into several properties")
     unknown = [one for one in found if one[2].startswith("undeclared reference")]
-    line, column, text = unknown[-1] if unknown and any(_called(source, one) for one in unknown) else found[0]
+    line, column, text = unknown[-1] if unknown and any(_is_method(source, one) for one in unknown) else found[0]
     lines = source.split("\n")
     offset = sum(len(one) + 1 for one in lines[: line - 1]) + column - 1
-    where = _place(source, offset)
+    where = _position_text(source, offset)
     name = re.match(r"undeclared reference to '([^']+)'", text)
     if name is not None:
         return _unknown(where, name[1])
     if "operand of a select operation" in text:
-        what = "a list" if "list(" in text else "what stands before the dot"
+        what = "a list" if "list(" in text else "the value before the dot"
         return InvalidScenario(
             f"{where}{what} has no fields",
             hint="look at its elements: pods.exists(p, p.ready), pods.filter(p, p.ready).size()",
@@ -148,19 +146,19 @@ def _explained(source: str, said: str) -> InvalidScenario:
     if overload is not None:
         what = overload[1].strip("_").replace("_", "") or overload[1]
         return InvalidScenario(
-            f"{where}{what} can't be applied to ({overload[2]})", hint="both sides must be of one type"
+            f"{where}{what} can't be applied to ({overload[2]})", hint="both sides must have the same type"
         )
     if "=>" in source or "->" in source:
         return InvalidScenario(f"{where}not a CEL expression", hint="write the variable first: pods.exists(p, p.ready)")
     if re.search(r"(?<![=<>!])=(?!=)", source):
         return InvalidScenario(f"{where}not a CEL expression", hint="write == to compare")
     word = next((word for word in re.findall(r"[A-Za-z_]+", source) if word in ("and", "or", "not")), None)
-    hint = f"write {_INSTEAD[word]} for {word}" if word else "https://cel.dev tells the language"
+    hint = f"write {_INSTEAD[word]} for {word}" if word else "https://cel.dev describes the language"
     return InvalidScenario(f"{where}not a CEL expression: {text.partition(' expecting ')[0]}", hint=hint)
 
 
-def _called(source: str, one: tuple[int, int, str]) -> bool:
-    """Tell whether an unknown name is that of a function on something, whose arguments then seem unknown too."""
+def _is_method(source: str, one: tuple[int, int, str]) -> bool:
+    """Return whether an unknown name is a method, whose arguments the compiler then reports as unknown too."""
     line = source.split("\n")[one[0] - 1]
     return line[one[1] - 1 : one[1]] == "("
 
@@ -178,7 +176,7 @@ def _unknown(where: str, name: str) -> InvalidScenario:
 
 @functools.lru_cache(maxsize=256)
 def _part(text: str) -> Any:
-    """Return the program of a part of an expression; None if it is none by itself, such as half of what stands in brackets."""
+    """Compile part of an expression. Return None if it is not valid alone, for example with unbalanced brackets."""
     try:
         return _environment().compile(text)
     except RuntimeError:
@@ -186,21 +184,23 @@ def _part(text: str) -> Any:
 
 
 class Watch:
-    """One expression over the state of one run: evaluated anew only if something that it reads has changed."""
+    """An expression over the state of one run, evaluated again only when something that it reads has changed."""
 
     def __init__(self, expression: Compiled, state: State) -> None:
         self._expression = expression
         self._state = state
         reads = expression.reads
         state.need(reads.tables)
-        self._shown = {name: state.tables[name].shown(one.fields, one.keys) for name, one in reads.tables.items()}
+        self._projections = {
+            name: state.tables[name].projection(one.fields, one.keys) for name, one in reads.tables.items()
+        }
         self._versions: tuple[int, ...] | None = None
         self._value: Value = Undecided("not evaluated")
         self._environment = _environment()
 
     def value(self) -> Value:
-        """Return what the expression is now."""
-        versions = tuple(one.version for one in self._shown.values())
+        """Return the expression's current value."""
+        versions = tuple(one.version for one in self._projections.values())
         if self._expression.reads.phase:
             versions += (self._state.phase_version,)
         if versions != self._versions:
@@ -216,16 +216,18 @@ class Watch:
 
     def data(self) -> dict[str, Any]:
         """Return the variables."""
-        data: dict[str, Any] = {name: one.rows if name in MAPS else one.sorted() for name, one in self._shown.items()}
+        data: dict[str, Any] = {
+            name: one.rows if name in MAPS else one.sorted() for name, one in self._projections.items()
+        }
         if self._expression.reads.phase:
             data[PHASE] = self._state.phase
         return data
 
-    def told(self) -> str:
-        """Return in words what the left side of the comparison is, or the fields of workloads and endpoints that it names; empty if none."""
+    def explain(self) -> str:
+        """Describe the value of the comparison's left side, else of the workload and endpoint fields named, if any."""
         expression = self._expression
         parts = [expression.reads.left] if expression.reads.left is not None else []
-        said: dict[str, None] = {}
+        values: dict[str, None] = {}
         for text in [expression.source[: parts[0]].strip()] if parts else _PATH.findall(expression.source):
             program = _part(text)
             if program is None:
@@ -233,8 +235,8 @@ class Watch:
             found = program.eval(self._environment.Activation(self.data()))
             plain = found.plain_value()
             if isinstance(plain, bool | int | float | str):
-                said[f"{text} was {_literal(plain)}"] = None
-        return ", ".join(said)
+                values[f"{text} was {_literal(plain)}"] = None
+        return ", ".join(values)
 
 
 _PATH = re.compile(r"""(?:workloads|endpoints)\[(?:"[^"]*"|'[^']*')\]\.[a-z_]+""")
@@ -250,15 +252,15 @@ def _literal(plain: Any) -> str:
     )
 
 
-def _why(said: str) -> str:
-    """Return why an expression has no value, in words."""
-    missing = re.search(r'Key not found in map : "?([^"]*)"?', said)
+def _why(output: str) -> str:
+    """Turn the library's evaluation error into a readable reason."""
+    missing = re.search(r'Key not found in map : "?([^"]*)"?', output)
     if missing is not None:
         return f"there is no {missing[1]}"
-    index = re.search(r"Index error: index=(-?\d+) size=(\d+)", said)
+    index = re.search(r"Index error: index=(-?\d+) size=(\d+)", output)
     if index is not None:
         return f"there is no element {index[1]} of {index[2]}"
-    return said.partition(": ")[2] or f"it is {said}, not true or false"
+    return output.partition(": ")[2] or f"it is {output}, not true or false"
 
 
 def keys_of(expressions: Iterable[Compiled], table: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""Predicates in Python: functions of the user over a :class:`Cluster`, found again by file and name wherever a run is judged."""
+"""Python predicates: user functions over a :class:`Cluster`, loaded by file and name wherever a run is checked."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ WAYS = 'write `def web_is_up(cluster): return cluster.workloads["shop/web"].read
 
 
 class Function(msgspec.Struct, frozen=True):
-    """A function at the top of a file (``checks.py``), by name."""
+    """A reference to a top-level function of a file such as ``checks.py``."""
 
     file: str
     name: str
 
 
 class Cluster:
-    """What a predicate sees: tables of rows. It must only look, and follow from nothing else."""
+    """The tables that a predicate sees. A predicate must not modify them or depend on anything else."""
 
     __slots__ = ("_read", "_state")
 
@@ -81,7 +81,10 @@ class Cluster:
 
 
 def load(function: Function) -> Callable[[Cluster], object]:
-    """Return the function. Raises InvalidScenario, with file and line, if the file can't be run or has no such function."""
+    """Return the function.
+
+    Raises InvalidScenario, with file and line, if the file can't be run or has no such function.
+    """
     found: Any = module(function.file)
     for part in function.name.split("."):
         found = getattr(found, part, None)
@@ -93,7 +96,7 @@ def load(function: Function) -> Callable[[Cluster], object]:
 
 
 def module(file: str) -> ModuleType:
-    """Return a Python file as a module: the one that is loaded already, or loaded now. This runs the user's code."""
+    """Return a Python file as a module, importing it unless it is already loaded. This runs the user's code."""
     path = Path(file).resolve()
     for one in list(sys.modules.values()):
         where = getattr(one, "__file__", None)
@@ -107,37 +110,37 @@ def module(file: str) -> ModuleType:
     spec = importlib.util.spec_from_file_location(name, path)
     if spec is None or spec.loader is None:
         raise InvalidScenario("not a Python file", location=Location(file), hint="give a file that ends in .py")
-    made = importlib.util.module_from_spec(spec)
-    sys.modules[name] = made
+    loaded = importlib.util.module_from_spec(spec)
+    sys.modules[name] = loaded
     try:
-        spec.loader.exec_module(made)
-    except (InvalidScenario, KeyboardInterrupt):  # of one of its declarations; or somebody has waited long enough
+        spec.loader.exec_module(loaded)
+    except (InvalidScenario, KeyboardInterrupt):  # an invalid declaration in the file, or Ctrl-C
         del sys.modules[name]
         raise
     except BaseException as error:  # also sys.exit, and what test frameworks raise to skip: neither may end a run
         del sys.modules[name]
         where = Location(file, _line(error, path))
         raise InvalidScenario(
-            f"it can't be run: {_said(error)}", location=where, hint=f"`python {file}` shows more"
+            f"it can't be run: {_error_text(error)}", location=where, hint=f"`python {file}` shows more"
         ) from error
-    return made
+    return loaded
 
 
-def _said(error: BaseException) -> str:
+def _error_text(error: BaseException) -> str:
     first = str(error).partition("\n")[0]
     return f"{type(error).__name__}: {first}" if first else type(error).__name__
 
 
 def _line(error: BaseException, path: Path) -> int:
-    """Return the last line of a file that an error came through, 0 if none."""
+    """Return the innermost line of ``path`` in an error's traceback, or 0."""
     if isinstance(error, SyntaxError) and error.filename == str(path):
         return error.lineno or 0
     lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(path)]
     return (lines[-1] or 0) if lines else 0
 
 
-class Called:
-    """A function over the state of one run: called anew only if a table that it looked at has changed."""
+class FunctionPredicate:
+    """A function over the state of one run, called again only when a table that it read has changed."""
 
     def __init__(self, function: Function, state: State) -> None:
         self._called = load(function)
@@ -148,16 +151,16 @@ class Called:
         self._versions: tuple[int, ...] | None = None
         self._value: Value = Undecided("not evaluated")
 
-    def _seen(self) -> tuple[int, ...]:
+    def _current_versions(self) -> tuple[int, ...]:
         return tuple(
             self._state.phase_version if name == "phase" else self._state.tables[name].version for name in self._read
         )
 
     def value(self) -> Value:
-        """Return what the function says now."""
-        if self._versions is None or self._seen() != self._versions:
+        """Return the function's current result."""
+        if self._versions is None or self._current_versions() != self._versions:
             self._value = self._call()
-            self._versions = self._seen()
+            self._versions = self._current_versions()
         return self._value
 
     def _call(self) -> Value:
@@ -166,11 +169,11 @@ class Called:
             found = self._called(Cluster(self._state, self._read))
         except KeyboardInterrupt:
             raise
-        except BaseException as error:  # the user's, sys.exit too: told with its line, and the answer is unknown
+        except BaseException as error:  # any error of the user's code, sys.exit too, makes it undecided
             line = _line(error, Path(self._file).resolve())
-            return Undecided(f"{_said(error)} ({self._file}{f':{line}' if line else ''})")
+            return Undecided(f"{_error_text(error)} ({self._file}{f':{line}' if line else ''})")
         return found if isinstance(found, bool) else Undecided(f"it returned {found!r}, not True or False")
 
-    def told(self) -> str:
-        """Return nothing: only the function knows what it looked at."""
+    def explain(self) -> str:
+        """Return "": only the function knows which values matter."""
         return ""

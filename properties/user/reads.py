@@ -1,7 +1,7 @@
-"""What an expression reads: which tables, which fields of their rows, which keys; and mistakes in it that only the rows' types show.
+"""Finds the tables, fields and keys that a CEL expression reads, and the errors that only the row types reveal.
 
-A small inference over the tree: where a row is, only its fields may be selected, and those are what is read. Where a whole row is passed on
-(compared, put into a map), all of its fields are.
+This is a small type inference over the syntax tree. Selecting a field of a row reads that field, which must exist.
+Using a whole row (comparing it, putting it into a map) reads all of its fields.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from kchaos.properties.user.celtree import Node, read
 from kchaos.properties.user.state import MAPS, ROWS
 
 
-class Mistake(Exception):
-    """The expression makes no sense: why, what to write instead, and where (offset in characters)."""
+class ExpressionError(Exception):
+    """An invalid expression: the reason, what to write instead, and the offset in characters."""
 
     def __init__(self, message: str, hint: str, offset: int | None) -> None:
         super().__init__(message)
@@ -27,19 +27,19 @@ class Mistake(Exception):
 
 
 class Type(NamedTuple):
-    """What is known of a value: ``row`` (of a table), ``list`` or ``map`` of something, or a plain type; empty if nothing is."""
+    """A value's inferred type: ``row`` of a table, ``list``, ``map`` or a scalar type; empty if it is unknown."""
 
-    sort: str = ""
+    kind: str = ""
     table: str = ""
     of: Any = None
 
 
 UNKNOWN, BOOL, NUMBER, STR = Type(), Type("bool"), Type("int"), Type("str")
-WORDS = {"bool": "true or false", "int": "a number", "str": "text"}
+TYPE_NAMES = {"bool": "true or false", "int": "a number", "str": "text"}
 
 
 class TableReads(NamedTuple):
-    """Of one table: which fields of its rows, of which keys (None: of any), and which keys are named."""
+    """What is read of one table: the fields, the keys (None: any), and the keys that appear as literals."""
 
     fields: tuple[str, ...]
     keys: tuple[str, ...] | None
@@ -47,7 +47,10 @@ class TableReads(NamedTuple):
 
 
 class Reads(NamedTuple):
-    """``gives``: the type of the whole, if it is known; ``left``: where the operator of a comparison stands that is the whole expression."""
+    """What an expression reads.
+
+    ``gives`` is its result type, if known. If the whole expression is a comparison, ``left`` is the operator's offset.
+    """
 
     tables: Mapping[str, TableReads]
     phase: bool
@@ -57,25 +60,25 @@ class Reads(NamedTuple):
 
 _COMPARES = ("_==_", "_!=_", "_<_", "_<=_", "_>_", "_>=_")
 _LOGIC = ("_&&_", "_||_", "!_", "@not_strictly_false")
-_TELLS = ("@in", "contains", "startsWith", "endsWith", "matches")
+_PREDICATES = ("@in", "contains", "startsWith", "endsWith", "matches")
 _NUMBERS = ("_-_", "_*_", "_/_", "_%_", "-_", "size", "int", "indexOf")
 
 
 def reads_of(serialized: bytes) -> Reads:
-    """Return what a checked expression reads. Raises Mistake."""
+    """Return what a checked expression reads. Raises ExpressionError."""
     tree = read(serialized)
-    looker = _Looker(tree.positions)
-    gives = looker.type_of(tree.root, {})
+    inference = _Inference(tree.positions)
+    gives = inference.type_of(tree.root, {})
     tables = {
         name: TableReads(
-            tuple(field for field in _FIELDS[name] if field in looker.fields[name]),
-            tuple(looker.keys[name]) if name in MAPS and name not in looker.any_key else None,
-            tuple(looker.keys[name]),
+            tuple(field for field in _FIELDS[name] if field in inference.fields[name]),
+            tuple(inference.keys[name]) if name in MAPS and name not in inference.any_key else None,
+            tuple(inference.keys[name]),
         )
-        for name in looker.fields
+        for name in inference.fields
     }
     left = tree.positions.get(tree.root.id) if tree.root.text in _COMPARES else None
-    return Reads(tables, looker.phase, gives.sort, left)
+    return Reads(tables, inference.phase, gives.kind, left)
 
 
 _FIELDS: dict[str, dict[str, Type]] = {}
@@ -93,7 +96,7 @@ for _table, _row in ROWS.items():
         )
 
 
-class _Looker:
+class _Inference:
     def __init__(self, positions: Mapping[int, int]) -> None:
         self._positions = positions
         self.fields: dict[str, dict[str, None]] = {}
@@ -103,22 +106,22 @@ class _Looker:
 
     def type_of(self, node: Node, names: Mapping[str, Type]) -> Type:
         """Return the type of a node, and note what it reads."""
-        if node.sort == "const":
+        if node.kind == "const":
             return {"text": STR, "number": NUMBER, "bool": BOOL}.get(node.type, UNKNOWN)
-        if node.sort == "name":
+        if node.kind == "name":
             return self._name(node, names)
-        if node.sort == "select":
+        if node.kind == "select":
             return self._select(node, names)
-        if node.sort == "call":
+        if node.kind == "call":
             return self._call(node, names)
-        if node.sort == "fold":
+        if node.kind == "fold":
             return self._fold(node, names)
-        found = [self.type_of(one, names) for one in node.below]
-        if node.sort == "list" and found:
+        found = [self.type_of(one, names) for one in node.children]
+        if node.kind == "list" and found:
             return Type("list", of=found[0])
         for one in found:
-            self._whole(one)
-        return Type(node.sort)
+            self._read_all(one)
+        return Type(node.kind)
 
     def _name(self, node: Node, names: Mapping[str, Type]) -> Type:
         if node.text in names:
@@ -134,14 +137,14 @@ class _Looker:
             return Type("map", node.text, Type("row", node.text))
         return Type("list", of=Type("row", node.text))
 
-    def _whole(self, value: Type) -> None:
+    def _read_all(self, value: Type) -> None:
         """Note that all of a value is read."""
-        if value.sort == "row":
+        if value.kind == "row":
             self.fields[value.table] |= dict.fromkeys(_FIELDS[value.table])
-        elif value.sort in ("list", "map") and isinstance(value.of, Type):
+        elif value.kind in ("list", "map") and isinstance(value.of, Type):
             if value.table:
                 self.any_key[value.table] = None
-            self._whole(value.of)
+            self._read_all(value.of)
 
     def _field(self, table: str, name: str, node: Node) -> Type:
         known = _FIELDS[table]
@@ -149,7 +152,7 @@ class _Looker:
             near = closest(name, known)
             hint = f"did you mean {near}? " if near else ""
             one = table.removesuffix("s") if table != "endpoints" else table
-            raise Mistake(
+            raise ExpressionError(
                 f"{one} has no field {name}", f"{hint}known: {', '.join(known)}", self._positions.get(node.id)
             )
         self.fields[table][name] = None
@@ -161,90 +164,90 @@ class _Looker:
         return value.of if isinstance(value.of, Type) else UNKNOWN
 
     def _select(self, node: Node, names: Mapping[str, Type]) -> Type:
-        value = self.type_of(node.below[0], names)
+        value = self.type_of(node.children[0], names)
         found = UNKNOWN
-        if value.sort == "row":
+        if value.kind == "row":
             found = self._field(value.table, node.text, node)
-        elif value.sort == "map":
+        elif value.kind == "map":
             found = self._key(value, node.text)
-        elif value.sort in ("list", "int", "bool", "str"):
-            what = {"list": "a list"}.get(value.sort) or WORDS[value.sort]
+        elif value.kind in ("list", "int", "bool", "str"):
+            what = {"list": "a list"}.get(value.kind) or TYPE_NAMES[value.kind]
             hint = (
                 f"look at its elements: .exists(x, x.{node.text} …), .filter(…).size()"
-                if value.sort == "list"
-                else "take it out"
+                if value.kind == "list"
+                else "remove it"
             )
-            raise Mistake(f"{what} has no field {node.text}", hint, self._positions.get(node.id))
+            raise ExpressionError(f"{what} has no field {node.text}", hint, self._positions.get(node.id))
         return BOOL if node.tests else found
 
     def _index(self, node: Node, names: Mapping[str, Type]) -> Type:
-        value, index = self.type_of(node.below[0], names), node.below[1]
-        literal = index.sort == "const" and index.type == "text"
+        value, index = self.type_of(node.children[0], names), node.children[1]
+        literal = index.kind == "const" and index.type == "text"
         if not literal:
             self.type_of(index, names)
-        if value.sort == "row" and literal:
+        if value.kind == "row" and literal:
             return self._field(value.table, index.text, node)
-        if value.sort == "map" and literal:
+        if value.kind == "map" and literal:
             return self._key(value, index.text)
-        if value.sort == "map" and value.table:
+        if value.kind == "map" and value.table:
             self.any_key[value.table] = None
-        elif value.sort == "row":
-            self._whole(value)
+        elif value.kind == "row":
+            self._read_all(value)
             return UNKNOWN
         return value.of if isinstance(value.of, Type) else UNKNOWN
 
     def _call(self, node: Node, names: Mapping[str, Type]) -> Type:
         if node.text == "_[_]":
             return self._index(node, names)
-        found = [self.type_of(one, names) for one in node.below]
+        found = [self.type_of(one, names) for one in node.children]
         if node.text in _COMPARES:
             self._compare(node, found)
         if node.text in _LOGIC:
             return BOOL
         if node.text == "_?_:_":
-            return found[1] if found[1].sort else found[2]
-        if node.text == "_+_" and any(one.sort == "list" for one in found):
+            return found[1] if found[1].kind else found[2]
+        if node.text == "_+_" and any(one.kind == "list" for one in found):
             return (
-                next(one for one in found if one.sort == "list" and isinstance(one.of, Type))
+                next(one for one in found if one.kind == "list" and isinstance(one.of, Type))
                 if _known(found)
                 else found[0]
             )
-        if node.text == "size" or (node.text == "@in" and found[1].sort == "map"):
-            if found[-1].table and found[-1].sort == "map":
+        if node.text == "size" or (node.text == "@in" and found[1].kind == "map"):
+            if found[-1].table and found[-1].kind == "map":
                 self.any_key[found[-1].table] = None
-            elif found[-1].sort == "row":
-                self._whole(found[-1])
+            elif found[-1].kind == "row":
+                self._read_all(found[-1])
             return NUMBER if node.text == "size" else BOOL
         for one in found:
-            self._whole(one)
-        if node.text in (*_COMPARES, *_TELLS):
+            self._read_all(one)
+        if node.text in (*_COMPARES, *_PREDICATES):
             return BOOL
         return NUMBER if node.text in _NUMBERS else found[0] if node.text == "_+_" else UNKNOWN
 
     def _compare(self, node: Node, found: list[Type]) -> None:
         left, right = found
-        if left.sort in WORDS and right.sort in WORDS and left.sort != right.sort:
-            text = f"compares {WORDS[left.sort]} with {WORDS[right.sort]}"
+        if left.kind in TYPE_NAMES and right.kind in TYPE_NAMES and left.kind != right.kind:
+            text = f"compares {TYPE_NAMES[left.kind]} with {TYPE_NAMES[right.kind]}"
             hint = (
                 "write true or false without quotes, or leave the comparison out"
-                if "bool" in (left.sort, right.sort)
-                else "compare values of one type"
+                if "bool" in (left.kind, right.kind)
+                else "compare values of the same type"
             )
-            raise Mistake(text, hint, self._positions.get(node.id))
+            raise ExpressionError(text, hint, self._positions.get(node.id))
 
     def _fold(self, node: Node, names: Mapping[str, Type]) -> Type:
-        over, start, condition, step, result = node.below
+        over, start, condition, step, result = node.children
         value = self.type_of(over, names)
-        if value.sort == "map" and value.table:
+        if value.kind == "map" and value.table:
             self.any_key[value.table] = None
-        elif value.sort == "row":  # it is a map of its fields
-            self._whole(value)
-        each = STR if value.sort in ("map", "row") else value.of if isinstance(value.of, Type) else UNKNOWN
-        inner = {**names, node.text: each, node.collects: self.type_of(start, names)}
+        elif value.kind == "row":  # it is a map of its fields
+            self._read_all(value)
+        each = STR if value.kind in ("map", "row") else value.of if isinstance(value.of, Type) else UNKNOWN
+        inner = {**names, node.text: each, node.accumulator: self.type_of(start, names)}
         self.type_of(condition, inner)
-        inner[node.collects] = self.type_of(step, inner)
+        inner[node.accumulator] = self.type_of(step, inner)
         return self.type_of(result, inner)
 
 
 def _known(found: list[Type]) -> bool:
-    return any(one.sort == "list" and isinstance(one.of, Type) for one in found)
+    return any(one.kind == "list" and isinstance(one.of, Type) for one in found)

@@ -1,7 +1,8 @@
-"""What a user's property sees of a cluster: rows of pods, workloads, endpoints, nodes, claims and faults, kept up to date entry by entry.
+"""The cluster as user-defined properties see it: tables of pods, workloads, endpoints, nodes, PVCs and faults.
 
-A row changes only if something that it shows has changed; each :class:`Table` counts its changes, so that whoever looks knows whether to look
-again. One state serves all properties of a run, and keeps only the tables that one of them reads.
+The tables are updated with each history entry. A row changes only if one of its fields does, and each :class:`Table`
+counts its changes, so readers know when to read again. All properties of a run share one state, which keeps only the
+tables that they read.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ KINDS = {
 
 
 class Undecided(NamedTuple):
-    """What a predicate is when it has no value: why, in words."""
+    """The result of a predicate that has no value, with the reason."""
 
     why: str
 
@@ -59,17 +60,17 @@ class Pod(msgspec.Struct, frozen=True):
 
 
 class Workload(msgspec.Struct, frozen=True):
-    """A Deployment, StatefulSet, DaemonSet, ReplicationController, or a ReplicaSet of its own."""
+    """A Deployment, StatefulSet, DaemonSet, ReplicationController, or a ReplicaSet without an owner."""
 
     kind: str
     name: str
     namespace: str
     desired: int
-    """How many pods it asks for."""
+    """How many pods it should have."""
     ready: int
     """Its pods that are ready and not being deleted."""
     serving: int
-    """Its pods that really answer, whatever Kubernetes believes: the node runs, the container has started up and has not stopped."""
+    """Its pods that really serve, whatever Kubernetes believes: the node is up and the container is up and running."""
     available: int
     """``status.availableReplicas`` (DaemonSet: ``numberAvailable``)."""
     updated: int
@@ -139,11 +140,11 @@ SOURCES: dict[str, tuple[str, ...]] = {
     "claims": ("persistentvolumeclaims",),
     "faults": (),
 }
-"""Which resources a table is made of."""
+"""The resources that each table is built from."""
 
 
-class Shown:
-    """Some fields of the rows of a table as plain data, of all rows or of some keys; ``version`` counts its changes."""
+class Projection:
+    """Selected fields of a table's rows as plain data, for all keys or some. ``version`` counts its changes."""
 
     def __init__(self, table: Table, fields: Sequence[str], keys: Sequence[str] | None) -> None:
         self._fields = tuple(fields)
@@ -155,7 +156,7 @@ class Shown:
         return {name: list(value) if isinstance(value := getattr(row, name), tuple) else value for name in self._fields}
 
     def put(self, key: str, row: Row | None) -> None:
-        """Take a changed row over."""
+        """Update a changed row, or remove it if ``row`` is None."""
         if self._keys is not None and key not in self._keys:
             return
         if row is None:
@@ -178,7 +179,7 @@ class Table:
     def __init__(self) -> None:
         self.rows: dict[str, Any] = {}
         self.version = 0
-        self._shown: dict[tuple[tuple[str, ...], tuple[str, ...] | None], Shown] = {}
+        self._projections: dict[tuple[tuple[str, ...], tuple[str, ...] | None], Projection] = {}
 
     def put(self, key: str, row: Row | None) -> None:
         """Set, change or remove (None) a row."""
@@ -189,26 +190,26 @@ class Table:
         else:
             self.rows[key] = row
         self.version += 1
-        for shown in self._shown.values():
-            shown.put(key, row)
+        for projection in self._projections.values():
+            projection.put(key, row)
 
-    def become(self, rows: dict[str, Any]) -> None:
-        """Have exactly these rows."""
+    def replace_all(self, rows: dict[str, Any]) -> None:
+        """Replace the contents with these rows."""
         for key in [key for key in self.rows if key not in rows]:
             self.put(key, None)
         for key, row in rows.items():
             self.put(key, row)
 
-    def shown(self, fields: tuple[str, ...], keys: tuple[str, ...] | None) -> Shown:
+    def projection(self, fields: tuple[str, ...], keys: tuple[str, ...] | None) -> Projection:
         """Return some fields of the rows, kept up to date from now on."""
-        found = self._shown.get((fields, keys))
+        found = self._projections.get((fields, keys))
         if found is None:
-            found = self._shown[fields, keys] = Shown(self, fields, keys)
+            found = self._projections[fields, keys] = Projection(self, fields, keys)
         return found
 
 
 class State:
-    """The tables of one run. Say what is needed, then feed it each entry of :data:`SOURCES` and each mark of :data:`MARKS`."""
+    """The tables of one run. Call :meth:`need`, then :meth:`feed` each entry of :data:`SOURCES` and :data:`MARKS`."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -217,19 +218,19 @@ class State:
         self.phase_version = 0
         self._last: Entry | None = None
         self._serving: dict[str, int] = {}
-        self._doubtful = False
-        """A stored object may have changed behind everybody's back: all tables are made anew with each entry."""
-        self._forget()
+        self._corrupted = False
+        """A stored object may have changed without a write, so all tables are rebuilt with each entry."""
+        self._reset()
 
-    def _forget(self) -> None:
-        self._home: dict[str, str] = {}
+    def _reset(self) -> None:
+        self._owners: dict[str, str] = {}
         """Pod -> ``Kind/namespace/name`` of its workload."""
         self._ready: dict[str, dict[str, None]] = {}
         self._objects: dict[str, tuple[str, Obj]] = {}
         """Workload -> its key in the table, and the object."""
         self._services: dict[str, dict[str, Obj]] = {}
-        """Service -> its EndpointSlices by key; of one that is not there (yet), too."""
-        self._takes: dict[str, Callable[[str, Obj | None], None]] = {
+        """Service -> its EndpointSlices by key, even if the Service does not exist (yet)."""
+        self._handlers: dict[str, Callable[[str, Obj | None], None]] = {
             "pods": self._pod,
             "services": self._service,
             "endpointslices": self._slice,
@@ -256,29 +257,29 @@ class State:
     def _fill(self, resources: Iterable[str]) -> None:
         for resource in resources:
             for key, obj in self._context.view.table(resource).items():
-                self._takes[resource](key, obj)
+                self._handlers[resource](key, obj)
 
     def feed(self, entry: Entry) -> None:
-        """Take one entry over; one that was taken already changes nothing."""
+        """Apply a history entry. Feeding the same entry again does nothing."""
         if entry is self._last:
             return
         self._last = entry
-        if self._doubtful:
-            self._again()
+        if self._corrupted:
+            self._rebuild()
         if isinstance(entry, Write):
-            self._takes[entry.resource](entry.key, None if entry.type == "DELETED" else entry.obj)
+            self._handlers[entry.resource](entry.key, None if entry.type == "DELETED" else entry.obj)
         else:
             self._mark(entry)
 
-    def _again(self) -> None:
-        """Make the tables anew from what is stored; rows that are as they were count as unchanged."""
+    def _rebuild(self) -> None:
+        """Rebuild the tables from the stored objects; equal rows count as unchanged."""
         fresh = State(self._context)
         fresh._serving = self._serving
         fresh.need(self.tables)
         for name, table in self.tables.items():
             if name != "faults":
-                table.become(fresh.tables[name].rows)
-        self._home, self._ready = fresh._home, fresh._ready
+                table.replace_all(fresh.tables[name].rows)
+        self._owners, self._ready = fresh._owners, fresh._ready
         self._objects, self._services = fresh._objects, fresh._services
 
     def _mark(self, mark: Mark) -> None:
@@ -288,9 +289,9 @@ class State:
             self.phase_version += 1
         elif mark.what == "members":
             self._serving[data["workload"]] = int(data["serving"])
-            self._count(data["workload"])
+            self._update_workload(data["workload"])
         elif mark.what == "corruption":
-            self._doubtful = True
+            self._corrupted = True
         elif "faults" in self.tables:
             self._fault(data)
 
@@ -306,20 +307,20 @@ class State:
     # -- rows ----------------------------------------------------------------------------------------------------------
 
     def _pod(self, key: str, pod: Obj | None) -> None:
-        home = self._home.get(key)
+        owner = self._owners.get(key)
         if pod is None:
-            self._home.pop(key, None)
-        elif home is None:
+            self._owners.pop(key, None)
+        elif owner is None:
             found = workload_of(self._context, pod)
-            home = self._home[key] = "" if found.startswith("Pod/") else found
-        able = pod is not None and ready(pod) and not terminating(pod)
-        if home and "workloads" in self.tables and able != (key in self._ready.get(home, ())):
-            members = self._ready.setdefault(home, {})
-            if able:
+            owner = self._owners[key] = "" if found.startswith("Pod/") else found
+        is_ready = pod is not None and ready(pod) and not terminating(pod)
+        if owner and "workloads" in self.tables and is_ready != (key in self._ready.get(owner, ())):
+            members = self._ready.setdefault(owner, {})
+            if is_ready:
                 members[key] = None
             else:
                 del members[key]
-            self._count(home)
+            self._update_workload(owner)
         if "pods" in self.tables:
             self.tables["pods"].put(
                 key,
@@ -328,10 +329,10 @@ class State:
                 else Pod(
                     name=pod["metadata"]["name"],
                     namespace=pod["metadata"].get("namespace", ""),
-                    workload=(home or "").partition("/")[2],
+                    workload=(owner or "").partition("/")[2],
                     node=pod["spec"].get("nodeName") or "",
                     phase=phase_of(pod),
-                    ready=able,
+                    ready=is_ready,
                     terminating=terminating(pod),
                     restarts=restarts(pod),
                     labels=labels(pod),
@@ -339,7 +340,7 @@ class State:
             )
 
     def _workload(self, kind: str, key: str, obj: Obj | None) -> None:
-        """Take a workload over; a ReplicaSet that another owns is none."""
+        """Update a workload's row. A ReplicaSet with an owner is not a workload."""
         if "workloads" not in self.tables or (kind == "ReplicaSet" and obj is not None and controller_of(obj)):
             return
         workload = f"{kind}/{key}"
@@ -347,11 +348,11 @@ class State:
         if obj is not None:
             taken = any(short == key for short, _ in self._objects.values())
             self._objects[workload] = (known[0] if known else workload if taken else key, obj)
-            self._count(workload)
+            self._update_workload(workload)
         elif known is not None:
             self.tables["workloads"].put(known[0], None)
 
-    def _count(self, workload: str) -> None:
+    def _update_workload(self, workload: str) -> None:
         known = self._objects.get(workload)
         if known is None:
             return
@@ -379,19 +380,19 @@ class State:
         elif key not in self.tables["endpoints"].rows:
             space, _, name = key.partition("/")
             self.tables["endpoints"].put(key, Endpoints(name=name, namespace=space, ready=0, pods=()))
-            self._reach(key)
+            self._update_endpoints(key)
 
     def _slice(self, key: str, one: Obj | None) -> None:
         service = f"{key.partition('/')[0]}/{labels(one).get(SERVICE, '')}" if one is not None else ""
         for other, slices in self._services.items():
             if key in slices and other != service:
                 del slices[key]
-                self._reach(other)
+                self._update_endpoints(other)
         if one is not None:
             self._services.setdefault(service, {})[key] = one
-            self._reach(service)
+            self._update_endpoints(service)
 
-    def _reach(self, service: str) -> None:
+    def _update_endpoints(self, service: str) -> None:
         before = self.tables["endpoints"].rows.get(service)
         if before is None:
             return  # slices without a Service
@@ -431,4 +432,4 @@ class State:
 
 
 MARKS = ("phase", "fault", "members", "corruption")
-"""Marks that a state takes."""
+"""The marks that a state needs."""

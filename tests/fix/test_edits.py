@@ -1,4 +1,4 @@
-"""Edits of text: read again the files hold what was meant, comments and order stay, and whatever else stands there is untouched."""
+"""Text edits change only what they should, and keep comments, order and style."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def draft_of(text: str, objects: int | None = None) -> tuple[Draft, list[str]]:
 
 @st.composite
 def edited(draw: Any) -> tuple[Written, Edit]:
-    """Draw a text and an edit that makes sense in it."""
+    """Generate a text and a valid edit of it."""
     one = draw(written())
     obj = draw(st.sampled_from(one.objects))
     ident = f"ConfigMap//{obj['metadata']['name']}"
@@ -85,7 +85,7 @@ def _object(one: Written, edit: Edit) -> dict[str, Any]:
 @settings(max_examples=3 * settings.default.max_examples // 2)
 @given(written(), st.data())
 def test_fields_can_be_set_in_every_style(one: Written, data: st.DataObject) -> None:
-    """Scalars are replaced and new fields inserted wherever people write mappings: nothing of that is refused."""
+    """Inserting a field is never refused, whatever the style of the mapping."""
     obj = data.draw(st.sampled_from(one.objects))
     maps = [("spec",), *(("spec", *path) for path in paths(obj["spec"]) if isinstance(at(obj["spec"], path), dict))]
     draft, _ = draft_of(one.text)
@@ -95,8 +95,8 @@ def test_fields_can_be_set_in_every_style(one: Written, data: st.DataObject) -> 
     assert draft.with_edits([edit]).edits == (edit,)
 
 
-def cut(text: str, *edits: Edit) -> str:
-    """Return a text with edits of its objects done."""
+def apply_edits(text: str, *edits: Edit) -> str:
+    """Return a text with the edits applied."""
     return draft_of(text)[0].with_edits(edits).texts["a.yaml"]
 
 
@@ -108,56 +108,62 @@ def of_web(spec: str) -> str:
 
 
 def test_a_field_goes_where_people_write_it() -> None:
-    """Replicas stand before the selector, constraints before the containers, the rest at the end."""
+    """Replicas go before the selector, constraints before the containers, the rest at the end."""
     text = of_web(
-        "  # about it\n  selector: {a: b}\n  template:\n    spec:\n      serviceAccountName: x\n      # the main one\n      containers: []\n"
+        "  # about it\n  selector: {a: b}\n  template:\n    spec:\n      serviceAccountName: x\n      # the main one\n"
+        "      containers: []\n"
     )
     item = {"maxSkew": 1, "xx": {"yy": {"zz": "too long for one line: it needs lines of its own"}}}
     edits = [
         Edit(Op.SET, WEB, ("spec", "replicas"), 2),
         Edit(Op.APPEND, WEB, ("spec", "template", "spec", "topologySpreadConstraints"), item),
     ]
-    after = cut(text, edits[1])
+    after = apply_edits(text, edits[1])
     assert (
         "      serviceAccountName: x\n      topologySpreadConstraints:\n        - maxSkew: 1\n          xx:\n" in after
     )
     assert 'needs lines of its own"}\n      # the main one\n      containers: []\n' in after
-    assert "  selector: {a: b}\n  replicas: 2\n" in cut(text, edits[0])
+    assert "  selector: {a: b}\n  replicas: 2\n" in apply_edits(text, edits[0])
 
 
 def test_lists_are_continued_as_they_are_written() -> None:
     """Dashes below their key or indented, and one line in brackets."""
     item = {"name": "b"}
     flush = of_web("  list:\n  - name: a # first\n  other: 1\n")
-    assert "  - name: a # first\n  - name: b\n  other: 1\n" in cut(flush, Edit(Op.APPEND, WEB, ("spec", "list"), item))
+    assert "  - name: a # first\n  - name: b\n  other: 1\n" in apply_edits(
+        flush, Edit(Op.APPEND, WEB, ("spec", "list"), item)
+    )
     short = of_web("  list: [{name: a}]\n")
-    assert "list: [{name: a}, {name: b}]" in cut(short, Edit(Op.APPEND, WEB, ("spec", "list"), item))
+    assert "list: [{name: a}, {name: b}]" in apply_edits(short, Edit(Op.APPEND, WEB, ("spec", "list"), item))
 
 
 def test_json_stays_json() -> None:
-    """Keys and texts are quoted, and new fields stand on lines of their own as the others do."""
-    text = '{\n  "apiVersion": "v1",\n  "kind": "Deployment",\n  "metadata": {"name": "web"},\n  "spec": {\n    "a": 1\n  }\n}\n'
-    after = cut(text, Edit(Op.SET, WEB, ("spec", "b"), {"c": "d"}), Edit(Op.SET, WEB, ("spec", "a"), "x"))
+    """Keys and strings are quoted, and new fields get their own lines like the others."""
+    text = (
+        '{\n  "apiVersion": "v1",\n  "kind": "Deployment",\n  "metadata": {"name": "web"},\n  "spec": {\n    "a": 1\n'
+        "  }\n}\n"
+    )
+    after = apply_edits(text, Edit(Op.SET, WEB, ("spec", "b"), {"c": "d"}), Edit(Op.SET, WEB, ("spec", "a"), "x"))
     assert '  "spec": {\n    "a": "x",\n    "b": {"c": "d"}\n  }\n}\n' in after
     assert json.loads(after)["spec"] == {"a": "x", "b": {"c": "d"}}
 
 
 def test_anchors_that_others_use_are_not_touched() -> None:
-    """An edit that would change another object, or what an alias stands for, is refused in words."""
+    """An edit that would also change another value through an anchor is refused."""
     text = of_web("  a: &x {b: 1}\n  c: *x\n")
     with pytest.raises(EditRefused, match="an anchor"):
-        cut(text, Edit(Op.SET, WEB, ("spec", "a", "b"), 2))
+        apply_edits(text, Edit(Op.SET, WEB, ("spec", "a", "b"), 2))
     with pytest.raises(EditRefused, match="an anchor"):
-        cut(text, Edit(Op.SET, WEB, ("spec", "c", "b"), 2))
+        apply_edits(text, Edit(Op.SET, WEB, ("spec", "c", "b"), 2))
     merged = of_web("  a: &x {b: 1}\n  c:\n    <<: *x\n    d: 1\n")
-    assert "    d: 1\n    e: 2\n" in cut(merged, Edit(Op.SET, WEB, ("spec", "c", "e"), 2))
-    assert "    b: 2\n" in cut(merged, Edit(Op.SET, WEB, ("spec", "c", "b"), 2))
+    assert "    d: 1\n    e: 2\n" in apply_edits(merged, Edit(Op.SET, WEB, ("spec", "c", "e"), 2))
+    assert "    b: 2\n" in apply_edits(merged, Edit(Op.SET, WEB, ("spec", "c", "b"), 2))
 
 
 def test_an_alias_can_be_written_out() -> None:
     """A scalar that is an alias gets a value of its own; the anchor stays."""
     text = of_web("  a: &n 1\n  b: *n # same\n")
-    assert cut(text, Edit(Op.SET, WEB, ("spec", "b"), 2)).endswith("  a: &n 1\n  b: 2 # same\n")
+    assert apply_edits(text, Edit(Op.SET, WEB, ("spec", "b"), 2)).endswith("  a: &n 1\n  b: 2 # same\n")
 
 
 def test_a_document_is_added_at_the_end() -> None:
@@ -169,12 +175,12 @@ def test_a_document_is_added_at_the_end() -> None:
         of_web("  a: 1\n---\n"),
         of_web("  a: 1\n").replace("\n", "\r\n"),
     ):
-        after = cut(text, Edit(Op.ADD, WEB, (), new))
+        after = apply_edits(text, Edit(Op.ADD, WEB, (), new))
         assert after.startswith(text.rstrip("\r\n"))
         assert [one.value for one in roots(after)][-1] == new
         assert after.endswith("\n") == text.endswith("\n")
     with pytest.raises(EditRefused, match="JSON"):
-        cut('{"kind": "Deployment", "metadata": {"name": "web"}}', Edit(Op.ADD, WEB, (), new))
+        apply_edits('{"kind": "Deployment", "metadata": {"name": "web"}}', Edit(Op.ADD, WEB, (), new))
 
 
 def test_documents_in_braces_are_no_json() -> None:
@@ -182,40 +188,42 @@ def test_documents_in_braces_are_no_json() -> None:
     new = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "n"}}
     web = "{kind: Deployment, metadata: {name: web}}"
     for text in (f"{web}\n---\n{{kind: A, metadata: {{name: a}}}}\n", web):
-        assert [one.value for one in roots(cut(text, Edit(Op.ADD, WEB, (), new)))] == [
+        assert [one.value for one in roots(apply_edits(text, Edit(Op.ADD, WEB, (), new)))] == [
             *(one.value for one in roots(text)),
             new,
         ]
 
 
 @pytest.mark.parametrize("nothing", ["", " ~", " null", " # to do"])
-def test_nothing_becomes_a_mapping(nothing: str) -> None:
+def test_null_becomes_a_mapping(nothing: str) -> None:
     """However it is written."""
-    after = cut(of_web(f"  strategy:{nothing}\n  b: 1\n"), Edit(Op.SET, WEB, ("spec", "strategy", "type"), "Recreate"))
+    after = apply_edits(
+        of_web(f"  strategy:{nothing}\n  b: 1\n"), Edit(Op.SET, WEB, ("spec", "strategy", "type"), "Recreate")
+    )
     assert roots(after)[0].value["spec"] == {"strategy": {"type": "Recreate"}, "b": 1}
 
 
 @pytest.mark.parametrize("mark", ["|", "|+", "|2", ">", "|  # about it"])
 def test_a_last_block_text_gets_no_newline(mark: str) -> None:
-    """A file that ends within a block text, without a newline: what comes behind must not end its last line."""
+    """Appending to a file that ends in a block scalar without a newline must not change that scalar."""
     text = of_web(f"  a: 1\n  b: {mark}\n    x\n    y")
     new = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "n"}}
     spec = roots(text)[0].value["spec"]
-    after = cut(text, Edit(Op.SET, WEB, ("spec", "c"), 2), Edit(Op.ADD, WEB, (), new))
+    after = apply_edits(text, Edit(Op.SET, WEB, ("spec", "c"), 2), Edit(Op.ADD, WEB, (), new))
     assert [one.value for one in roots(after)] == [{**roots(text)[0].value, "spec": {**spec, "c": 2}}, new]
     assert after.startswith(text.partition(mark)[0]) and "-" in after.partition("  b: ")[2].partition("\n")[0]
-    assert cut(text, Edit(Op.SET, WEB, ("spec", "a"), 2)) == text.replace("a: 1", "a: 2")
+    assert apply_edits(text, Edit(Op.SET, WEB, ("spec", "a"), 2)) == text.replace("a: 1", "a: 2")
 
 
 def test_other_encodings_are_refused() -> None:
-    """They are read, but not written; and never taken for something rendered."""
+    """They are read but not written, and never mistaken for rendered text."""
     text = Text("a.yaml", (MAP.format(name="web")).encode("utf-16"))
     draft = Draft.of(load([text]).manifests, [text], ())
     for edit in (
         Edit(Op.SET, "ConfigMap/default/web", ("data", "a"), "x"),
         Edit(Op.ADD, "ConfigMap/default/web", (), {}),
     ):
-        with pytest.raises(EditRefused, match=r"a\.yaml can't be edited: text that is not UTF-8"):
+        with pytest.raises(EditRefused, match=r"a\.yaml can't be edited: it is not UTF-8"):
             draft.with_edits([edit])
 
 
@@ -256,9 +264,12 @@ def test_a_byte_order_mark_stays() -> None:
 
 
 def test_items_of_lists_are_objects_too() -> None:
-    """`kind: List` holds objects that are edited where they stand."""
-    text = "apiVersion: v1\nkind: List\nitems:\n- kind: A\n  metadata: {name: x}\n- kind: Deployment\n  metadata: {name: web}\n  spec: {a: 1}\n"
-    assert cut(text, Edit(Op.SET, WEB, ("spec", "a"), 2)) == text.replace("{a: 1}", "{a: 2}")
+    """The objects in a `kind: List` are edited in place."""
+    text = (
+        "apiVersion: v1\nkind: List\nitems:\n- kind: A\n  metadata: {name: x}\n- kind: Deployment\n"
+        "  metadata: {name: web}\n  spec: {a: 1}\n"
+    )
+    assert apply_edits(text, Edit(Op.SET, WEB, ("spec", "a"), 2)) == text.replace("{a: 1}", "{a: 2}")
 
 
 @pytest.mark.parametrize(
@@ -266,11 +277,11 @@ def test_items_of_lists_are_objects_too() -> None:
     [
         (Edit(Op.SET, "Deployment//other", ("spec",), 1), "not in the files"),
         (Edit(Op.REMOVE, WEB, ("spec", "nothing")), "no spec.nothing"),
-        (Edit(Op.RENAME, WEB, ("spec", "a"), None, "b"), "there is a b already"),
-        (Edit(Op.SET, WEB, ("spec", "a", "x"), 1), "no mapping"),
+        (Edit(Op.RENAME, WEB, ("spec", "a"), None, "b"), "b already exists"),
+        (Edit(Op.SET, WEB, ("spec", "a", "x"), 1), "not a mapping"),
         (Edit(Op.SET, WEB, ("spec", "list", 4), 1), "no"),
     ],
 )
-def test_what_makes_no_sense_is_refused(edit: Edit, says: str) -> None:
+def test_invalid_input_is_refused(edit: Edit, says: str) -> None:
     with pytest.raises(EditRefused, match=says):
-        cut(of_web("  a: 1\n  b: 2\n  list: [1]\n"), edit)
+        apply_edits(of_web("  a: 1\n  b: 2\n  list: [1]\n"), edit)

@@ -45,7 +45,7 @@ def rendered(text: str) -> Draft:
 
 @pytest.mark.parametrize("edit", EDITS, ids=lambda one: f"{one.op} {one.path[-1]}")
 def test_a_patch_does_what_its_edit_does(edit: Edit) -> None:
-    """Applied by the API server's own rules it makes the same object, and it says no more than it must."""
+    """Under the API server's merge rules it gives the same object, and it is minimal."""
     draft = rendered(SITUATION)
     old, new = draft.objects[WEB].obj, draft.with_edits([edit]).objects[WEB].obj
     patch = strategic_patch(old, new)
@@ -79,7 +79,7 @@ def test_rendered_text_is_left_alone() -> None:
     assert len(load([Text("new.yaml", files["poddisruptionbudget-api.yaml"].encode())]).manifests) == 1
 
 
-def test_what_no_patch_can_say_is_refused() -> None:
+def test_an_edit_that_no_patch_can_express_is_refused() -> None:
     """Two constraints with one topologyKey are one item to a strategic merge."""
     twice = Edit(
         Op.APPEND,
@@ -121,7 +121,7 @@ def _fixed(capfd: pytest.CaptureFixture[str], *arguments: str) -> dict[str, Any]
 def test_a_kustomization_is_patched(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """On top of the user's own; what kubectl makes of both passes."""
+    """The fix builds on the user's kustomization, and kubectl's output of both passes."""
     monkeypatch.chdir(tmp_path)
     Path("base").mkdir()
     Path("base/app.yaml").write_text(SITUATION, encoding="utf-8")

@@ -1,4 +1,4 @@
-"""Diffs that git takes as they are: names with spaces, missing last line ends, carriage returns; and from where they are applied."""
+"""Diffs that git applies, also with spaces in names, no final newline or CRLF; and their root folder."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def repository(tmp_path_factory: pytest.TempPathFactory) -> Path:
     last=st.tuples(st.booleans(), st.booleans()),
     name=st.sampled_from(["a.yaml", "b c.yaml", "ä.yaml"]),
 )
-def test_git_makes_of_one_what_the_other_is(
+def test_git_apply_turns_the_old_file_into_the_new(
     before: list[str], after: list[str], end: str, last: tuple[bool, bool], name: str, repository: Path
 ) -> None:
     """Byte for byte."""
@@ -49,7 +49,7 @@ def test_git_makes_of_one_what_the_other_is(
 
 
 def test_lines_are_counted_without_the_head() -> None:
-    """A line changed is one taken and one given."""
+    """A changed line counts as one removed and one added."""
     assert changed_lines(unified(b"a\nb\nc\n", b"a\nB\nc\nd\n", "x")) == 3
 
 
@@ -64,7 +64,7 @@ def test_paths_begin_where_kchaos_was_called() -> None:
 
 
 def test_a_patch_is_applied_in_a_folder_of_a_repository(repository: Path) -> None:
-    """git takes paths of a plain diff to begin in the current folder, not at the top."""
+    """git reads the paths of a plain diff relative to the current folder, not the repository's root."""
     folder = repository / "deep"
     folder.mkdir()
     (folder / "f.yaml").write_bytes(b"a\n")

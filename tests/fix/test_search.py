@@ -1,4 +1,4 @@
-"""The search: only what level 1 confirmed is suggested, within the budget, the same each time; what would do harm is not."""
+"""The search suggests only harmless edits that level 1 confirmed, stays within its budget, and is repeatable."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ RACE = (SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8")
 ALONE = (SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8")
 
 
-def asked(text: str, faults: str = "rollout,drain", **more: Any) -> tuple[Question, Answer]:
+def campaign_of(text: str, faults: str = "rollout,drain", **more: Any) -> tuple[Question, Answer]:
     """Return a question about a text, and its answer: level 1 of a few faults."""
     question = Question(
         texts=[Text("a.yaml", text.encode())],
@@ -38,7 +38,7 @@ def change_of(question: Question, answer: Answer, budget: int | None = None, **m
 
 @pytest.fixture(scope="module")
 def race() -> tuple[Question, Answer]:
-    return asked(RACE)
+    return campaign_of(RACE)
 
 
 def test_what_is_suggested_was_simulated(race: tuple[Question, Answer], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -60,12 +60,12 @@ def test_what_is_suggested_was_simulated(race: tuple[Question, Answer], monkeypa
 def test_what_level_1_does_not_confirm_is_not_suggested(
     race: tuple[Question, Answer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Though what failed first passes with it."""
-    attempt, seen = Lab.attempt, []
+    """Even if the cases that failed first now pass."""
+    attempt, attempts = Lab.attempt, []
 
     def no_better(self: Lab, *arguments: Any) -> Attempt:
-        seen.append(attempt(self, *arguments))
-        return seen[-1]._replace(weak=seen[0].weak)
+        attempts.append(attempt(self, *arguments))
+        return attempts[-1]._replace(weak=attempts[0].weak)
 
     monkeypatch.setattr(Lab, "attempt", no_better)
     change = change_of(*race)
@@ -87,7 +87,7 @@ def test_the_budget_holds(budget: int, race: tuple[Question, Answer]) -> None:
 
 
 def test_time_is_a_budget_too(race: tuple[Question, Answer]) -> None:
-    """An hour may be given, two minutes are taken; a moment is too short for anything."""
+    """A tiny time limit stops the search before its first example."""
     question, answer = race
     change = suggest(question._replace(budget=BudgetOption(None, 1e-9)), answer, Places())
     assert (change.examples, change.stopped) == (0, "budget")
@@ -105,16 +105,16 @@ def test_an_interruption_keeps_what_is_confirmed(race: tuple[Question, Answer]) 
 
 
 def test_what_the_loader_says_of_the_edited_files_counts() -> None:
-    """An object is declared twice, and one copy only can be edited (the other spells its namespace): the fix would bring a warning."""
+    """An object is declared twice and only one copy would be edited, so the fix would cause a warning."""
     first, _, rest = RACE.partition("\n---\n")
     assert "\n  name: " in first
     again = first.replace("\n  name: ", "\n  namespace: default\n  name: ", 1)
-    question, answer = asked(f"{again}\n---\n{first}\n---\n{rest}", "rollout")
+    question, answer = campaign_of(f"{again}\n---\n{first}\n---\n{rest}", "rollout")
     change = change_of(question, answer)
     assert answer.result.findings and change.tried > 0
     assert not change.found and change.after == (0, 1)
     assert change.refused[0].startswith(
-        "a change that would bring KC306 of Deployment/default/api: Deployment api is declared twice"
+        "a change that would cause KC306 of Deployment/default/api: Deployment api is declared twice"
     )
 
 
@@ -125,18 +125,18 @@ def test_what_the_loader_says_of_the_edited_files_counts() -> None:
         ("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {a: b}\n", ""),
     ],
 )
-def test_a_run_that_established_nothing_is_told(text: str, says: str) -> None:
-    """Nothing to mend was seen, for nothing was looked at."""
-    question, answer = asked(text, budget=BudgetOption(0))
+def test_a_run_that_established_nothing_is_reported(text: str, says: str) -> None:
+    """Nothing needs fixing only because nothing was tested."""
+    question, answer = campaign_of(text, budget=BudgetOption(0))
     change = change_of(question, answer)
     assert change.before == (0, 0) and change.doubts == tuple(answer.result.reasons)
     assert change.doubts[0].startswith(says)
 
 
 def test_accepted_findings_are_left_alone() -> None:
-    """They are no trouble to anybody."""
+    """They do not count as something to fix."""
     settings = Settings(accept=(Accept(id="KC205", reason="we retry", date="2026-01-01"),))
-    assert change_of(*asked(RACE, settings=settings)).before == (0, 0)
+    assert change_of(*campaign_of(RACE, settings=settings)).before == (0, 0)
 
 
 HOOK = """
@@ -174,9 +174,9 @@ spec: {selector: {app: hook}, ports: [{port: 443, targetPort: 8443}]}
 
 
 def test_an_edit_that_only_helps_without_another_is_left_out() -> None:
-    """A webhook that stops its own pods is mended: then they need no spread, though without both edits both are missed."""
+    """Once the webhook no longer blocks its own pods they need no spread, though dropping both edits blames both."""
     change = change_of(
-        *asked(HOOK, "node-power-loss,zone-power-loss,drain,rollout", budget=BudgetOption(20), smaller=False)
+        *campaign_of(HOOK, "node-power-loss,zone-power-loss,drain,rollout", budget=BudgetOption(20), smaller=False)
     )
     assert change.after == (0, 0) and change.passes
     assert [one.partition(":")[0] for one in change.edits] == [
@@ -185,39 +185,40 @@ def test_an_edit_that_only_helps_without_another_is_left_out() -> None:
 
 
 def test_no_second_database() -> None:
-    """A second pod is not a second copy; why nothing is suggested is said."""
+    """A second pod would not be a second copy, and the result says so."""
     text = ALONE.replace("registry.example/app:1", "mysql:8").replace(
         "{maxUnavailable: 1, maxSurge: 0}", "{maxUnavailable: 0, maxSurge: 1}"
     )
-    change = change_of(*asked(text, "drain"))
+    change = change_of(*campaign_of(text, "drain"))
     assert not any("replicas" in edit for edit in change.edits)
     assert "no second pod is suggested: mysql keeps data of its own" in change.left[0]
 
 
 def test_a_shared_disk_is_not_packed_on_one_node() -> None:
-    """Two pods of one ReadWriteOnce claim would go with one node; only a volume that both can use is offered, with what it needs."""
+    """Two pods on one ReadWriteOnce PVC would share a node, so only a ReadWriteMany volume is offered."""
     text = (SITUATIONS / "zonal-volume.yaml").read_text(encoding="utf-8")
-    change = change_of(*asked(text, "node-power-loss,zone-power-loss"))
+    change = change_of(*campaign_of(text, "node-power-loss,zone-power-loss"))
     assert change.needs and "ReadWriteMany" in change.needs[0] and change.gives_up
     assert change.pods == 1 and change.nodes == 0
 
 
-def test_an_autoscaler_is_told_instead() -> None:
-    """`replicas` beside it would scale down at each apply what it has scaled up."""
+def test_an_autoscaler_is_edited_instead() -> None:
+    """Setting `replicas` would undo the autoscaler's work at each apply."""
     scaler = (
         "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: worker}\n"
-        "spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: worker}, minReplicas: 1, maxReplicas: 5}\n"
+        "spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: worker}, minReplicas: 1, maxReplicas: "
+        "5}\n"
     )
-    change = change_of(*asked(ALONE + scaler, "drain"))
+    change = change_of(*campaign_of(ALONE + scaler, "drain"))
     assert change.passes and any("minReplicas: 1 → 2" in one for one in change.edits), change.edits
     assert not any(" spec.replicas" in one for one in change.edits), change.edits
 
 
-def test_what_is_taken_back_is_not_told() -> None:
-    """An edit that a later one undoes leaves no trace; what the user wrote is still taken away by one that says so."""
+def test_reverted_edits_are_not_reported() -> None:
+    """An edit that a later one undoes is dropped, but the removal of the user's own field is kept."""
     from kchaos.fix.edits import Edit, Op
     from kchaos.fix.files import Draft
-    from kchaos.fix.search import settled
+    from kchaos.fix.search import net_edits
     from tests.support import loaded
 
     web, path = "Deployment/default/worker", ("spec", "strategy")
@@ -232,5 +233,5 @@ def test_what_is_taken_back_is_not_told() -> None:
         Edit(Op.SET, web, (*path, "type"), "Recreate"),
         Edit(Op.REMOVE, web, path),
     ]
-    assert settled(edits, without) == edits[:1]
-    assert settled(edits, with_it) == edits
+    assert net_edits(edits, without) == edits[:1]
+    assert net_edits(edits, with_it) == edits

@@ -1,4 +1,4 @@
-"""The situations that an edit or an operator mends: a diff of ten lines at most that `git apply` takes and that mends all, or an operator's command."""
+"""Each known situation is fixed by a diff of at most ten lines that git applies, or by an operator's command."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ OPERATED = {
 
 
 def question(name: str, budget: BudgetOption) -> Question:
-    """Return what is asked of a situation."""
+    """Return the campaign for a situation."""
     text = Text(f"{name}.yaml", (SITUATIONS / f"{name}.yaml").read_bytes())
     return Question(
         texts=[text],
@@ -48,8 +48,8 @@ def question(name: str, budget: BudgetOption) -> Question:
 
 
 @pytest.mark.parametrize("name", [name for name in LEVEL1 if name not in OPERATED])
-def test_a_small_diff_mends_it(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Applied by git, the same question is answered with pass; comments are where they were."""
+def test_a_small_diff_fixes_it(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """After `git apply` the same campaign passes, and the comments are unchanged."""
     asked = question(name, BudgetOption(LEVEL1[name]))
     answer = execute(asked)
     change = suggest(asked._replace(budget=BudgetOption()), answer, Places())
@@ -90,14 +90,14 @@ def test_where_no_edit_helps_an_operator_does(name: str) -> None:
 def test_the_command_line_writes_a_patch_and_no_file_of_the_user(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """It says how to apply it; the next run takes the old patch away, and says that a change can be searched for."""
+    """The output explains how to apply the patch; the next run deletes it and mentions --fix."""
     monkeypatch.chdir(tmp_path)
     shutil.copy(SITUATIONS / "budget-blocks-drain.yaml", "a b.yaml")
     before = Path("a b.yaml").read_bytes()
     options = ["run", "a b.yaml", "--corpus", "none", "--out", "out", "--faults", "drain"]
     assert run_cli([*options, "--fix", "-o", "html,json,md", "--budget", "20"]) == 1
     out = capfd.readouterr().out
-    assert "What to change:\n  2 lines, and nothing is left to mend" in out
+    assert "What to change:\n  2 lines, and nothing is left to fix" in out
     assert "+  maxUnavailable: 1" in out
     assert "Nothing was changed. To change your files: git apply out/fix.patch" in out
     assert Path("a b.yaml").read_bytes() == before
@@ -111,7 +111,7 @@ def test_the_command_line_writes_a_patch_and_no_file_of_the_user(
     assert ": kchaos run 'a b.yaml' --corpus none --out out --faults drain --budget 5 --fix\n" in capfd.readouterr().out
 
 
-OWN = """
+USER_PROPERTY = """
 properties:
   - id: WEB-1
     title: two answer
@@ -122,13 +122,13 @@ properties:
 """
 
 
-def test_a_property_of_the_user_is_mended_too(
+def test_a_property_of_the_user_is_fixed_too(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """A lost node leaves one of two for minutes: a third pod is the smallest edit, and nothing is said of other rules."""
+    """A lost node leaves one pod of two for minutes: a third pod is the smallest fix, and no other rule fails."""
     monkeypatch.chdir(tmp_path)
     shutil.copy(SITUATIONS / "budget-blocks-drain.healthy.yaml", "web.yaml")
-    Path("kchaos.yaml").write_text(OWN, encoding="utf-8")
+    Path("kchaos.yaml").write_text(USER_PROPERTY, encoding="utf-8")
     assert (
         run_cli(
             [

@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.fix.files import Draft
-from kchaos.fix.volumes import kept_on_a_volume
+from kchaos.fix.recipes.volumes import persistent_volume
 from kchaos.fix.weakness import Scene, Weakness
 from kchaos.models.manifests.load import Text, load
 from tests.support import one, step, system_of
@@ -27,18 +27,18 @@ spec:
 EMPTY = "        volumeMounts: [{name: store, mountPath: PATH}]\n      volumes:\n      - {name: store, emptyDir: {}}\n"
 
 
-def mended(text: str, ident: str) -> str:
+def fixed(text: str, ident: str) -> str:
     """Return a text with the volume in it."""
     texts = [Text("a.yaml", text.encode())]
     draft = Draft.of(load(texts).manifests, texts, ())
     weakness = Weakness("KC213", f"data {ident}", ident, Severity.WARNING, "", ("drain",), ())
-    (option,) = kept_on_a_volume(ident, weakness, Scene(draft.objects, {}))
+    (option,) = persistent_volume(ident, weakness, Scene(draft.objects, {}))
     assert ("StorageClass" in option.needs) == any(edit.op != "set" for edit in option.edits)
     return draft.with_edits(option.edits).texts["a.yaml"]
 
 
 def lost(text: str, ident: str, fault: str = "drain") -> list[str]:
-    """Return what is said of data after a fault."""
+    """Return the findings about data and availability after a fault."""
     outcome = one(system_of(text), step(fault, f"node-of({ident})" if fault == "drain" else ident))
     assert outcome.violations or "persistentVolumeClaim" in text or "volumeClaimTemplates" in text
     return [violation.summary for prop, violation in outcome.violations if prop.id in ("KC213", "KC204", "KC201")]
@@ -71,13 +71,16 @@ def test_the_volume_removes_the_finding(kind: str, image: str, count: int, more:
     text = WORKLOAD.replace("KIND", kind).replace("IMAGE", image).replace("COUNT", str(count)) + more
     ident = f"{kind}/default/db"
     assert lost(text, ident, "rollout")
-    after = mended(text, ident)
+    after = fixed(text, ident)
     assert all(part in after for part in says) and "emptyDir" not in after and "# ours" in after, after
     assert lost(after, ident) == [] and lost(after, ident, "rollout") == []
 
 
 def test_a_volume_at_the_wrong_path_is_moved() -> None:
-    """No second one is made."""
-    volume = "        volumeMounts: [{name: d, mountPath: /data}]\n      volumes: [{name: d, persistentVolumeClaim: {claimName: c}}]\n"
+    """No second volume is created."""
+    volume = (
+        "        volumeMounts: [{name: d, mountPath: /data}]\n"
+        "      volumes: [{name: d, persistentVolumeClaim: {claimName: c}}]\n"
+    )
     text = WORKLOAD.replace("KIND", "Deployment").replace("IMAGE", "mongo:7").replace("COUNT", "1") + volume
-    assert mended(text, "Deployment/default/db") == text.replace("mountPath: /data}", "mountPath: /data/db}")
+    assert fixed(text, "Deployment/default/db") == text.replace("mountPath: /data}", "mountPath: /data/db}")

@@ -1,4 +1,4 @@
-"""YAML as people write it: objects rendered in drawn styles, with comments wherever YAML allows them."""
+"""Generates YAML as people write it: objects in random styles, with comments wherever YAML allows them."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ def _unended(tree: Any) -> Any:
 
 @st.composite
 def written(draw: Any) -> Written:
-    """Draw one to three objects in one text."""
+    """Generate one to three objects in one text."""
     writer = _Writer(draw, draw(st.sampled_from([2, 4])), draw(st.sampled_from([0, 2])))
     objects = []
     parts = []

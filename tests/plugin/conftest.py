@@ -1,4 +1,4 @@
-"""A project of somebody's own, with manifests to test: one application that can't be drained, and its healthy twin."""
+"""A user's project with manifests to test: one application that can't be drained, and its healthy twin."""
 
 from __future__ import annotations
 

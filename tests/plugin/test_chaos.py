@@ -42,40 +42,41 @@ def test_it(run):
         ("pytest.skip()", "skipped"),
     ],
 )
-def test_who_does_not_look_fails_with_the_verdict(project: Project, body: str, outcome: str) -> None:
-    """A body that reads neither verdict nor findings leaves the judgement to the campaign; else what it asserts counts."""
+def test_a_test_that_ignores_the_result_fails_with_the_verdict(project: Project, body: str, outcome: str) -> None:
+    """If the body reads neither verdict nor findings, the campaign decides; otherwise its assertions do."""
     project.test(DRAIN.format("blocked") + f"def test_it(run):\n    {body}\n")
     project.run().assert_outcomes(**{outcome: 1})
 
 
 @pytest.mark.parametrize("body", ["pass", 'assert run.verdict == "pass"'])
 def test_the_failure_ends_with_how_to_see_it_again(project: Project, body: str) -> None:
-    """The story, then `kchaos replay` and a pytest file, which fails until the manifest is mended; the corpus is replayed first."""
+    """It shows `kchaos replay` and a pytest file, which fails until the manifest is fixed; the corpus runs first."""
     project.test(DRAIN.format("blocked") + f"def test_it(run):\n    {body}\n")
     result = project.run("--tb=short")
     text = result.stdout.str()
-    told = re.search(r"the same again:\n(.*)\n(.*)\n", text)
-    assert told is not None and re.search(
+    commands = re.search(r"to replay it:\n(.*)\n(.*)\n", text)
+    assert commands is not None and re.search(
         r"KC203 drain-ends: Deployment/default/web: .*\[deploy/blocked.yaml:2\]", text
     ), text
-    scenario, files = told[1].strip().removeprefix("kchaos replay ").split(" ", 1)
+    scenario, files = commands[1].strip().removeprefix("kchaos replay ").split(" ", 1)
     assert files == "--with deploy/blocked.yaml"
-    test = told[2].strip().removeprefix("python -m pytest ")
+    test = commands[2].strip().removeprefix("python -m pytest ")
     assert scenario == "kchaos-corpus/test_app-test_it/KC203-ba5d2fd7.scenario.json"
     assert load(project.path / scenario).name.startswith("test_app.py::test_it: KC203")
     project.run(test).assert_outcomes(failed=1)
     again = project.run("test_app.py")
     assert "corpus 1" in again.stdout.str()
     project.manifest("blocked", "healthy")
-    mended = project.run("test_app.py", test)
-    mended.assert_outcomes(passed=2)
-    assert f"mended: {scenario} does not fail any more" in mended.stdout.str()
+    fixed = project.run("test_app.py", test)
+    fixed.assert_outcomes(passed=2)
+    assert f"fixed: {scenario} no longer fails" in fixed.stdout.str()
 
 
 def test_examples_are_at_least_level_1(project: Project) -> None:
     """A small number leaves no verdict unknown."""
     project.test(
-        '@chaos("deploy/healthy.yaml", faults="drain", examples=1)\ndef test_it(run):\n    assert run.result.examples.run == 3\n'
+        '@chaos("deploy/healthy.yaml", faults="drain", examples=1)\ndef test_it(run):\n'
+        "    assert run.result.examples.run == 3\n"
     )
     project.run().assert_outcomes(passed=1)
 
@@ -100,8 +101,8 @@ def test_kchaos_yaml_is_found_and_counts(project: Project) -> None:
     project.run().assert_outcomes(passed=1)
 
 
-def test_one_campaign_for_all_that_ask_the_same(project: Project) -> None:
-    """Methods of a class and parameters share it; a test that looks does not look for others; each parameter may have its own."""
+def test_tests_with_the_same_mark_share_a_campaign(project: Project) -> None:
+    """Methods and parameters share a campaign but read it separately; a parameter may have its own."""
     project.test("""
 @chaos("deploy/blocked.yaml", faults="drain", examples=3)
 class TestShop:
@@ -142,7 +143,7 @@ def test_each(run, verdict):
             '@chaos("deploy/healthy.yaml", namespace="Not Valid!")',
             "'Not Valid!' can't name a namespace (write small letters",
         ),
-        ('@chaos("deploy/healthy.yaml", namespace=5)', "namespace is 5: write a text"),
+        ('@chaos("deploy/healthy.yaml", namespace=5)', "namespace is 5: write a string"),
         (
             '@chaos("deploy/healthy.yaml", sets="a=b")',
             "sets needs a chart, and no path is one (give the chart's folder",
@@ -151,17 +152,17 @@ def test_each(run, verdict):
             '@chaos("a: 1\\n", context="deploy/healthy.yaml", values="v.yaml")',
             "values needs a chart, and no path is one",
         ),
-        ('@chaos("deploy/healthy.yaml", faults=["drain", 3])', "one of faults is 3: write a text"),
-        ('@chaos("deploy/healthy.yaml", faults=3)', "one of faults is 3: write a text"),
-        ("@chaos(5)", "one of manifests is 5: write a text"),
-        ('@chaos("deploy/healthy.yaml", fail_on=["error"])', "fail_on is ['error']: write a text"),
+        ('@chaos("deploy/healthy.yaml", faults=["drain", 3])', "one of faults is 3: write a string"),
+        ('@chaos("deploy/healthy.yaml", faults=3)', "one of faults is 3: write a string"),
+        ("@chaos(5)", "one of manifests is 5: write a string"),
+        ('@chaos("deploy/healthy.yaml", fail_on=["error"])', "fail_on is ['error']: write a string"),
         ('@chaos("deploy/healthy.yaml", topology=3)', "topology is 3: write a path"),
         ('@chaos("deploy/healthy.yaml", examples=[1])', "examples is [1]"),
         ('@chaos("deploy/healthy.yaml", properties=3)', "properties is 3: write a list of functions"),
     ],
 )
-def test_mistakes_are_told_in_words(project: Project, decorator: str, says: str) -> None:
-    """What, where and what to write instead; none of our own code."""
+def test_mistakes_are_reported(project: Project, decorator: str, says: str) -> None:
+    """The error says what to write instead, without a kchaos traceback."""
     project.test(f"{decorator}\ndef test_it(run):\n    pass\n")
     result = project.run()
     result.assert_outcomes(errors=1)
@@ -172,17 +173,18 @@ def test_mistakes_are_told_in_words(project: Project, decorator: str, says: str)
 def test_a_mistake_is_its_own_tests_error(project: Project) -> None:
     """The other tests of its file are collected and run."""
     project.test(
-        '@chaos("deploy/healthy.yaml", faults=["drain", 3])\ndef test_it(run):\n    pass\n\ndef test_other():\n    pass\n'
+        '@chaos("deploy/healthy.yaml", faults=["drain", 3])\ndef test_it(run):\n    pass\n\ndef test_other():\n'
+        "    pass\n"
     )
     project.run().assert_outcomes(errors=1, passed=1)
 
 
 def test_run_and_chaos_belong_together(project: Project) -> None:
-    """One without the other is told, also if the user's own fixture is in the way."""
+    """One without the other is an error, also if the user's own fixture hides ``run``."""
     project.test('def test_run(run):\n    pass\n\n@chaos("deploy/healthy.yaml")\ndef test_chaos():\n    pass\n')
     result = project.run()
     result.assert_outcomes(errors=2)
-    result.stdout.fnmatch_lines(["*decorate the test with @chaos*", "*takes its answer as `run`: write `def test_*"])
+    result.stdout.fnmatch_lines(["*decorate the test with @chaos*", "*must take the fixture `run`: write `def test_*"])
     project.test(
         "@pytest.fixture\ndef run():\n    return 1\n\ndef test_own(run):\n    assert run == 1\n\n"
         + DRAIN.format("healthy")
@@ -192,10 +194,10 @@ def test_run_and_chaos_belong_together(project: Project) -> None:
     )
     result = project.run()
     result.assert_outcomes(errors=1, passed=2)
-    result.stdout.fnmatch_lines(["*your own fixture `run` hides that of kchaos: take `kchaos_run`*"])
+    result.stdout.fnmatch_lines(["*your own fixture `run` hides the one from kchaos: use `kchaos_run`*"])
 
 
-def test_what_fails_otherwise_says_nothing_of_a_campaign_that_passed(project: Project) -> None:
+def test_an_unrelated_failure_does_not_mention_a_passed_campaign(project: Project) -> None:
     """Its text is the test's own."""
     project.test(DRAIN.format("healthy") + "def test_it(run):\n    assert 1 == 2\n")
     result = project.run("--kchaos-report=none")
@@ -203,7 +205,7 @@ def test_what_fails_otherwise_says_nothing_of_a_campaign_that_passed(project: Pr
     assert not (project.path / ".kchaos").exists()
 
 
-OWN = """
+USER_PROPERTIES = """
 from kchaos import always, eventually
 
 @always(id="WEB-1", title="web is asked for")
@@ -221,9 +223,9 @@ def test_it(run):
 """
 
 
-def test_properties_of_the_test_s_own(project: Project) -> None:
-    """Decorated functions are judged; what fails is kept, and fails again by itself, in this process or another."""
-    project.test(OWN.format("asked, three"))
+def test_properties_defined_in_the_test_file(project: Project) -> None:
+    """Decorated functions are checked, and a saved failure fails again in another process."""
+    project.test(USER_PROPERTIES.format("asked, three"))
     project.run().assert_outcomes(passed=1)
     (kept,) = (project.path / "kchaos-corpus").rglob("*WEB-2*.scenario.json")
     assert load(kept).inputs["properties"][1]["says"] == {"file": "test_app.py", "name": "three"}
@@ -231,17 +233,17 @@ def test_properties_of_the_test_s_own(project: Project) -> None:
     project.run_apart(str(test)).assert_outcomes(failed=1)
 
 
-def test_a_property_that_is_none(project: Project) -> None:
-    """Told in one sentence."""
-    project.test(OWN.format("len"))
+def test_an_undecorated_function_is_not_a_property(project: Project) -> None:
+    """It is reported in one sentence."""
+    project.test(USER_PROPERTIES.format("len"))
     result = project.run()
     result.assert_outcomes(errors=1)
-    assert 'one of properties is none: write @always(id="SHOP-1") above its function' in result.stdout.str()
+    assert 'one of properties is not a property: write @always(id="SHOP-1") above its function' in result.stdout.str()
 
 
 @pytest.mark.parametrize("page", ["docs/pytest.md", "README.md"])
 def test_the_documented_example_works(project: Project, page: str) -> None:
-    """As it stands there."""
+    """Exactly as it is written there."""
     code = re.search(
         r"```python\n((?:#.*\n)?from kchaos import chaos\n.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.S
     )

@@ -1,4 +1,4 @@
-"""A foreign project with the built wheel, installed, and what it declares to need, and nothing else: on two workers, in any order."""
+"""A separate project with only the built wheel and its declared dependencies, on two workers and in any order."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def needed(*names: str) -> Iterator[Distribution]:
 
 
 def lend(found: Distribution, site: Path) -> None:
-    """Let another environment have a distribution of this one."""
+    """Link an installed distribution into another environment."""
     tops = {
         Path(str(one)).parts[0]
         for one in found.files or ()
@@ -112,7 +112,7 @@ def lend(found: Distribution, site: Path) -> None:
 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return the Python of a new environment that has the wheel, what it declares, and the pytest plugins that others use."""
+    """Return the Python of a new environment with the wheel, its dependencies and common pytest plugins."""
     folder = tmp_path_factory.mktemp("foreign")
     wheel = build(folder)
     venv.create(folder / "venv", symlinks=os.name != "nt")
@@ -160,7 +160,6 @@ def test_a_foreign_project(python: Path, tmp_path: Path, order: tuple[str, ...])
     command = [str(python), "-m", "pytest", "-p", "no:cacheprovider", *order]
     done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, encoding="utf-8", check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert (
-        "9 passed" in done.stdout and "kchaos: 3 campaigns: 1 fail, 2 pass" in done.stdout
-    )  # the state machine is the third
+    # the state machine is the third
+    assert "9 passed" in done.stdout and "kchaos: 3 campaigns: 1 fail, 2 pass" in done.stdout
     assert (tmp_path / ".kchaos" / "pytest" / "report.html").is_file()

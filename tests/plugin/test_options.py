@@ -27,19 +27,19 @@ def test_plain():
 @pytest.mark.parametrize(
     ("option", "says"),
     [
-        ("--kchaos-seed=x", "--kchaos-seed: 'x' is no seed"),
-        ("--kchaos-seed=-1", "write a whole number from 0 on"),
+        ("--kchaos-seed=x", "--kchaos-seed: 'x' is not a seed"),
+        ("--kchaos-seed=-1", "write a whole number, 0 or more"),
         ("--kchaos-budget=0", "--kchaos-budget: not a budget: 0 (write a number of examples"),
         ("--kchaos-budget=soon", "not a budget: soon"),
-        ("--kchaos-backend=kind", "--kchaos-backend: there is no 'kind' (write simulated)"),
+        ("--kchaos-backend=kind", "--kchaos-backend: unknown backend 'kind' (write simulated)"),
         ("--kchaos-replay=none.json", "none.json: can't read the scenario: No such file or directory"),
         ("--kchaos-replay=test_app.py", "test_app.py: not JSON"),
         ("--kchaos-report=out.txt", "write a file that ends in .html or .json, or none"),
         ("--kchaos-nonsense", "unrecognized arguments: --kchaos-nonsense"),
     ],
 )
-def test_what_makes_no_sense_is_a_usage_error(project: Project, option: str, says: str) -> None:
-    """Exit code 4, before anything is collected, with a word on what to write."""
+def test_invalid_input_is_a_usage_error(project: Project, option: str, says: str) -> None:
+    """Exit code 4 before collection, with a hint on what to write."""
     project.test(TWO)
     result = project.run(option)
     assert result.ret == pytest.ExitCode.USAGE_ERROR
@@ -47,7 +47,7 @@ def test_what_makes_no_sense_is_a_usage_error(project: Project, option: str, say
 
 
 def test_seed_and_budget_override(project: Project) -> None:
-    """Of every campaign; also of clusters."""
+    """They apply to every campaign, and the seed to clusters too."""
     project.test("""
 @chaos("deploy/healthy.yaml", faults="drain,rollout", seed=1)
 def test_it(run):
@@ -81,14 +81,14 @@ def test_replay_runs_one_scenario_where_it_belongs(project: Project) -> None:
     project.run("--kchaos-replay=mine.scenario.json", "test_app.py").assert_outcomes(passed=1, deselected=2)
     result = project.run("--kchaos-replay=mine.scenario.json", "test_app.py::test_blocked")
     assert result.ret == pytest.ExitCode.USAGE_ERROR
-    assert "no test that was collected has found mine.scenario.json" in result.stderr.str()
+    assert "mine.scenario.json belongs to no collected test" in result.stderr.str()
     apart = project.run_apart("-n2", "--kchaos-replay=mine.scenario.json", "test_app.py::test_blocked")
     assert apart.ret == pytest.ExitCode.NO_TESTS_COLLECTED
-    apart.stdout.fnmatch_lines(["kchaos: no test that was collected has found mine.scenario.json*"])
+    apart.stdout.fnmatch_lines(["kchaos: mine.scenario.json belongs to no collected test*"])
 
 
-def test_a_replay_that_makes_no_sense_any_more_is_told(project: Project) -> None:
-    """A file of a workload that is gone."""
+def test_a_replay_that_no_longer_applies_is_reported(project: Project) -> None:
+    """The scenario names a node that no longer exists."""
     project.test('@chaos("deploy/blocked.yaml", faults="drain", examples=3)\ndef test_it(run):\n    pass\n')
     project.run()
     (scenario,) = (project.path / "kchaos-corpus" / "test_app-test_it").glob("*.scenario.json")
@@ -96,11 +96,11 @@ def test_a_replay_that_makes_no_sense_any_more_is_told(project: Project) -> None
     scenario.write_text(text, encoding="utf-8")
     result = project.run(f"--kchaos-replay={scenario}", "test_app.py")
     result.assert_outcomes(errors=1)
-    result.stdout.fnmatch_lines(["*KC203-*.scenario.json makes no sense here: *node-77*"])
+    result.stdout.fnmatch_lines(["*KC203-*.scenario.json does not apply here: *node-77*"])
 
 
 def test_corpus_and_report_go_where_they_are_asked_for(project: Project) -> None:
-    """By the ini file from rootdir on, by the command line from the current folder on."""
+    """Paths in the ini file are relative to rootdir, those on the command line to the current folder."""
     project.test(TWO)
     (project.path / "pytest.ini").write_text(
         "[pytest]\nkchaos_corpus = found\nkchaos_report = out/kchaos.html\n", encoding="utf-8"

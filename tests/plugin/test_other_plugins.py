@@ -1,4 +1,4 @@
-"""Beside others: a suite that does not use it hardly notices; asynchronous tests, random order, Hypothesis profiles of the user's own."""
+"""The plugin coexists with unrelated suites, asynchronous tests, random order and the user's Hypothesis profiles."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ SMALL = {
     "kchaos.testing.options",
     "kchaos.testing.session",
 }
-"""All that is loaded until a test asks for an answer."""
+"""The only modules that are loaded before a campaign runs."""
 HEAVY = ("hypothesis", "msgspec", "yaml", "jinja2", "click", "rich", "multiprocessing")
 SPY = """
 import json, sys
@@ -93,9 +93,10 @@ def test_asynchronous_tests(project: Project, mark: str) -> None:
     "order", [("-p", "no:randomly"), ("-p", "randomly", "-p", "no:random_order"), ("--random-order-bucket=global",)]
 )
 def test_any_order_finds_the_same(project: Project, order: tuple[str, ...]) -> None:
-    """Also where the random module is seeded anew before each test."""
+    """Even if the random module is reseeded before each test."""
     tests = "".join(
-        f'@chaos("deploy/{"blocked" if n % 2 else "healthy"}.yaml", faults="drain", examples=5, seed={n})\ndef test_{n}(run):\n    assert run.verdict\n\n'
+        f'@chaos("deploy/{"blocked" if n % 2 else "healthy"}.yaml", faults="drain", examples=5, seed={n})\n'
+        f"def test_{n}(run):\n    assert run.verdict\n\n"
         for n in range(3)
     )
     project.test(tests)
@@ -113,7 +114,7 @@ def test_any_order_finds_the_same(project: Project, order: tuple[str, ...]) -> N
 def test_the_users_hypothesis_profile_stays_and_freezes_nothing(
     project: Project, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Under ``CI=1`` state machines draw something else each time; the settings that the user has loaded are the same afterwards."""
+    """Under ``CI=1`` state machines still generate new examples each time, and the user's settings are unchanged."""
     monkeypatch.setenv("CI", "1")
     project.test("""
 import hypothesis, json
@@ -153,9 +154,10 @@ def test_after():
 
 
 def test_sessions_leave_no_trace_in_the_project(project: Project) -> None:
-    """But the report: neither a database of examples nor anything else."""
+    """Only the report is written, and no example database."""
     project.test(
-        '@chaos("deploy/healthy.yaml", examples=20)\ndef test_it(run):\n    pass\n\ndef test_cluster(cluster):\n    cluster.advance(1)\n'
+        '@chaos("deploy/healthy.yaml", examples=20)\ndef test_it(run):\n    pass\n\ndef test_cluster(cluster):\n'
+        "    cluster.advance(1)\n"
     )
     project.run_apart("-p", "no:randomly")
     names = sorted(Path(one).name for one in project.path.iterdir())

@@ -1,4 +1,4 @@
-"""The fixtures of real servers in somebody's suite: one cluster per session and worker, and one sentence where a server is missing."""
+"""The fixtures of real servers: one cluster per session and worker, and a short error if a server is missing."""
 
 from __future__ import annotations
 
@@ -53,9 +53,8 @@ def test_toxiproxy_stands_between(etcd_cluster, toxiproxy):
 def test_one_cluster_for_a_session_and_worker_and_nothing_is_left(
     project: Project, workers: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(
-        "XDG_STATE_HOME", str(project.path / "state")
-    )  # leases of tests beside this one are none of its business
+    # keep the leases of concurrent tests apart
+    monkeypatch.setenv("XDG_STATE_HOME", str(project.path / "state"))
     project.test(SUITE)
     result = project.run_apart(*workers)
     result.assert_outcomes(passed=6)
@@ -87,14 +86,14 @@ def test_what_is_missing_is_one_sentence(project: Project) -> None:
 
 
 @pytest.mark.parametrize(
-    "option, said",
+    "option, expected",
     [
-        (("--kchaos-etcd-members", "2"), "a cluster of '2' can't be had (write 1, 3 or 5)"),
-        (("--kchaos-etcd-backend", "vm"), "there is no 'vm' (write process or containers)"),
+        (("--kchaos-etcd-members", "2"), "a cluster of '2' is not supported (write 1, 3 or 5)"),
+        (("--kchaos-etcd-backend", "vm"), "unknown backend 'vm' (write process or containers)"),
         (("--kchaos-etcd-image", "x"), "is for containers (add --kchaos-etcd-backend containers)"),
     ],
 )
-def test_options_that_make_no_sense_are_refused(project: Project, option: tuple[str, ...], said: str) -> None:
+def test_options_that_make_no_sense_are_refused(project: Project, option: tuple[str, ...], expected: str) -> None:
     project.test("def test_it():\n    pass\n")
     result = project.run_apart(*option)
-    assert result.ret == pytest.ExitCode.USAGE_ERROR and said in result.stderr.str()
+    assert result.ret == pytest.ExitCode.USAGE_ERROR and expected in result.stderr.str()

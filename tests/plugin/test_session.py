@@ -14,7 +14,8 @@ from tests.plugin.conftest import Project
 
 pytest_plugins = ["pytester"]
 FOUR = "".join(
-    f'@chaos("deploy/{"blocked" if n == 2 else "healthy"}.yaml", faults="drain", examples=3)\ndef test_{n}(run):\n    pass\n\n'
+    f'@chaos("deploy/{"blocked" if n == 2 else "healthy"}.yaml", faults="drain", examples=3)\ndef test_{n}(run):\n'
+    f"    pass\n\n"
     for n in range(4)
 )
 
@@ -26,7 +27,7 @@ def document(project: Project) -> dict[str, Any]:
 
 
 def leftovers() -> list[str]:
-    """Return session folders that were not taken away."""
+    """Return the session folders that were not removed."""
     return [one.name for one in Path(tempfile.gettempdir()).glob("kchaos-session-*")]
 
 
@@ -54,7 +55,7 @@ def test_workers_make_the_same_report(project: Project) -> None:
 
 
 def test_a_worker_that_dies_loses_nothing_that_has_ended(project: Project) -> None:
-    """Campaigns that have ended are in the report, also that of the test that dies; the one that had only begun is named as lost."""
+    """Finished campaigns are reported, even of the test that dies; an unfinished one is listed as lost."""
     project.test(
         FOUR
         + """
@@ -72,15 +73,15 @@ def test_dies_before(run):
     (project.path / "conftest.py").write_text(
         """
 import os, pytest
-import kchaos.testing.campaigns as asking
-before = asking.execute
+import kchaos.testing.campaigns as campaigns
+before = campaigns.execute
 
 def dying(question, listener=None):
     if "test_dies_before" in question.command:
         os._exit(3)
     return before(question, listener)
 
-asking.execute = dying
+campaigns.execute = dying
 """,
         encoding="utf-8",
     )
@@ -99,7 +100,7 @@ asking.execute = dying
 
 
 def test_tests_and_their_outcomes_are_in_the_report(project: Project) -> None:
-    """Also where several share a campaign; names from outside are no markup."""
+    """Also when several share a campaign; test names are escaped in HTML."""
     project.test("""
 @chaos("deploy/blocked.yaml", faults="drain", examples=3)
 class TestShop:
@@ -118,14 +119,14 @@ class TestShop:
 
 
 def test_no_campaign_no_report(project: Project) -> None:
-    """A suite without any leaves no file and no word."""
+    """A suite without campaigns gets no file and no output."""
     project.test("def test_it():\n    pass\n")
     result = project.run()
     assert "kchaos:" not in result.stdout.str() and not (project.path / ".kchaos").exists()
 
 
-def test_a_report_that_cant_be_written_is_told(project: Project) -> None:
-    """The verdicts stand."""
+def test_a_report_that_cant_be_written_is_reported(project: Project) -> None:
+    """The verdicts are not affected."""
     project.test(FOUR)
     (project.path / "file").write_text("", encoding="utf-8")
     result = project.run("--kchaos-report=file/out.html")
@@ -134,20 +135,20 @@ def test_a_report_that_cant_be_written_is_told(project: Project) -> None:
 
 
 def test_ctrl_c_ends_the_session(project: Project) -> None:
-    """A campaign that is interrupted ends the session: what it had found is kept and in the report, as is what had ended before."""
+    """The findings of the interrupted campaign are saved and reported, like those of earlier ones."""
     project.test(FOUR)
     (project.path / "conftest.py").write_text(
         """
 import msgspec
-import kchaos.testing.campaigns as asking
-before = asking.execute
+import kchaos.testing.campaigns as campaigns
+before = campaigns.execute
 
 def interrupted(question, listener=None):
     answer = before(question, listener)
     counts = msgspec.structs.replace(answer.result.examples, interrupted="test_2" in question.command)
     return answer._replace(result=msgspec.structs.replace(answer.result, examples=counts))
 
-asking.execute = interrupted
+campaigns.execute = interrupted
 """,
         encoding="utf-8",
     )

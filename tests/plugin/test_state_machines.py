@@ -1,4 +1,4 @@
-"""State machines under the plugin: options, corpus by class, what is said when a saved failure does not fail the same way, the report."""
+"""State machines under the plugin: options, a corpus per class, saved failures that change, and the report."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ def test_a_machine_is_in_the_report(project: Project) -> None:
     assert (one["verdict"], one["tests"]) == ("fail", {"test_app.py::TestShop::runTest": "failed"})
     assert "KC203 drain-ends" in one["words"] and "how it came to that" in one["text"]
     assert "KC203" in (project.path / "out.html").read_text(encoding="utf-8")
-    command = "*kchaos replay kchaos-corpus/test_app.Shop/drain-ends-*.scenario.json --with deploy/blocked.yaml --nodes 3 --zones 3"
+    command = (
+        "*kchaos replay kchaos-corpus/test_app.Shop/drain-ends-*.scenario.json --with deploy/blocked.yaml --nodes 3 "
+        "--zones 3"
+    )
     result.stdout.fnmatch_lines([command, "kchaos: 1 campaign: 1 fail"])
     (scenario,) = (project.path / "kchaos-corpus" / "test_app.Shop").glob("*.scenario.json")
     assert json.loads(scenario.read_text(encoding="utf-8"))["name"].startswith(
@@ -84,8 +87,8 @@ def test_options_are_for_machines_too(project: Project) -> None:
     assert timed.stdout.str().count("ENDED") == 1
 
 
-def test_another_failure_than_the_saved_one_is_said_to_be_another(project: Project) -> None:
-    """The saved steps break a claim that was not there when they were saved."""
+def test_another_failure_than_the_saved_one_is_reported_to_be_another(project: Project) -> None:
+    """The saved steps violate an invariant that was added later."""
     project.test(shop())
     project.run("test_app.py").assert_outcomes(failed=1)
     project.manifest("blocked", "healthy")
@@ -95,16 +98,16 @@ def test_another_failure_than_the_saved_one_is_said_to_be_another(project: Proje
     assert "still broken" not in result.stdout.str()
 
 
-def test_other_machines_are_named(project: Project) -> None:
-    """Saved steps run on the machines that the class has now, and the text says that these are others."""
+def test_a_changed_topology_is_reported(project: Project) -> None:
+    """Saved steps run on the class's current nodes, and the output says that they differ."""
     project.test(shop())
     project.run("test_app.py")
     project.test(shop().replace("(3, 3)", "(2, 2)"))
     assert "on other machines than it was found on" in project.run("test_app.py").stdout.str()
 
 
-def test_a_claim_that_raises_shows_no_internals(project: Project) -> None:
-    """Asked of a saved failure, where rules have not kept what it needs: told where, and what to do; the same in the saved pytest file."""
+def test_an_invariant_that_raises_shows_no_internals(project: Project) -> None:
+    """An invariant that raises during a replay is reported with its location, also by the saved pytest file."""
     claim = """
     @invariant()
     def known(self):
@@ -131,8 +134,8 @@ def test_mistakes_show_no_internals(project: Project) -> None:
     assert "explore.py" not in text and "subject.py" not in text
 
 
-def test_a_workload_that_never_was_is_no_zero(project: Project) -> None:
-    """A typo in a claim is an error with the right name."""
+def test_an_unknown_workload_is_an_error_not_zero(project: Project) -> None:
+    """A typo in an invariant is an error that suggests the right name."""
     claim = (
         '\n    @invariant()\n    def there(self):\n        assert self.cluster.ready("Deployment/default/wep") == 0\n'
     )

@@ -1,4 +1,4 @@
-"""Leases of each test alone, and a cluster of one container."""
+"""Fixtures: a private lease folder for each test, and a cluster of one container."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def collected() -> Iterator[None]:
 
 @pytest.fixture
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Leases of this test alone: no other run sweeps what it leaves, and it sees its own only."""
+    """Give the test its own lease folder, which no other run sweeps."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setenv(PLACE, str(tmp_path))
     monkeypatch.setattr(orphans, "place", lambda: os.environ[PLACE])

@@ -1,4 +1,4 @@
-"""A way to the Docker daemon that a test can break: it passes everything on until it is held or cut."""
+"""A relay to the Docker daemon that a test can stall or cut."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from collections.abc import Iterator
 DAEMON = "/var/run/docker.sock"
 
 
-class Way:
-    """Listens on a socket and passes on to the daemon; after :meth:`cut` nobody is served, and open connections are broken."""
+class Relay:
+    """Forwards a socket to the daemon. :meth:`cut` breaks open connections and refuses new ones."""
 
     def __init__(self, listener: socket.socket) -> None:
         self._listener = listener
@@ -67,25 +67,25 @@ class Way:
 
 
 @contextlib.contextmanager
-def unix(path: str) -> Iterator[Way]:
+def unix(path: str) -> Iterator[Relay]:
     listener = socket.socket(socket.AF_UNIX)
     listener.bind(path)
-    yield from _way(listener)
+    yield from _relay(listener)
 
 
 @contextlib.contextmanager
-def tcp(host: str) -> Iterator[tuple[Way, int]]:
+def tcp(host: str) -> Iterator[tuple[Relay, int]]:
     listener = socket.socket()
     listener.bind((host, 0))
     port: int = listener.getsockname()[1]
-    for way in _way(listener):
-        yield way, port
+    for relay in _relay(listener):
+        yield relay, port
 
 
-def _way(listener: socket.socket) -> Iterator[Way]:
+def _relay(listener: socket.socket) -> Iterator[Relay]:
     listener.listen(50)
-    way = Way(listener)
+    relay = Relay(listener)
     try:
-        yield way
+        yield relay
     finally:
-        way.cut()
+        relay.cut()

@@ -1,4 +1,4 @@
-"""What tests of containers ask of Docker itself, by its command, and a program that runs a cluster until it is ended."""
+"""Helpers for container tests: queries through the docker command, and a program that runs a cluster until killed."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from kchaos.real.daemon import OWNER, RUN, owner
 
 real = pytest.mark.needs("docker", "images")
 PLACE = "KCHAOS_TEST_PLACE"
-"""In the environment of a test and its program: the place of :mod:`kchaos.real.orphans`, so that tests beside it don't sweep what it leaves."""
+"""The variable that overrides :func:`kchaos.real.orphans.place`, so that concurrent tests don't sweep each other."""
 ABSENT = "kchaos.invalid/etcd:v9"
 
 PROGRAM = """

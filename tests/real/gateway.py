@@ -1,4 +1,4 @@
-"""What tests ask of etcd members: etcd's own JSON gateway on the client port, without any client of kchaos."""
+"""Requests to etcd members through etcd's JSON gateway, independent of the kchaos client."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def put(cluster: Cluster, member: str, key: str, value: str = "v", timeout_s: fl
 
 
 def writes(cluster: Cluster, member: str) -> bool:
-    """Tell whether a member takes a write: it serves, and knows a leader who reaches a quorum."""
+    """Return whether a member accepts a write, which needs a leader with a quorum."""
     try:
         put(cluster, member, "probe", timeout_s=1.0)
     except OSError:
@@ -44,13 +44,13 @@ def applied(cluster: Cluster, member: str) -> int:
 
 
 def leader(cluster: Cluster) -> str:
-    """Return who leads in the eyes of the members that know."""
-    told = {name: ask(cluster, name, "maintenance/status") for name in cluster.members}
-    return next(name for name, one in told.items() if one["header"]["member_id"] == one.get("leader"))
+    """Return the member that reports itself as leader."""
+    statuses = {name: ask(cluster, name, "maintenance/status") for name in cluster.members}
+    return next(name for name, one in statuses.items() if one["header"]["member_id"] == one.get("leader"))
 
 
 def until(ready: Callable[[], bool], what: str, within_s: float = 30.0) -> None:
-    """Wait; a bound far beyond what it takes, so that a slow machine fails nothing."""
+    """Wait for a condition, with a generous timeout for slow machines."""
     end = time.monotonic() + within_s
     while not ready():
         assert time.monotonic() < end, f"not within {within_s} s: {what}"

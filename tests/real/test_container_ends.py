@@ -1,4 +1,4 @@
-"""However a run in containers ends, by Ctrl-C or kill -9 at any moment, nothing is left behind, or the next run removes it."""
+"""After Ctrl-C or kill -9 at any moment, no container is left behind, or the next run removes it."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_a_run_killed_while_it_starts_is_removed_by_the_next(home: Path) -> None
         (run,) = runs(home)
         program.kill()
         program.wait()
-    time.sleep(2)  # the daemon may still be at what it was asked for last: a sweep finds what is there when it comes
+    time.sleep(2)  # let the daemon finish the last request, since a sweep finds only what exists
     with ContainerCluster(1):
         assert (left(run), run in runs(home)) == ([], False)
 
@@ -69,7 +69,7 @@ def test_a_run_killed_while_it_starts_is_removed_by_the_next(home: Path) -> None
 @refusing
 @real
 @pytest.mark.needs("etcd", "toxiproxy")
-def test_what_a_killed_run_left_in_docker_is_removed_by_a_run_of_processes_where_docker_can_be_asked(
+def test_a_process_run_removes_leftover_containers_if_docker_is_available(
     home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run = killed(home)
@@ -87,7 +87,7 @@ def test_what_a_killed_run_left_in_docker_is_removed_by_a_run_of_processes_where
 
 @real
 @pytest.mark.parametrize("lies", ["elsewhere", "gone"])
-def test_what_a_killed_run_left_is_removed_by_the_next_though_its_lease_is_not_where_that_looks(
+def test_leftovers_are_removed_even_if_their_lease_is_elsewhere_or_gone(
     home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lies: str
 ) -> None:
     with started_program(home) as program, started_program(home) as living:

@@ -43,7 +43,7 @@ def test_a_cluster_can_be_started_again(one: ContainerCluster) -> None:
 
 
 @real
-def test_data_and_port_outlive_kills_and_logs_tell_of_all_starts(one: ContainerCluster, tmp_path: Path) -> None:
+def test_data_and_port_outlive_kills_and_logs_cover_all_starts(one: ContainerCluster, tmp_path: Path) -> None:
     where = one.endpoint("m1")
     put(one, "m1", "k", "v")
     one.kill("m1")
@@ -102,7 +102,7 @@ def test_containers_that_someone_else_removes_are_missed(home: Path) -> None:
 
 @real
 @pytest.mark.parametrize(
-    ("arguments", "error", "told"),
+    ("arguments", "error", "expected"),
     [
         (
             {"image": ABSENT},
@@ -112,7 +112,7 @@ def test_containers_that_someone_else_removes_are_missed(home: Path) -> None:
         ({"toxiproxy": ABSENT}, HarnessError, f"the image {ABSENT} is not on this machine"),
         ({"image": images.TOXIPROXY}, HarnessError, "holds no such program; is it an image of etcd"),
         ({"toxiproxy": images.ETCD}, HarnessError, "holds no such program"),
-        ({"image": "No Image"}, InvalidScenario, "'No Image' is no name of an image"),
+        ({"image": "No Image"}, InvalidScenario, "'No Image' is not a valid image name"),
         (
             {"flags": ["--no-such-flag"]},
             HarnessError,
@@ -122,17 +122,17 @@ def test_containers_that_someone_else_removes_are_missed(home: Path) -> None:
     ids=["absent", "toxiproxy-absent", "no-etcd", "no-toxiproxy", "no-name", "flag"],
 )
 def test_a_start_that_fails_says_why_and_leaves_nothing(
-    home: Path, arguments: dict[str, Any], error: type[Exception], told: str
+    home: Path, arguments: dict[str, Any], error: type[Exception], expected: str
 ) -> None:
     cluster = ContainerCluster(3, **arguments)
-    with pytest.raises(error, match=told):
+    with pytest.raises(error, match=expected):
         cluster.start()
     assert (owned(), runs(home)) == ([], [])
     cluster.stop()
 
 
 @pytest.mark.parametrize("size", [0, 2, 4, 7])
-def test_sizes_that_no_one_runs_are_refused(size: int) -> None:
+def test_unsupported_sizes_are_refused(size: int) -> None:
     with pytest.raises(InvalidScenario, match=f"a cluster of {size} members"):
         ContainerCluster(size)
 

@@ -1,4 +1,4 @@
-"""A Docker daemon that is missing, stops, hangs or is on another host is one sentence."""
+"""A Docker daemon that is missing, stops, hangs or is on another host is reported in one sentence."""
 
 from __future__ import annotations
 
@@ -18,23 +18,23 @@ from tests.real.dockers import left, real, refusing, runs
 
 
 @pytest.fixture
-def way(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[docker_socket.Way]:
-    """Lead all that kchaos asks of Docker through a socket that can be broken."""
+def relay(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[docker_socket.Relay]:
+    """Route all Docker requests through a relay that can be broken."""
     path = str(tmp_path / "docker.sock")
-    with docker_socket.unix(path) as way:
+    with docker_socket.unix(path) as relay:
         monkeypatch.setenv("DOCKER_HOST", f"unix://{path}")
-        yield way
+        yield relay
 
 
 @refusing
 @real
 def test_a_daemon_that_stops_in_the_middle_is_named_and_the_next_run_cleans_up(
-    home: Path, way: docker_socket.Way, monkeypatch: pytest.MonkeyPatch
+    home: Path, relay: docker_socket.Relay, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = ContainerCluster(1)
     cluster.start()
     (run,) = runs(home)
-    way.cut()
+    relay.cut()
     for call in (lambda: cluster.kill("m1"), lambda: cluster.state("m1"), lambda: cluster.log("m1"), cluster.stop):
         with pytest.raises(HarnessError, match="the Docker daemon no longer answers"):
             call()
@@ -47,17 +47,19 @@ def test_a_daemon_that_stops_in_the_middle_is_named_and_the_next_run_cleans_up(
 
 @refusing
 @real
-def test_a_daemon_that_hangs_is_given_up(home: Path, way: docker_socket.Way, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_daemon_that_hangs_is_given_up(
+    home: Path, relay: docker_socket.Relay, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(docker_daemon, "TIMEOUT_S", 10.0)
     cluster = ContainerCluster(1)
     cluster.start()
     (run,) = runs(home)
-    way.hold()
+    relay.hold()
     with pytest.raises(
         HarnessError, match=r"the Docker daemon no longer answers: it could not list containers .*timed out"
     ):
         cluster.kill("m1")
-    way.cut()
+    relay.cut()
     with pytest.raises(HarnessError, match="the Docker daemon no longer answers"):
         cluster.stop()
     monkeypatch.delenv("DOCKER_HOST")
@@ -68,16 +70,16 @@ def test_a_daemon_that_hangs_is_given_up(home: Path, way: docker_socket.Way, mon
 @refusing
 @real
 def test_a_daemon_that_stops_while_the_cluster_starts_is_named(
-    home: Path, way: docker_socket.Way, monkeypatch: pytest.MonkeyPatch
+    home: Path, relay: docker_socket.Relay, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = docker_daemon.Daemon.network
 
     def network(self: docker_daemon.Daemon, name: str) -> str:
-        way.cut()
+        relay.cut()
         return before(self, name)
 
     monkeypatch.setattr(docker_daemon.Daemon, "network", network)
-    with pytest.raises(HarnessError, match="the Docker daemon no longer answers: it could not make a network"):
+    with pytest.raises(HarnessError, match="the Docker daemon no longer answers: it could not create a network"):
         ContainerCluster(3).start()
     monkeypatch.delenv("DOCKER_HOST")
     with ContainerCluster(1):
@@ -89,7 +91,10 @@ def test_no_daemon_is_one_sentence(home: Path, tmp_path: Path, monkeypatch: pyte
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
     with pytest.raises(
         HarnessError,
-        match=r"none\.sock does not answer \(its socket does not exist\): see that DOCKER_HOST is right; --backend process",
+        match=(
+            r"none\.sock does not answer \(its socket does not exist\): check that DOCKER_HOST is right; "
+            r"--backend process"
+        ),
     ):
         ContainerCluster(1).start()
     assert runs(home) == []
@@ -105,7 +110,7 @@ def test_a_daemon_on_another_host_is_refused(home: Path, monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize(
-    ("words", "installed", "host", "told"),
+    ("error_text", "installed", "host", "expected"),
     [
         (
             "('Connection aborted.', PermissionError(13, 'Permission denied'))",
@@ -135,18 +140,18 @@ def test_a_daemon_on_another_host_is_refused(home: Path, monkeypatch: pytest.Mon
             "something else",
             False,
             "tcp://h:1",
-            "the Docker daemon at DOCKER_HOST=tcp://h:1 does not answer (something else): see that DOCKER_HOST",
+            "the Docker daemon at DOCKER_HOST=tcp://h:1 does not answer (something else): check that DOCKER_HOST",
         ),
     ],
 )
-def test_why_docker_cannot_be_had_is_told(words: str, installed: bool, host: str, told: str) -> None:
-    said = unavailable(words, installed, host)
-    assert told in said
-    assert "\n" not in said
+def test_why_docker_is_unavailable_is_reported(error_text: str, installed: bool, host: str, expected: str) -> None:
+    message = unavailable(error_text, installed, host)
+    assert expected in message
+    assert "\n" not in message
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("error_text", "expected"),
     [
         ("mkdir /var/lib/docker/x: no space left on device", "the disk that holds Docker's data is full"),
         (
@@ -159,9 +164,9 @@ def test_why_docker_cannot_be_had_is_told(words: str, installed: bool, host: str
         ),
     ],
 )
-def test_common_errors_of_the_daemon_are_told_in_words_that_say_what_to_do(words: str, told: str) -> None:
+def test_common_errors_of_the_daemon_are_reported_with_advice(error_text: str, expected: str) -> None:
     def fails() -> None:
-        raise APIError("500 Server Error", explanation=words)
+        raise APIError("500 Server Error", explanation=error_text)
 
-    with pytest.raises(HarnessError, match=re.escape(f"Docker could not start m1: {told}")):
+    with pytest.raises(HarnessError, match=re.escape(f"Docker could not start m1: {expected}")):
         docker_daemon.guarded("start m1", fails)

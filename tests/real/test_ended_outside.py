@@ -1,4 +1,4 @@
-"""A member that someone else ends, or the kernel for lack of memory, is no finding about etcd: it is told, and the run proves nothing more."""
+"""A member that another program or the OOM killer ends is reported as a disturbed run, not as an etcd finding."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def end(cluster: Cluster, home: Path, number: signal.Signals) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
-def test_a_member_that_someone_else_ends_is_told_from_one_that_a_fault_kills(
+def test_a_member_that_someone_else_ends_is_distinguished_from_one_that_a_fault_kills(
     one: Cluster, home: Path, number: signal.Signals
 ) -> None:
     assert one.disturbed("m1") == ""
@@ -63,7 +63,9 @@ def test_a_member_that_someone_else_ends_is_told_from_one_that_a_fault_kills(
     assert one.disturbed("m1") == ""
 
 
-def test_a_member_that_someone_else_stops_is_told_from_one_that_a_fault_pauses(one: Cluster, home: Path) -> None:
+def test_a_member_that_someone_else_stops_is_distinguished_from_one_that_a_fault_pauses(
+    one: Cluster, home: Path
+) -> None:
     one.pause("m1")
     assert one.disturbed("m1") == ""
     one.resume("m1")
@@ -81,7 +83,7 @@ def _etcd() -> psutil.Process:
 
 
 def test_only_signals_that_no_program_sends_itself_come_from_outside() -> None:
-    assert "by SIGKILL: someone else than kchaos did so, or the kernel for lack of memory" in from_outside(
+    assert "by SIGKILL: another program sent it, or the kernel for lack of memory" in from_outside(
         "m1", -signal.SIGKILL
     )
     assert "kernel" not in from_outside("m1", -signal.SIGTERM) != ""

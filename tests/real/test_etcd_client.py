@@ -1,4 +1,4 @@
-"""A call to etcd ends with its answer, or with an error that says for certain, or not at all, that nothing happened."""
+"""A call to etcd returns its response, or an error that claims "no effect" only if that is certain."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ from tests.conftest import tool
 SERVERS = [
     pytest.param(name, marks=pytest.mark.needs(name, "toxiproxy")) for name in ("etcd", "etcd-3.5.1", "etcd-3.4")
 ]
-REFUSED = "failed to connect to all addresses; last error: UNKNOWN: ipv4:127.0.0.1:1: Failed to connect to remote host: Connection refused"
+REFUSED = (
+    "failed to connect to all addresses; last error: UNKNOWN: ipv4:127.0.0.1:1: Failed to connect to remote host: "
+    "Connection refused"
+)
 
 
 @pytest.fixture(params=SERVERS)
@@ -68,7 +71,7 @@ def newest() -> Iterator[ProcessCluster]:
         ("CANCELLED", "", False),
     ],
 )
-def test_only_what_certainly_had_no_effect_is_said_to_have_none(code: str, details: str, certain: bool) -> None:
+def test_only_what_certainly_had_no_effect_is_reported_to_have_none(code: str, details: str, certain: bool) -> None:
     assert had_no_effect(code, details) is certain
     assert CallError(code, details).no_effect is certain
 
@@ -167,10 +170,10 @@ async def _watches(endpoint: str) -> None:
             while not reading.done():  # a member that is not yet in step answers nothing
                 await watch.ask_progress()
                 await asyncio.wait([reading], timeout=0.2)
-            told = await reading
-            assert told.progress and told.revision == gone + 1
+            notification = await reading
+            assert notification.progress and notification.revision == gone + 1
             await watch.cancel()
-            ended = told
+            ended = notification
             while not ended.canceled:  # answers to earlier requests for progress
                 ended = await anext(watch)
         async with asyncio.timeout(20), client.watch(FIRST, EVERYTHING_AFTER, from_revision=first) as whole:
@@ -180,12 +183,12 @@ async def _watches(endpoint: str) -> None:
             assert keys == {"w/1": 2, "w/2": 2, "elsewhere": 1}
 
 
-def test_a_watch_tells_the_past_the_present_and_how_far_it_has_come(one: ProcessCluster) -> None:
+def test_a_watch_delivers_past_events_new_events_and_progress(one: ProcessCluster) -> None:
     asyncio.run(_watches(one.endpoint("m1")))
 
 
 async def _killed(cluster: ProcessCluster) -> Counter[tuple[str, bool]]:
-    """Write from 16 tasks through three kills; return how the writes ended, each with whether it is in etcd's history."""
+    """Write from 16 tasks through three kills, and count the writes by (outcome, present in etcd's history)."""
     ended: dict[str, str] = {}
     over = False
     async with Client(cluster.endpoint("m1")) as client:

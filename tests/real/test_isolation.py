@@ -1,4 +1,4 @@
-"""Cuts and toxics between real members do what they say; judged by what etcd applied, never by what the proxies claim."""
+"""Cuts and toxics between real members, judged by what etcd applied and never by what the proxies report."""
 
 from __future__ import annotations
 
@@ -62,18 +62,18 @@ def write(cluster: Cluster, member: str, count: int = WRITES) -> None:
 def settled(cluster: Cluster, *names: str) -> dict[str, int]:
     """Return the applied indexes once what was under way has arrived: all of them unchanged for a while."""
     names = names or cluster.members
-    seen = {name: applied(cluster, name) for name in names}
+    previous = {name: applied(cluster, name) for name in names}
     for _ in range(100):
         time.sleep(0.3)
         now = {name: applied(cluster, name) for name in names}
-        if now == seen:
+        if now == previous:
             return now
-        seen = now
-    raise AssertionError(f"applied indexes don't settle: {seen}")
+        previous = now
+    raise AssertionError(f"applied indexes don't settle: {previous}")
 
 
-def stand_still(cluster: Cluster, cuts: Cuts, leads: str, away: tuple[str, ...]) -> None:
-    """Cut; the leader takes writes, which all but ``away`` apply, and no Raft message crosses a cut; then heal, and all catch up."""
+def check_cut(cluster: Cluster, cuts: Cuts, leads: str, away: tuple[str, ...]) -> None:
+    """Check that all members but ``away`` apply writes during a cut, nothing crosses it, and all catch up later."""
     write(cluster, leads, 5)
     caught_up(cluster)
     undo = cluster.links.cut(cuts)
@@ -92,10 +92,10 @@ def stand_still(cluster: Cluster, cuts: Cuts, leads: str, away: tuple[str, ...])
     caught_up(cluster)
 
 
-def test_a_member_that_is_cut_off_stands_still_and_catches_up(three: Cluster) -> None:
+def test_a_member_that_is_cut_off_stalls_and_catches_up(three: Cluster) -> None:
     leads = leader(three)
     victim = others(three, leads)[0]
-    stand_still(three, isolate(victim, three.members), leads, (victim,))
+    check_cut(three, isolate(victim, three.members), leads, (victim,))
 
 
 def test_a_leader_that_is_cut_off_is_replaced_and_its_writes_fail(three: Cluster) -> None:
@@ -111,8 +111,8 @@ def test_a_leader_that_is_cut_off_is_replaced_and_its_writes_fail(three: Cluster
     caught_up(three)
 
 
-def test_what_is_laid_on_links_to_a_member_that_is_down_is_changed_and_undone_at_once(three: Cluster) -> None:
-    """Toxiproxy takes away no proxy while it dials: so whoever is dialled must refuse, and not be silent or without a name."""
+def test_what_is_added_on_links_to_a_member_that_is_down_is_changed_and_undone_at_once(three: Cluster) -> None:
+    """Toxiproxy removes no proxy while it dials, so a member that is down must refuse connections at once."""
     pairs = [("m1", "m2"), ("m2", "m1"), ("m3", "m2")]
     for _ in range(2):
         undo = three.links.toxic(pairs, "latency", latency=50)
@@ -127,39 +127,39 @@ def test_what_is_laid_on_links_to_a_member_that_is_down_is_changed_and_undone_at
 def test_what_a_leader_sends_to_one_member_is_lost_one_way(three: Cluster) -> None:
     leads = leader(three)
     victim = others(three, leads)[0]
-    stand_still(three, one_way((leads,), (victim,)), leads, (victim,))
+    check_cut(three, one_way((leads,), (victim,)), leads, (victim,))
 
 
 def test_what_a_member_sends_is_lost_one_way_and_what_it_is_sent_arrives(three: Cluster) -> None:
-    """The victim applies all writes: data to it passes. Nothing that it sends arrives: etcd's own counters of bytes received from it."""
+    """The victim applies all writes, but etcd's counters show that nothing arrives from it."""
     leads = leader(three)
     victim = others(three, leads)[0]
-    stand_still(three, one_way((victim,), others(three, victim)), leads, ())
+    check_cut(three, one_way((victim,), others(three, victim)), leads, ())
 
 
-def test_a_minority_stands_still(five: Cluster) -> None:
+def test_a_minority_stalls(five: Cluster) -> None:
     leads = leader(five)
     larger, smaller = halves((leads, *others(five, leads)))
-    stand_still(five, between(larger, smaller), leads, smaller)
+    check_cut(five, between(larger, smaller), leads, smaller)
 
 
 def test_a_bridge_carries_nothing_across(five: Cluster) -> None:
     leads = leader(five)
     a, middle, b, c = others(five, leads)
-    stand_still(five, bridge((leads, a), middle, (b, c)), leads, (b, c))
+    check_cut(five, bridge((leads, a), middle, (b, c)), leads, (b, c))
 
 
 def test_on_a_ring_the_leader_reaches_its_neighbours_only(five: Cluster) -> None:
     leads = leader(five)
     at = five.members.index(leads)
     order = (*five.members[at:], *five.members[:at])
-    stand_still(five, ring(order), leads, order[2:4])
+    check_cut(five, ring(order), leads, order[2:4])
 
 
 def test_one_of_five_is_isolated(five: Cluster) -> None:
     leads = leader(five)
     victim = others(five, leads)[-1]
-    stand_still(five, isolate(victim, five.members), leads, (victim,))
+    check_cut(five, isolate(victim, five.members), leads, (victim,))
 
 
 def test_a_cut_within_a_cut_is_undone_alone(three: Cluster) -> None:
@@ -199,7 +199,7 @@ def test_cutting_and_healing_again_and_again_leaves_links_that_work(three: Clust
 
 
 def test_a_paused_member_whose_connections_are_full_can_be_cut_off(three: Cluster) -> None:
-    """Toxiproxy waits for ever to lay a toxic on a connection that nobody reads, unless that is closed before."""
+    """Toxiproxy blocks forever when it adds a toxic to an unread connection, unless that is closed first."""
     leads = leader(three)
     victim = others(three, leads)[0]
     three.pause(victim)
@@ -262,7 +262,7 @@ def test_resets_break_the_connections_of_a_member(three: Cluster) -> None:
 
 
 def test_slow_close_lets_a_dead_member_seem_alive(three: Cluster) -> None:
-    """The leader notices that the streams on which it hears a killed follower have ended, but only when the delay is over."""
+    """The leader notices the end of a killed follower's streams only after the delay."""
     leads = leader(three)
     victim = others(three, leads)[0]
     three.links.toxic(one_way((victim,), (leads,)), "slow_close", delay=700)
@@ -301,7 +301,7 @@ def test_members_that_are_down_keep_their_counters(three: Cluster) -> None:
     before = counted()
     three.kill(victim)
     down = counted()
-    assert down.sent == before.sent, "the last that it told stands"
+    assert down.sent == before.sent, "its last counts are kept"
     three.restart(victim)
     write(three, leads)
     until(lambda: counted().sent > down.sent and counted().received > down.received, "counters go on after a restart")

@@ -44,7 +44,7 @@ def dies(folder: Path, *lines: dict) -> Path:
 
 
 def gone(process: subprocess.Popen) -> bool:
-    """Tell whether it has ended; what killed it was not its parent's wait."""
+    """Return whether a process exits within 5 s."""
     try:
         process.wait(5)
     except subprocess.TimeoutExpired:
@@ -74,7 +74,7 @@ def test_a_pid_that_is_now_another_process_is_left_alone(tmp_path: Path, spawn: 
     assert process.poll() is None
 
 
-def test_a_process_that_was_not_written_down_yet_is_known_by_its_mark(tmp_path: Path, spawn: Spawn) -> None:
+def test_a_process_that_was_not_recorded_yet_is_known_by_its_mark(tmp_path: Path, spawn: Spawn) -> None:
     marked, other = spawn(**{MARK: "0123"}), spawn(**{MARK: "4567"})
     dies(tmp_path)
     sweep(tmp_path)
@@ -112,8 +112,14 @@ def test_a_run_whose_lease_someone_else_has_removed_still_cleans_up(tmp_path: Pa
 
 
 def test_children_do_not_keep_the_lock_of_their_parent(tmp_path: Path, spawn: Spawn) -> None:
-    script = "import sys, subprocess; from pathlib import Path; from kchaos.real.leases import Lease; lease = Lease(Path(sys.argv[1]));"
-    script += "p = subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(600)'], stdout=-3, env=lease.environment()); lease.own_process(p.pid);"
+    script = (
+        "import sys, subprocess; from pathlib import Path; from kchaos.real.leases import Lease; "
+        "lease = Lease(Path(sys.argv[1]));"
+    )
+    script += (
+        "p = subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(600)'], stdout=-3, "
+        "env=lease.environment()); lease.own_process(p.pid);"
+    )
     script += "print(p.pid, flush=True); import os, signal; os.kill(os.getpid(), signal.SIGKILL)"
     parent = subprocess.run(
         [sys.executable, "-c", script, str(tmp_path)], stdout=subprocess.PIPE, encoding="utf-8", check=False, timeout=30
@@ -144,7 +150,7 @@ def test_a_docker_label_is_for_the_hook_and_waits_for_one(tmp_path: Path) -> Non
     assert not path.exists()
 
 
-def test_a_folder_is_written_down_before_it_is_made(tmp_path: Path) -> None:
+def test_a_folder_is_recorded_before_it_is_made(tmp_path: Path) -> None:
     lease = Lease(tmp_path)
     file = tmp_path / "in-the-way"
     file.write_text("", encoding="utf-8")
@@ -175,7 +181,7 @@ def test_where_there_is_no_home_the_temp_folder_serves(tmp_path: Path, monkeypat
 def test_a_sweep_between_the_making_of_a_lease_and_its_lock_only_makes_it_try_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, removes: bool
 ) -> None:
-    """Either it holds the lock for a moment still, or it has taken the file away, and the lock would be on a file without a name."""
+    """The sweep either still holds the lock or has already deleted the file."""
     lock, met = leases._lock, []
 
     def swept(file: IO[bytes]) -> bool:
@@ -235,10 +241,10 @@ def test_removing_what_is_gone_is_no_error(tmp_path: Path) -> None:
     remove(tmp_path / "nothing")
 
 
-def test_what_is_another_users_stays_and_is_told(
+def test_what_is_another_users_stays_and_is_reported(
     tmp_path: Path, spawn: Spawn, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """As after `sudo kchaos etcd` that was killed: it keeps nobody from working, and what is ours goes all the same."""
+    """As after a killed `sudo kchaos etcd`: the run continues, and our own leftovers are still removed."""
     theirs, ours = spawn(), spawn()
     monkeypatch.setattr(
         psutil.Process,
@@ -255,12 +261,12 @@ def test_what_is_another_users_stays_and_is_told(
     assert sweep(tmp_path) == [] and path.exists()
     assert gone(ours) and theirs.poll() is None
     assert [
-        (record.levelname, f"process {theirs.pid} of an earlier run is another user's" in record.message)
+        (record.levelname, f"process {theirs.pid} of an earlier run belongs to another user" in record.message)
         for record in caplog.records
     ] == [("WARNING", True)]
 
 
-def test_a_lease_that_is_not_ours_to_read_keeps_nobody_from_working(
+def test_a_lease_that_is_not_ours_to_read_does_not_block_a_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     path = dies(tmp_path)
@@ -276,7 +282,7 @@ def test_a_lease_that_is_not_ours_to_read_keeps_nobody_from_working(
     assert str(path) in caplog.text
 
 
-def test_a_folder_that_is_not_ours_to_remove_keeps_nobody_from_working(
+def test_a_folder_that_is_not_ours_to_remove_does_not_block_a_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     data = tmp_path / "data"

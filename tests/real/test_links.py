@@ -1,4 +1,4 @@
-"""What the layers of cuts and toxics want of each proxy, and how that is applied: without any server."""
+"""Which toxics each proxy should have, and how changes are applied; without a server."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Recorder:
         assert not enabled, "before its toxics are laid"
         self.disabled.add(proxy)
         assert (listen, upstream) == (f"listen-{proxy}", f"upstream-{proxy}")
-        self.calls.append(f"{proxy} anew")
+        self.calls.append(f"{proxy} recreated")
         return Proxy(proxy, listen, upstream, enabled)
 
     def enable(self, proxy: str, enabled: bool = True) -> None:
@@ -117,7 +117,7 @@ def test_another_kind_takes_the_place_of_the_one_that_is_there() -> None:
     assert difference({spot: NOTHING_PASSES}, {spot: narrow}) == (Change(spot, None), Change(spot, narrow, True))
 
 
-def test_a_cut_counts_over_whatever_is_laid_before_or_after_it() -> None:
+def test_a_cut_counts_over_whatever_is_added_before_or_after_it() -> None:
     cut = Layer((("a", "b"),), "timeout", CUT)
     late = Layer((("a", "b"),), "latency", (("latency", 10), ("jitter", 0)))
     assert wanted([late, cut]) == wanted([cut, late]) == wanted([cut])
@@ -159,7 +159,7 @@ def test_a_cut_and_a_toxic_of_one_pair_are_undone_apart() -> None:
 
 
 @pytest.mark.parametrize("calls", range(4))
-def test_a_cut_that_fails_in_the_middle_is_taken_back_by_the_next_change(calls: int) -> None:
+def test_a_cut_that_fails_in_the_middle_is_reverted_by_the_next_change(calls: int) -> None:
     server, links = linked()
     server.fails_after = calls
     with pytest.raises(HarnessError):
@@ -182,7 +182,7 @@ def test_an_undo_that_fails_in_the_middle_is_finished_by_the_next_change() -> No
     assert server.toxics == {}
 
 
-def test_what_cannot_be_laid_is_said() -> None:
+def test_what_cannot_be_added_is_reported() -> None:
     _, links = linked()
     with pytest.raises(InvalidScenario, match="no link from a to z"):
         links.cut([("a", "b"), ("a", "z")])
@@ -205,10 +205,13 @@ def test_connections_that_are_cut_both_ways_are_closed_first_and_one_way_ones_li
     assert sorted(server.calls) == ["a-b False", "a-b True", "b-a False", "b-a True"]
 
 
-def test_connections_of_a_paused_member_are_closed_before_a_toxic_is_laid() -> None:
+def test_connections_of_a_paused_member_are_closed_before_a_toxic_is_added() -> None:
     server = Recorder()
     paused = {"a"}
-    links = ToxicLinks({(a, b): (server, f"{a}-{b}") for a, b in PAIRS}, silent=paused.__contains__)  # type: ignore[dict-item, misc]
+    links = ToxicLinks(
+        {(a, b): (server, f"{a}-{b}") for a, b in PAIRS},  # type: ignore[dict-item, misc]
+        silent=paused.__contains__,
+    )
     undo = links.toxic([("c", "a")], "reset_peer", timeout=5)
     links.toxic([("b", "c")], "reset_peer", timeout=5)
     assert sorted(server.calls) == ["a-c False", "a-c True", "c-a False", "c-a True"]
@@ -217,14 +220,14 @@ def test_connections_of_a_paused_member_are_closed_before_a_toxic_is_laid() -> N
     assert len(server.calls) == 4
 
 
-@pytest.mark.parametrize("kind, anew", [("latency", 2), ("bandwidth", 2), ("slow_close", 2), ("reset_peer", 0)])
-def test_proxies_whose_data_is_held_back_are_made_anew_when_the_toxic_goes(kind: str, anew: int) -> None:
-    """Else Toxiproxy waits for whoever reads what is held, seconds for each piece."""
+@pytest.mark.parametrize("kind, recreated", [("latency", 2), ("bandwidth", 2), ("slow_close", 2), ("reset_peer", 0)])
+def test_proxies_whose_data_is_held_back_are_recreated_when_the_toxic_goes(kind: str, recreated: int) -> None:
+    """Otherwise Toxiproxy waits seconds for each buffered chunk to be read."""
     server, links = linked()
     undo = links.toxic([("a", "b")], kind)
     assert server.calls == []
     undo()
-    assert len([call for call in server.calls if call.endswith("anew")]) == anew
+    assert len([call for call in server.calls if call.endswith("recreated")]) == recreated
     assert server.toxics == {}
 
 
@@ -249,7 +252,7 @@ def test_a_proxy_that_could_not_be_enabled_again_is_enabled_with_the_next_change
 
 
 @pytest.mark.parametrize("calls", range(2))
-def test_a_proxy_made_anew_that_could_not_be_enabled_is_enabled_with_the_next_change(calls: int) -> None:
+def test_a_proxy_recreated_that_could_not_be_enabled_is_enabled_with_the_next_change(calls: int) -> None:
     server, links = linked()
     undo = links.toxic([("a", "b")], "latency", latency=5)
     server.enabling_fails = calls

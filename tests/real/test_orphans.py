@@ -1,4 +1,4 @@
-"""Whose owner is dead is decided only where it can be seen."""
+"""A run counts as dead only if its lease and process can be checked from here."""
 
 from __future__ import annotations
 
@@ -38,13 +38,11 @@ def test_a_run_is_judged_once_by_the_labels_of_all_that_it_has() -> None:
         {"run": "cd"},
     ],
 )
-def test_what_tells_another_place_or_no_file_of_its_own_is_not_judged(changed: dict[str, str]) -> None:
+def test_labels_of_another_place_or_a_foreign_file_are_ignored(changed: dict[str, str]) -> None:
     assert found(**changed) == []
 
 
-def test_where_the_system_does_not_tell_the_place_nothing_is_judged(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_nothing_is_an_orphan_if_the_place_is_unknown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(orphans, "_BOOT", tmp_path / "none")
     assert place() == ""
     assert candidates([GOOD | {PLACE: ""}], "run", "owner", place()) == []
@@ -52,13 +50,13 @@ def test_where_the_system_does_not_tell_the_place_nothing_is_judged(
 
 @pytest.mark.skipif(sys.platform != "linux", reason="namespaces are Linux's")
 def test_a_place_is_the_same_for_all_processes_beside_each_other() -> None:
-    told = subprocess.run(
+    child = subprocess.run(
         [sys.executable, "-c", "from kchaos.real.orphans import place; print(place())"],
         stdout=subprocess.PIPE,
         encoding="utf-8",
         check=True,
     )
-    assert told.stdout.strip() == place() != ""
+    assert child.stdout.strip() == place() != ""
 
 
 def test_a_lease_that_is_held_is_a_living_runs_and_one_that_is_free_a_dead_ones(tmp_path: Path) -> None:

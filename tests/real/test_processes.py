@@ -1,4 +1,4 @@
-"""A cluster of local processes: members live, die, stand still and come back; what is wrong is one sentence; nothing is left behind."""
+"""A cluster of local processes: kill, pause and restart of members, one-sentence errors, and complete cleanup."""
 
 from __future__ import annotations
 
@@ -39,13 +39,13 @@ def _own_folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", None)
 
 
-def made(size: int = 3, binary: str = "etcd", **options) -> ProcessCluster:
+def new_cluster(size: int = 3, binary: str = "etcd", **options) -> ProcessCluster:
     return ProcessCluster(size, str(tool(binary)), toxiproxy=str(tool("toxiproxy")), **options)
 
 
 @pytest.fixture
 def cluster() -> Iterator[ProcessCluster]:
-    with made() as cluster:
+    with new_cluster() as cluster:
         yield cluster
 
 
@@ -83,7 +83,7 @@ def nothing_left(temp: Path) -> None:
 @needs
 @pytest.mark.parametrize("size", [1, 3, 5])
 def test_each_member_serves_and_nothing_is_left_after_the_stop(size: int, tmp_path: Path) -> None:
-    cluster = made(size)
+    cluster = new_cluster(size)
     cluster.start()
     assert cluster.members == tuple(f"m{i}" for i in range(1, size + 1))
     put(cluster, "m1", "k", "v")
@@ -104,7 +104,7 @@ def test_each_member_serves_and_nothing_is_left_after_the_stop(size: int, tmp_pa
     [pytest.param(name, marks=pytest.mark.needs(name, "toxiproxy")) for name in ("etcd-3.4", "etcd-3.5.1", "etcd-3.6")],
 )
 def test_every_version_is_cut_off_by_the_same_means(binary: str) -> None:
-    with made(binary=binary) as cluster:
+    with new_cluster(binary=binary) as cluster:
         assert binary.removeprefix("etcd-") in cluster.versions["etcd"]
         assert cluster.versions["backend"] == "process"
         assert cluster.versions["toxiproxy"]
@@ -173,7 +173,7 @@ def test_a_paused_member_is_silent_and_goes_on(cluster: ProcessCluster) -> None:
     assert cluster.state(victim) == "running"
     caught_up(cluster)
     cluster.pause(victim)
-    cluster.kill(victim)  # a process that stands still dies too
+    cluster.kill(victim)  # a paused process dies too
     assert cluster.state(victim) == "exited"
     cluster.pause(victim)
     cluster.resume(victim)
@@ -203,19 +203,19 @@ def test_logs_are_kept(cluster: ProcessCluster, tmp_path: Path) -> None:
     assert [path.name for path in kept] == ["front.log", "m1.log", "m2.log", "m3.log", "toxiproxy.log"]
     assert '"starting an etcd server"' in kept[1].read_text(encoding="utf-8")
     (tmp_path / "file").write_text("", encoding="utf-8")
-    with pytest.raises(HarnessError, match="can't be kept"):
+    with pytest.raises(HarnessError, match="can't be saved"):
         cluster.keep_logs(tmp_path / "file")
 
 
 @needs
-def test_a_member_that_exits_at_once_is_told_with_its_last_words(cluster: ProcessCluster, tmp_path: Path) -> None:
+def test_a_member_that_exits_at_once_is_reported_with_its_last_words(cluster: ProcessCluster, tmp_path: Path) -> None:
     cluster.kill("m3")
     (database,) = (tmp_path / "temp").glob("*/m3/member/snap/db")
     database.write_bytes(os.urandom(8192) + database.read_bytes()[8192:])
     with pytest.raises(
         HarnessError, match="etcd m3 exits at once when it is started again: failed to open database: invalid database"
     ):
-        for _ in range(10):  # a slow machine: it may take longer than restart() looks on
+        for _ in range(10):  # on a slow machine the exit may come after restart() returns
             cluster.restart("m3")
             until(lambda: cluster.state("m3") == "exited", "it ends")
     assert cluster.state("m3") == "exited"
@@ -223,9 +223,7 @@ def test_a_member_that_exits_at_once_is_told_with_its_last_words(cluster: Proces
 
 @needs
 @pytest.mark.parametrize("name", ["toxiproxy", "front"])
-def test_what_stands_between_the_members_and_ends_by_itself_is_said(
-    cluster: ProcessCluster, tmp_path: Path, name: str
-) -> None:
+def test_a_proxy_process_that_exits_is_reported(cluster: ProcessCluster, tmp_path: Path, name: str) -> None:
     marks = {"toxiproxy": "-proxy-metrics", "front": "kchaos.real.socks"}
     (process,) = with_argument(tmp_path / "temp", marks[name])
     assert cluster.state("m1") == "running"
@@ -235,7 +233,7 @@ def test_what_stands_between_the_members_and_ends_by_itself_is_said(
 
 
 @needs
-def test_a_member_that_does_not_exist_is_said(cluster: ProcessCluster) -> None:
+def test_a_member_that_does_not_exist_is_reported(cluster: ProcessCluster) -> None:
     with pytest.raises(InvalidScenario, match="no member m9"):
         cluster.kill("m9")
 
@@ -254,9 +252,12 @@ def program(folder: Path, text: str, name: str = "etcd") -> str:
     ("text", "says"),
     [
         ("#!/bin/sh\necho etcd Version: 3.3.25\n", "is etcd 3.3.25; kchaos needs 3.4 or newer"),
-        ("#!/bin/sh\necho redis-server v=7\nexit 1\n", "is no etcd server: `etcd --version` says 'redis-server v=7'"),
-        ("#!/bin/sh\n", "is no etcd server: `etcd --version` says 'nothing'"),
-        ("no program at all", "is no etcd server: `etcd --version` says 'Exec format error'"),
+        (
+            "#!/bin/sh\necho redis-server v=7\nexit 1\n",
+            "is not an etcd server: `etcd --version` says 'redis-server v=7'",
+        ),
+        ("#!/bin/sh\n", "is not an etcd server: `etcd --version` says 'nothing'"),
+        ("no program at all", "is not an etcd server: `etcd --version` says 'Exec format error'"),
     ],
 )
 def test_what_is_no_etcd_or_too_old_is_refused(tmp_path: Path, text: str, says: str) -> None:
@@ -293,46 +294,46 @@ def test_flags_and_proxies_of_the_users_environment_do_not_reach_etcd(monkeypatc
     }
 
 
-def test_other_sizes_cannot_be_had() -> None:
+def test_other_sizes_are_refused() -> None:
     with pytest.raises(InvalidScenario, match=r"a cluster of 4 members .*1, 3 or 5"):
         ProcessCluster(4)
 
 
 @needs
-def test_a_port_that_stays_taken_is_said_and_nothing_is_left(tmp_path: Path) -> None:
+def test_a_port_that_stays_taken_is_reported_and_nothing_is_left(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as squatter:
         address = f"127.0.0.1:{squatter.getsockname()[1]}"
         with pytest.raises(HarnessError, match=f"{address} is taken by another program"):
-            made(flags=("--listen-client-urls", f"http://{address}")).start()
+            new_cluster(flags=("--listen-client-urls", f"http://{address}")).start()
     nothing_left(tmp_path / "temp")
 
 
 @needs
-def test_a_flag_that_etcd_does_not_know_is_said_in_its_words(tmp_path: Path) -> None:
+def test_a_flag_that_etcd_does_not_know_is_reported_in_its_words(tmp_path: Path) -> None:
     with pytest.raises(HarnessError, match="flag provided but not defined: -gravity"):
-        made(flags=("--gravity=off",)).start()
+        new_cluster(flags=("--gravity=off",)).start()
     nothing_left(tmp_path / "temp")
 
 
 @needs
-def test_a_member_that_never_serves_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_member_that_never_serves_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kchaos.real.processes.READY_WITHIN_S", 2.0)
     slow = program(tmp_path, f'#!/bin/sh\ncase "$*" in *"--name m2"*) exec sleep 60;; esac\nexec {tool("etcd")} "$@"\n')
-    with pytest.raises(HarnessError, match=r"etcd m2 serves nobody 2 s after its start"):
+    with pytest.raises(HarnessError, match=r"etcd m2 is not serving 2 s after its start"):
         ProcessCluster(3, slow, toxiproxy=str(tool("toxiproxy"))).start()
     nothing_left(tmp_path / "temp")
 
 
 @needs
 @pytest.mark.needs("mount")
-def test_a_full_disk_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     small = tmp_path / "small"
     small.mkdir()
     with small_disk(small, 20):
         monkeypatch.setenv("TMPDIR", str(small))
         monkeypatch.setattr("tempfile.tempdir", None)
         with pytest.raises(HarnessError, match=r"the disk that holds its data is full \(no space left on device\)"):
-            made().start()
+            new_cluster().start()
         nothing_left(small)
 
 
@@ -364,8 +365,8 @@ def child(ready: str) -> subprocess.Popen:
     return process
 
 
-def heard(process: subprocess.Popen, number: signal.Signals) -> list[str]:
-    """Send a signal, wait for the end, which is an orderly one, and return what the child said."""
+def output_after(process: subprocess.Popen, number: signal.Signals) -> list[str]:
+    """Send a signal, wait for a clean exit, and return the child's output."""
     process.send_signal(number)
     out, err = process.communicate(timeout=30)
     assert (process.returncode, err) == (0, b"")
@@ -377,7 +378,7 @@ def heard(process: subprocess.Popen, number: signal.Signals) -> list[str]:
 def test_ctrl_c_and_sigterm_leave_nothing(tmp_path: Path, number: signal.Signals, name: str) -> None:
     process = child("after")
     assert len(ours(tmp_path / "temp")) == 6
-    assert heard(process, number) == [name]
+    assert output_after(process, number) == [name]
     nothing_left(tmp_path / "temp")
 
 
@@ -386,8 +387,8 @@ def test_ctrl_c_and_sigterm_leave_nothing(tmp_path: Path, number: signal.Signals
 def test_ctrl_c_at_any_moment_of_the_start_leaves_nothing(tmp_path: Path, delay_ms: int) -> None:
     process = child("before")
     time.sleep(delay_ms / 1000)
-    said = heard(process, signal.SIGINT)
-    assert said[-1] == "KeyboardInterrupt" and (delay_ms > 60 or said == ["KeyboardInterrupt"]), (
+    output = output_after(process, signal.SIGINT)
+    assert output[-1] == "KeyboardInterrupt" and (delay_ms > 60 or output == ["KeyboardInterrupt"]), (
         "it was to come within the start"
     )
     nothing_left(tmp_path / "temp")
@@ -401,7 +402,7 @@ def test_after_kill_9_the_next_run_cleans_up(tmp_path: Path, delay_ms: int | Non
     process.kill()
     process.communicate(timeout=30)
     until(lambda: not with_argument(tmp_path / "temp", "kchaos.real.socks"), "the front ends with its parent")
-    # a child that the dead run was about to start holds its lock until it is the program that it shall be, some microseconds
+    # a child forked by the dead run holds its lock for a few microseconds, until exec
     until(lambda: bool(sweep()) or not list(home().iterdir()), "the lease is swept", 10.0)
     nothing_left(tmp_path / "temp")
 
@@ -411,7 +412,7 @@ def test_the_next_start_sweeps_and_leaves_a_cluster_that_lives_alone(tmp_path: P
     process = child("after")
     process.kill()
     process.communicate(timeout=30)
-    with made(1) as other:
+    with new_cluster(1) as other:
         assert len(ours(tmp_path / "temp")) == 5 + 3
         put(other, "m1", "k")
         put(cluster, "m1", "k")

@@ -1,4 +1,4 @@
-"""Ryuk watches over containers where it can be had."""
+"""Ryuk watches the containers if its image is available."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.real.gateway import until
 
 
 @real
-def test_ryuk_is_done_without_where_its_image_cannot_be_had(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ryuk_is_done_without_where_its_image_is_unavailable(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     from testcontainers.core.config import testcontainers_config
 
     monkeypatch.setattr(testcontainers_config, "ryuk_image", ABSENT)
@@ -28,7 +28,7 @@ def test_ryuk_is_done_without_where_its_image_cannot_be_had(home: Path, monkeypa
 
 @real
 def test_ryuk_watches_where_its_image_is_here(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Ryuk's own image can't be had everywhere; any that stays up and listens on 8080 will do to see that it is started."""
+    """Ryuk's image is not available everywhere, so another one that listens on 8080 takes its place."""
     from testcontainers.core.config import testcontainers_config
     from testcontainers.core.container import Reaper
     from testcontainers.core.labels import LABEL_SESSION_ID, SESSION_ID

@@ -1,4 +1,4 @@
-"""The SOCKS5 front: who may go where, bytes as they are, resets and half-closes passed on, and an end with its parent."""
+"""The SOCKS5 front: routing, unchanged data, forwarded resets and half-closes, and exit with its parent."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import pytest
 from kchaos.real.ports import Ports
 from tests.real.gateway import until
 
-WISH = b"\x05\x01\x00\x01" + socket.inet_aton("192.0.2.2") + (2380).to_bytes(2, "big")
+CONNECT = b"\x05\x01\x00\x01" + socket.inet_aton("192.0.2.2") + (2380).to_bytes(2, "big")
 HELLO = b"\x05\x01\x00"
 
 
@@ -28,13 +28,13 @@ class Front:
         )
         assert self.process.stdin is not None
         assert self.process.stdout is not None
-        self.tell(json.dumps({"m1": {"192.0.2.2:2380": target}, "m2": {}}))
+        self.send_line(json.dumps({"m1": {"192.0.2.2:2380": target}, "m2": {}}))
         self.ports = json.loads(self.process.stdout.readline())
         if opened:
-            self.tell("open")
+            self.send_line("open")
             assert self.process.stdout.readline() == b"open\n"
 
-    def tell(self, line: str) -> None:
+    def send_line(self, line: str) -> None:
         assert self.process.stdin is not None
         self.process.stdin.write(line.encode() + b"\n")
         self.process.stdin.flush()
@@ -69,7 +69,7 @@ def through(front: Front, target: socket.socket, keep: ExitStack) -> tuple[socke
     near = keep.enter_context(front.dial())
     near.sendall(HELLO)
     assert near.recv(2) == b"\x05\x00"
-    near.sendall(WISH)
+    near.sendall(CONNECT)
     assert exactly(near, 10)[:2] == b"\x05\x00"
     far, _ = target.accept()
     far.settimeout(10)
@@ -96,8 +96,8 @@ def test_large_data_arrives_as_it_is_both_ways(front: Front, target: socket.sock
             sender.join()
 
 
-def test_a_reader_that_stands_still_stops_the_writer(front: Front, target: socket.socket) -> None:
-    """The front holds no more than its buffers: what a link can't carry must be felt by who sends."""
+def test_a_reader_that_stalls_stops_the_writer(front: Front, target: socket.socket) -> None:
+    """The front buffers only a little, so the sender gets backpressure."""
     with ExitStack() as keep:
         near, far = through(front, target, keep)
         near.settimeout(0.5)
@@ -112,7 +112,7 @@ def test_a_handshake_in_single_bytes_is_understood(front: Front, target: socket.
     with ExitStack() as keep:
         near = keep.enter_context(front.dial())
         near.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        for byte in HELLO + WISH:
+        for byte in HELLO + CONNECT:
             near.sendall(bytes([byte]))
         assert exactly(near, 12)[2:4] == b"\x05\x00"
 
@@ -129,8 +129,8 @@ def test_a_half_close_leaves_the_other_half(front: Front, target: socket.socket)
 
 
 def test_what_has_ended_on_both_sides_is_closed(front: Front, target: socket.socket) -> None:
-    seen = psutil.Process(front.process.pid)
-    before = seen.num_fds()
+    watched = psutil.Process(front.process.pid)
+    before = watched.num_fds()
     with ExitStack() as keep:
         for first in (0, 1):
             ends = through(front, target, keep)
@@ -140,7 +140,7 @@ def test_what_has_ended_on_both_sides_is_closed(front: Front, target: socket.soc
             ends[1 - first].shutdown(socket.SHUT_WR)
             assert exactly(ends[first], 10) == b"last words"
             assert ends[first].recv(1) == b""
-        until(lambda: seen.num_fds() == before, "all of it is closed")
+        until(lambda: watched.num_fds() == before, "all of it is closed")
 
 
 def test_a_reset_stays_a_reset(front: Front, target: socket.socket) -> None:
@@ -156,7 +156,7 @@ def test_another_source_has_no_way_there(front: Front) -> None:
     with front.dial("m2") as near:
         near.sendall(HELLO)
         assert near.recv(2) == b"\x05\x00"
-        near.sendall(WISH)
+        near.sendall(CONNECT)
         assert exactly(near, 10)[:2] == b"\x05\x02"
         assert near.recv(1) == b""
 
@@ -165,7 +165,7 @@ def test_a_proxy_that_refuses_is_a_refusal() -> None:
     ports = Ports()
     front = Front(ports.take())
     with front.dial() as near:
-        near.sendall(HELLO + WISH)
+        near.sendall(HELLO + CONNECT)
         assert exactly(near, 12)[2:4] == b"\x05\x05"
     front.close()
     ports.close()
@@ -174,7 +174,7 @@ def test_a_proxy_that_refuses_is_a_refusal() -> None:
 def test_nobody_passes_before_it_is_opened(target: socket.socket) -> None:
     front = Front(target.getsockname()[1], opened=False)
     with front.dial() as near:
-        near.sendall(HELLO + WISH)
+        near.sendall(HELLO + CONNECT)
         assert exactly(near, 12)[2:4] == b"\x05\x05"
     front.close()
 

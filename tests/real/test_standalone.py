@@ -1,4 +1,4 @@
-"""A Toxiproxy server alone: it is there once, and gone with its owner."""
+"""A standalone Toxiproxy server starts only once, and ends with its owner."""
 
 from __future__ import annotations
 
@@ -52,7 +52,10 @@ def test_a_second_start_is_refused_and_the_first_stays_in_hand(place: Path) -> N
 
 
 def test_it_ends_with_a_program_that_forgets_it(place: Path) -> None:
-    script = "import sys; from kchaos.real.standalone import ToxiproxyServer; server = ToxiproxyServer(sys.argv[1]); server.start(); print('up')"
+    script = (
+        "import sys; from kchaos.real.standalone import ToxiproxyServer; server = ToxiproxyServer(sys.argv[1]); "
+        "server.start(); print('up')"
+    )
     done = subprocess.run(
         [sys.executable, "-c", script, str(tool("toxiproxy"))],
         capture_output=True,

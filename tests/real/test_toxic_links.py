@@ -1,4 +1,4 @@
-"""Cuts and toxics on a real Toxiproxy: nothing passes a cut at any moment, and an answer that is lost leads to no wrong state."""
+"""Cuts and toxics on a real Toxiproxy: nothing ever passes a cut, and a lost response causes no wrong state."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from kchaos.real.links import Layer, Spot, Toxic, ToxicLinks, wanted
 from kchaos.real.ports import HOST
 from kchaos.real.toxiproxy import Toxiproxy
 from tests.real.gateway import until
-from tests.real.toxiproxies import Server, way_to
+from tests.real.toxiproxies import Server, relay_to
 
 pytestmark = pytest.mark.needs("toxiproxy")
 A, B = ("a", "b"), ("b", "a")
@@ -38,7 +38,7 @@ class Sink(socketserver.ThreadingTCPServer):
         def handle(self) -> None:
             try:
                 while data := self.request.recv(65536):
-                    self.server.arrived += len(data)  # type: ignore[attr-defined]  # socketserver types its server as the base class
+                    self.server.arrived += len(data)  # type: ignore[attr-defined]  # typed as the base class
             except OSError:
                 pass
 
@@ -104,10 +104,10 @@ class Hammer:
             thread.join()
 
 
-def test_nothing_passes_a_cut_while_its_proxy_is_made_anew(
+def test_nothing_passes_a_cut_while_its_proxy_is_recreated(
     api: Toxiproxy, sink: Sink, proxies: dict[tuple[str, str], int]
 ) -> None:
-    """A latency on the way back goes, so the proxy is made anew; the cut of the way there stays."""
+    """Removing a latency in the reverse direction recreates the proxy; the cut stays."""
     links = linked(api)
     undo = links.cut([A])
     with Hammer(proxies[A]) as hammer:
@@ -132,14 +132,14 @@ def test_nothing_passes_a_cut_while_its_proxy_is_made_anew(
         ("GET", "/proxies"),
     ],
 )
-def test_an_answer_that_is_lost_while_a_proxy_is_made_anew_is_made_good_by_the_next_change(
+def test_a_lost_response_while_a_proxy_is_recreated_is_repaired_by_the_next_change(
     api: Toxiproxy, sink: Sink, proxies: dict[tuple[str, str], int], verb: str, part: str, arrives: bool
 ) -> None:
-    with way_to(api) as way:
-        links = linked(Toxiproxy(HOST, way.port, timeout_s=5))
+    with relay_to(api) as relay:
+        links = linked(Toxiproxy(HOST, relay.port, timeout_s=5))
         links.cut([A])
         undo = links.toxic([B], "latency", latency=5)
-        way.lose(verb, part, arrives)
+        relay.lose(verb, part, arrives)
         with Hammer(proxies[A]):
             with pytest.raises(HarnessError, match=r"Toxiproxy at .* can't be reached"):
                 undo()
@@ -157,14 +157,14 @@ def test_an_answer_that_is_lost_while_a_proxy_is_made_anew_is_made_good_by_the_n
 
 @pytest.mark.parametrize("arrives", [True, False], ids=["arrives", "lost"])
 @pytest.mark.parametrize("verb", ["POST", "PATCH", "DELETE"])
-def test_an_answer_that_is_lost_about_a_toxic_is_made_good_by_the_next_change(
+def test_a_lost_response_about_a_toxic_is_repaired_by_the_next_change(
     api: Toxiproxy, proxies: dict[tuple[str, str], int], verb: str, arrives: bool
 ) -> None:
     assert len(proxies) == 2
-    with way_to(api) as way:
-        links = linked(Toxiproxy(HOST, way.port, timeout_s=5))
+    with relay_to(api) as relay:
+        links = linked(Toxiproxy(HOST, relay.port, timeout_s=5))
         undo = links.toxic([A], "reset_peer", timeout=50)
-        way.lose(verb, "/toxics", arrives)
+        relay.lose(verb, "/toxics", arrives)
         with pytest.raises(HarnessError, match=r"Toxiproxy at .* can't be reached"):
             undo() if verb == "DELETE" else links.toxic([B] if verb == "POST" else [A], "reset_peer", timeout=70)
         links.toxic([B], "reset_peer", timeout=90)

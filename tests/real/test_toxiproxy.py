@@ -31,7 +31,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Server, 
 
 
 class Echo(socketserver.BaseRequestHandler):
-    """Sends back what it gets, and tells when a connection has ended."""
+    """Echoes its input, and records when a connection ends."""
 
     ended: float | None = None
 
@@ -106,7 +106,7 @@ def test_a_disabled_proxy_drops_its_connections_and_refuses_new_ones(proxied: tu
         echoed(connection)
 
 
-def test_latency_is_felt_changed_and_taken_away(
+def test_latency_is_observed_changed_and_removed(
     proxied: tuple[Toxiproxy, Proxy], servers: tuple[Server, Server]
 ) -> None:
     api, proxy = proxied
@@ -119,12 +119,11 @@ def test_latency_is_felt_changed_and_taken_away(
         api.remove_toxic("p", "late")
         assert api.toxics("p") == {}
         until(lambda: echoed(connection) < 0.12, "no latency")
-    assert "deprecated" not in servers[0].log.read_text(encoding="utf-8").lower().replace(
-        "depercated", "deprecated"
-    )  # its own spelling; POST would say so
+    # its own spelling; POST would say so
+    assert "deprecated" not in servers[0].log.read_text(encoding="utf-8").lower().replace("depercated", "deprecated")
 
 
-def test_a_reset_is_felt_as_one(proxied: tuple[Toxiproxy, Proxy]) -> None:
+def test_a_reset_is_observed_as_one(proxied: tuple[Toxiproxy, Proxy]) -> None:
     api, proxy = proxied
     api.add_toxic("p", "reset", "reset_peer", "downstream", {"timeout": 0})
     with dialled(proxy) as connection, pytest.raises(ConnectionResetError):
@@ -145,7 +144,7 @@ def test_slow_close_keeps_the_other_side_open(proxied: tuple[Toxiproxy, Proxy]) 
     assert Echo.ended - closed >= 0.4
 
 
-def test_bandwidth_is_felt(proxied: tuple[Toxiproxy, Proxy]) -> None:
+def test_bandwidth_is_observed(proxied: tuple[Toxiproxy, Proxy]) -> None:
     api, proxy = proxied
     api.add_toxic("p", "narrow", "bandwidth", "upstream", {"rate": 100})
     with dialled(proxy) as connection:
@@ -153,7 +152,7 @@ def test_bandwidth_is_felt(proxied: tuple[Toxiproxy, Proxy]) -> None:
 
 
 def test_bytes_of_a_connection_count_when_it_ends(proxied: tuple[Toxiproxy, Proxy]) -> None:
-    """So that what lives is counted by the members: see kchaos/real/traffic.py."""
+    """That is why open connections are counted by the members: see kchaos/real/traffic.py."""
     api, proxy = proxied
     before = api.passed().get(("p", "upstream"), Passed(0, 0))
     with dialled(proxy) as connection:
@@ -189,7 +188,7 @@ def test_what_a_timeout_toxic_drops_was_received_and_not_sent(proxied: tuple[Tox
         (lambda api: api.create("q", api.address, "127.0.0.1:9"), "address already in use"),
     ],
 )
-def test_errors_are_told_in_toxiproxys_words(proxied: tuple[Toxiproxy, Proxy], call, says: str) -> None:
+def test_errors_are_reported_in_toxiproxys_words(proxied: tuple[Toxiproxy, Proxy], call, says: str) -> None:
     with pytest.raises(HarnessError, match=says):
         call(proxied[0])
 
@@ -213,7 +212,7 @@ def test_a_server_that_never_answers_is_given_up() -> None:
     ("body", "says"),
     [
         (b"2.5.0", "2.5.0 at .* is too old"),
-        (b"hello", "no Toxiproxy"),
+        (b"hello", "not Toxiproxy"),
         (b'{"version": "git"}', None),
         (b'{"version": "2.12.0"}', None),
     ],
@@ -227,7 +226,7 @@ def test_what_is_too_old_or_something_else_is_refused(body: bytes, says: str | N
                 Toxiproxy("127.0.0.1", port).version()
 
 
-def test_an_error_of_the_server_is_not_taken_for_an_answer() -> None:
+def test_an_error_of_the_server_is_not_taken_for_a_response() -> None:
     with (
         answering(500, b'{"error": "out of sockets", "status": 500}') as port,
         pytest.raises(HarnessError, match=r"out of sockets \(HTTP 500\)"),
@@ -267,7 +266,8 @@ def answering(status: int, body: bytes) -> Iterator[int]:
 
 
 METRICS = """# HELP toxiproxy_proxy_received_bytes_total \n# TYPE toxiproxy_proxy_received_bytes_total counter
-toxiproxy_proxy_received_bytes_total{direction="upstream",listener="127.0.0.1:1",proxy="m1-m2",upstream="127.0.0.1:2"} 1.5e+03
+toxiproxy_proxy_received_bytes_total{direction="upstream",listener="127.0.0.1:1",proxy="m1-m2",\
+upstream="127.0.0.1:2"} 1.5e+03
 toxiproxy_proxy_received_bytes_total{direction="upstream",listener="127.0.0.1:7",proxy="m1-m2",upstream="127.0.0.1:2"} 2
 toxiproxy_proxy_sent_bytes_total{direction="upstream",listener="127.0.0.1:1",proxy="m1-m2",upstream="127.0.0.1:2"} 1400
 toxiproxy_proxy_sent_bytes_total{direction="downstream",listener="127.0.0.1:1",proxy="m1-m2",upstream="127.0.0.1:2"} 7

@@ -1,4 +1,4 @@
-"""A real Toxiproxy server for tests, and a way to its interface that loses answers."""
+"""A real Toxiproxy server for tests, and a relay to its API that drops responses."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.real.gateway import until
 
 
 class Server:
-    """Two of them stand beside each other; the library would talk to the one that was named last."""
+    """A Toxiproxy process. Tests run two, because the library alone would talk only to the last one."""
 
     def __init__(self, folder: Path, name: str) -> None:
         self.ports = Ports()
@@ -43,8 +43,8 @@ class Server:
         self.ports.close()
 
 
-class Way:
-    """Passes requests on to a Toxiproxy, and loses what :meth:`lose` says: the connection ends without an answer."""
+class Relay:
+    """Forwards requests to a Toxiproxy, and closes the connection without a response where :meth:`lose` says so."""
 
     def __init__(self) -> None:
         self.port = 0
@@ -63,25 +63,25 @@ class Way:
 
 
 @contextmanager
-def way_to(server: Toxiproxy) -> Iterator[Way]:
-    way = Way()
+def relay_to(server: Toxiproxy) -> Iterator[Relay]:
+    relay = Relay()
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
-            arrives = way.loses(self.command, self.path)
+            arrives = relay.loses(self.command, self.path)
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             if arrives is not False:
                 connection = http.client.HTTPConnection(server.address, timeout=10)
                 kept = {name: value for name, value in self.headers.items() if name in ("Content-Type", "User-Agent")}
                 connection.request(self.command, self.path, body or None, kept)
                 answer = connection.getresponse()
-                told = answer.read()
+                content = answer.read()
                 connection.close()
             if arrives is None:
                 self.send_response(answer.status)
-                self.send_header("Content-Length", str(len(told)))
+                self.send_header("Content-Length", str(len(content)))
                 self.end_headers()
-                self.wfile.write(told)
+                self.wfile.write(content)
             self.close_connection = True
 
         do_POST = do_PATCH = do_DELETE = do_GET  # noqa: N815
@@ -92,7 +92,7 @@ def way_to(server: Toxiproxy) -> Iterator[Way]:
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as listener:
         thread = threading.Thread(target=listener.serve_forever)
         thread.start()
-        way.port = listener.server_address[1]
-        yield way
+        relay.port = listener.server_address[1]
+        yield relay
         listener.shutdown()
         thread.join()

@@ -19,7 +19,7 @@ READY = "pods.exists(p, p.ready)"
 
 
 class Story:
-    """A pod that is ready or not at moments; chaos begins at 100 s, at which it is ready."""
+    """The history of one pod's readiness. Chaos starts at 100 s, with the pod ready."""
 
     def __init__(self, says: str | Function = READY, form: Any = "always", **fields: Any) -> None:
         self.declared = Declared(
@@ -53,7 +53,7 @@ class Story:
 
     @property
     def exercised(self) -> bool:
-        """Tell whether it was put to the test."""
+        """Return whether the property was tested."""
         return self.history.monitors.exercised() == ("SHOP-1",)
 
 
@@ -66,8 +66,8 @@ def test_always() -> None:
     assert twin.end() == [] and twin.exercised
 
 
-def test_before_chaos_nothing_is_claimed() -> None:
-    """What happens while components start is not judged; what is so when chaos begins is."""
+def test_before_chaos_nothing_is_checked() -> None:
+    """Startup is not checked, but the state at the start of chaos is."""
     story = Story.__new__(Story)
     declared = Declared(id="A", title="a", form="always", says=READY)
     story.history = History(pod(ready=False), properties=[property_of(declared)])
@@ -87,15 +87,15 @@ def test_for_s(down_s: float, broken: bool) -> None:
 
 
 def test_for_s_at_the_end() -> None:
-    """What is still broken when nothing is left to happen stays so."""
+    """A violation that remains when the cluster has settled is permanent."""
     (found,) = Story(for_s=100.0).ready(False, 5).end(20)
-    assert "nothing was left to happen" in found.summary
+    assert "the cluster had settled" in found.summary
 
 
 def test_a_run_that_is_cut_decides_nothing() -> None:
     """Whether it would have come back is not known."""
     story = Story(for_s=100.0).ready(False, 5)
-    story.history.monitors._all[0][1]._context.facts["at_rest"] = False  # type: ignore[attr-defined]  # as a run says it
+    story.history.monitors._all[0][1]._context.facts["at_rest"] = False  # type: ignore[attr-defined]
     (found,) = story.end(20)
     assert found.severity is Severity.INFO and found.figures[UNDECIDED]
 
@@ -112,7 +112,7 @@ def test_never_is_always_not(writes: list[tuple[bool, int]], for_s: float) -> No
 
 
 def test_when() -> None:
-    """Only while `when` is true; that it never was is known."""
+    """The property applies only while `when` is true, and is not exercised if it never is."""
     assert Story(when="pods.size() == 1").ready(False, 1).end()
     idle = Story(when="pods.size() == 2").ready(False, 1)
     assert idle.end() == [] and not idle.exercised
@@ -132,7 +132,7 @@ def test_response_without_a_cause() -> None:
 
 
 def test_response_is_owed_though_the_cause_has_gone() -> None:
-    """What has begun must come, whatever becomes of the cause."""
+    """Once triggered, the response is required even if `when` becomes false again."""
     story = Story("pods.exists(p, p.ready && p.restarts > 0)", "eventually", when=f"!{READY}", within_s=30.0)
     assert story.ready(False, 5).ready(True, 1).end(60)
 
@@ -155,7 +155,7 @@ def test_eventually_stays() -> None:
 
 
 def test_except_during() -> None:
-    """While the fault is felt nothing is claimed, and then it is again, though nothing has changed."""
+    """The property is suspended while the fault has an effect, then applies again even without a change."""
     story = (
         Story(except_during=("node-pause",))
         .fault("injected", after_s=1)
@@ -172,7 +172,7 @@ def test_except_during() -> None:
 
 
 def test_faults_at_once() -> None:
-    """What more faults than that bring about is told, not held against it."""
+    """A violation under more faults than that is only info."""
     one = Story(faults_at_once=1).fault("injected", after_s=1).ready(False, 1)
     two = Story(faults_at_once=1).fault("injected", after_s=1).fault("injected", "drain", 1).ready(False, 1)
     assert [story.end()[0].severity for story in (one, two)] == [Severity.ERROR, Severity.INFO]
@@ -212,12 +212,12 @@ def test_functions() -> None:
     ("name", "why"), [("fails", "KeyError: 'shop/none' ("), ("no_bool", "returned 1, not True or False")]
 )
 def test_functions_that_fail(name: str, why: str) -> None:
-    """Their exceptions are told with file and line, and decide nothing."""
+    """Their exceptions are reported with file and line, and leave the property undecided."""
     (found,) = Story(Function(__file__, name)).end()
     assert found.figures == {UNDECIDED: True} and why in found.summary
 
 
-def test_it_travels() -> None:
+def test_a_property_can_be_pickled() -> None:
     """Workers get it in a pickle."""
     prop = property_of(Story().declared)
     assert pickle.loads(pickle.dumps(prop)) == prop

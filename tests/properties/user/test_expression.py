@@ -1,4 +1,4 @@
-"""Expressions: what they read is found, what makes no sense is told before anything runs, and a missing value is never true or false."""
+"""CEL expressions: what they read, errors at compile time, and missing values that are neither true nor false."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TWO = 'pods.filter(p, p.labels.app == "web" && p.ready).size() >= 2'
 
 def state(*pods: object) -> State:
     """Return the state of a cluster with these pods."""
-    view = View({"pods": {f"shop/{one['metadata']['name']}": one for one in pods}})  # type: ignore[index]  # objects of the API
+    view = View({"pods": {f"shop/{one['metadata']['name']}": one for one in pods}})  # type: ignore[index]
     return State(Context(view))
 
 
@@ -54,7 +54,7 @@ def state(*pods: object) -> State:
     ],
 )
 def test_reads(source: str, tables: dict[str, object]) -> None:
-    """Tables, fields and keys: nothing else makes it look again."""
+    """Only these tables, fields and keys cause a new evaluation."""
     assert {name: (one.fields, one.keys) for name, one in compiled(source).reads.tables.items()} == tables
 
 
@@ -73,23 +73,23 @@ def test_reads(source: str, tables: dict[str, object]) -> None:
         ("pods.exist(p, p.ready)", "no variable or function is called exist", "did you mean exists?"),
         ("now_s > 3", "is called now_s", "known: pods, workloads"),
         ("pods.ready", "a list has no fields", "pods.exists(p, p.ready)"),
-        ('pods.all(p, p.labels.app.tier == "a")', "text has no field tier", "take it out"),
+        ('pods.all(p, p.labels.app.tier == "a")', "text has no field tier", "remove it"),
         ('workloads["a/b"].ready', "gives a number, not true or false", ">= 2"),
         ("pods.size()", "gives a number, not true or false", ">= 2"),
         ("pods.filter(p, p.ready)", "gives a list, not true or false", ">= 2"),
         ("pods[0].name", "gives text, not true or false", ">= 2"),
         ('pods.exists(p, p.ready == "true")', "compares true or false with text", "without quotes"),
-        ('pods.exists(p, p.restarts > "3")', "compares a number with text", "one type"),
-        ("phase > 3", "> can't be applied to (string, int)", "one type"),
+        ('pods.exists(p, p.restarts > "3")', "compares a number with text", "the same type"),
+        ("phase > 3", "> can't be applied to (string, int)", "the same type"),
         ('phase = "chaos"', "not a CEL expression", "write == to compare"),
         ("pods.size() > 1 and true", "not a CEL expression", "write && for and"),
         ("True", "True is not CEL", "write true"),
         ("len(pods) > 1", "len is not CEL", "write size"),
         ("pods.any(p, p.ready)", "any is not CEL", "write exists"),
         ("pods.exists(p => p.ready)", "not a CEL expression", "pods.exists(p, p.ready)"),
-        ("{[1]: true}", "the expression can't be used: Unsupported map key type", "less at once"),
+        ("{[1]: true}", "the expression can't be used: Unsupported map key type", "split it"),
         ("pods.size() >", "not a CEL expression", ""),
-        ("(" * 60 + "true" + ")" * 60, "can't be used", "more than one property"),
+        ("(" * 60 + "true" + ")" * 60, "can't be used", "several properties"),
     ],
 )
 def test_mistakes(source: str, says: str, hint: str) -> None:
@@ -143,17 +143,17 @@ def _larger(inner: st.SearchStrategy[str]) -> st.SearchStrategy[str]:
 @given(st.recursive(ATOMS, _larger, max_leaves=6))
 @settings(max_examples=3 * settings.default.max_examples)
 def test_what_it_reads_is_enough(source: str) -> None:
-    """Whatever is written, it is refused with a hint; or what it is given, cut down to what it reads, decides as all fields would."""
+    """Any expression is rejected with a hint, or gives the same result on the fields it reads as on all fields."""
     try:
         found = compiled(source)
     except InvalidScenario as error:
         assert error.hint
         return
-    seen = state(pod("web-0", ready=True, labels={"app": "web"}), pod("web-1", ready=False))
-    watch = Watch(found, seen)
+    cluster = state(pod("web-0", ready=True, labels={"app": "web"}), pod("web-1", ready=False))
+    watch = Watch(found, cluster)
     value = watch.value()
     whole = {
-        name: seen.tables[name].shown(tuple(one.__struct_fields__), None)
+        name: cluster.tables[name].projection(tuple(one.__struct_fields__), None)
         for name, one in ROWS.items()
         if name in found.reads.tables
     }
@@ -163,11 +163,11 @@ def test_what_it_reads_is_enough(source: str) -> None:
 
 
 def test_values() -> None:
-    """It follows the pods; what it is made of is told in words."""
-    seen = state(pod("web-0", ready=True, labels={"app": "web"}), pod("web-1", ready=False, labels={"app": "web"}))
-    watch = Watch(compiled(TWO), seen)
+    """The value follows the pods, and the left side is explained."""
+    cluster = state(pod("web-0", ready=True, labels={"app": "web"}), pod("web-1", ready=False, labels={"app": "web"}))
+    watch = Watch(compiled(TWO), cluster)
     assert watch.value() is False
-    assert watch.told() == TWO.partition(" >= ")[0] + " was 1"
+    assert watch.explain() == TWO.partition(" >= ")[0] + " was 1"
 
 
 @pytest.mark.parametrize(
@@ -188,13 +188,13 @@ def test_no_value(source: str, why: str) -> None:
 
 def test_errors_are_absorbed_as_the_language_says() -> None:
     """The other side of || and && may decide alone."""
-    seen = state(pod("web-0", ready=True))
-    assert Watch(compiled('pods.all(p, p.labels.app == "web") || true'), seen).value() is True
-    assert Watch(compiled('pods.all(p, !has(p.labels.app) || p.labels.app == "web")'), seen).value() is True
+    cluster = state(pod("web-0", ready=True))
+    assert Watch(compiled('pods.all(p, p.labels.app == "web") || true'), cluster).value() is True
+    assert Watch(compiled('pods.all(p, !has(p.labels.app) || p.labels.app == "web")'), cluster).value() is True
 
 
 def test_without_the_library(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who writes an expression is told what to install."""
+    """The error says what to install."""
     from kchaos.properties.user import expression
 
     expression.compiled.cache_clear()

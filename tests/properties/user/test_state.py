@@ -52,7 +52,7 @@ class Stage:
         self.view.apply(entry)
 
     def mark(self, what: str, **data: Any) -> None:
-        """Tell of something else."""
+        """Feed a mark."""
         self.state.feed(Mark(1.0, what, data))
 
     def rows(self, table: str) -> Any:
@@ -68,7 +68,7 @@ def web_slice(*ready: bool | None, name: str = "web-1", service: str = "web") ->
 
 
 def test_workloads_count_their_pods() -> None:
-    """Ready pods that stay; the Deployment rather than its ReplicaSet; what really serves, as the run tells it."""
+    """Ready excludes terminating pods, the owner is the Deployment, and serving comes from the run's marks."""
     stage = Stage(DEPLOYMENT, OWNED, pod("web-0", ready=True, owner=OWNED), pod("web-1", ready=False, owner=OWNED))
     assert list(stage.rows("workloads")) == ["shop/web"]
     row = stage.rows("workloads")["shop/web"]
@@ -149,15 +149,15 @@ def test_faults() -> None:
     ("change", "versions"), [({"annotations": {"a": "b"}}, (0, 0)), ({"labels": {"a": "b"}}, (1, 0))]
 )
 def test_only_what_is_shown_counts(change: Any, versions: tuple[int, int]) -> None:
-    """A change of something else is none; one of a field that nobody reads changes the table, not what is shown of it."""
+    """A table changes only with its rows' fields, and a projection only with the fields that it selects."""
     stage = Stage(pod("web-0", ready=True))
-    before, shown = stage.state.tables["pods"].version, stage.state.tables["pods"].shown(("ready",), None)
+    before, projection = stage.state.tables["pods"].version, stage.state.tables["pods"].projection(("ready",), None)
     stage.put(pod("web-0", ready=True, **change))
-    assert (stage.state.tables["pods"].version - before, shown.version) == versions
+    assert (stage.state.tables["pods"].version - before, projection.version) == versions
 
 
 def test_a_corrupted_store_is_seen() -> None:
-    """What changed without a write that a monitor is shown is there with the next entry."""
+    """A change without a write appears with the next entry."""
     stage = Stage(DEPLOYMENT, OWNED, SERVICE, web_slice(True), pod("web-0", ready=True, owner=OWNED))
     stage.mark("corruption", state="begun")
     del stage.view.table("pods")["shop/web-0"]

@@ -1,6 +1,6 @@
-"""A volume for data that goes with its pod: a claim, its mount, and what else the program needs to find its data again.
+"""The recipe for data that is lost with its pod: a PVC, its mount, and the settings needed to find the data again.
 
-What is needed is decided in :mod:`kchaos.models.datavolume`; here it is written as edits.
+:mod:`kchaos.models.datavolume` decides what is needed; this module turns that into edits.
 """
 
 from __future__ import annotations
@@ -15,33 +15,27 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.datastores import Store, Worth, store
 from kchaos.models.datavolume import SIZE, Plan, members, own_image, plan
 
-NEEDS = "a default StorageClass that makes disks, and a dump of the data that is there: the change makes new pods"
-NEEDS_ANEW = "a default StorageClass that makes disks, and a StatefulSet made anew: dump the data and delete it first, as its claims can't be changed"
+NEEDS = "a default StorageClass that provisions disks, and a dump of the existing data: the change recreates the pods"
+NEEDS_RECREATION = (
+    "a default StorageClass that provisions disks, and a recreated StatefulSet: dump the data and delete it first, "
+    "as its claims can't be changed"
+)
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": SIZE}}}
 
 
-def kept_on_a_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+def persistent_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     """Give a database a persistent volume where it writes."""
     obj = scene.obj(subject)
-    found = store(obj, _configs(subject, scene)) if obj is not None else None
+    found = store(obj, scene.config_maps(subject)) if obj is not None else None
     if obj is None or found is None or found.worth is not Worth.DATA or members(obj, found) or own_image(found):
-        return  # an image of somebody's own may write elsewhere
+        return  # a custom image may write elsewhere
     wanted = plan(obj, found)
     if wanted.moved:
         yield Option(f"the volume {wanted.volume} where the data is", tuple(_moved(subject, obj, found, wanted)))
     elif wanted.template:
-        yield Option("a volume for each member", tuple(_templates(subject, obj, found, wanted)), "", NEEDS_ANEW)
+        yield Option("a volume for each member", tuple(_templates(subject, obj, found, wanted)), "", NEEDS_RECREATION)
     else:
         yield Option("a volume for the data", tuple(_claim(subject, obj, found, wanted, scene)), "", NEEDS)
-
-
-def _configs(subject: str, scene: Scene) -> dict[str, dict[str, str]]:
-    space = subject.split("/")[1]
-    return {
-        ident.rpartition("/")[2]: one.get("data") or {}
-        for ident, one in scene.of_kind("ConfigMap")
-        if ident.split("/")[1] == space
-    }
 
 
 def _container(obj: Obj, found: Store) -> tuple[FieldPath, Obj]:
@@ -62,7 +56,7 @@ def _moved(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[Edit]
 
 
 def _mounted(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[Edit]:
-    """Yield the mount, unless it is there for the volume that does not last, and who may write."""
+    """Yield the edits for the mount, unless an ephemeral volume's mount is reused, and for write permission."""
     if not wanted.instead:
         mount = {
             "name": wanted.volume,
@@ -91,7 +85,7 @@ def _templates(subject: str, obj: Obj, found: Store, wanted: Plan) -> Iterator[E
 
 
 def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: Scene) -> Iterator[Edit]:
-    space = {"namespace": subject.split("/")[1]} if scene.spells_namespace(subject) else {}
+    space = {"namespace": subject.split("/")[1]} if scene.states_namespace(subject) else {}
     claim = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -118,7 +112,7 @@ def _claim(subject: str, obj: Obj, found: Store, wanted: Plan, scene: Scene) -> 
 
 
 def _recreate(subject: str, obj: Obj) -> Edit:
-    """Return what lets the old pod end before the new one wants the disk."""
+    """Return the edit that stops the old pod before the new one needs the disk."""
     before: Any = get(obj, "spec", "strategy")
     return (
         Edit(Op.SET, subject, ("spec", "strategy"), {"type": "Recreate"})

@@ -1,0 +1,27 @@
+"""Helpers that several recipes share."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from kchaos.fix.edits import Edit, Op
+from kchaos.fix.weakness import (
+    Scene,
+)
+from kchaos.fix.yaml_edits import FieldPath
+from kchaos.models.api.tree import get
+from kchaos.models.autoscalers import autoscaler
+
+STRATEGY = ("spec", "strategy")
+
+
+def set_field(subject: str, path: FieldPath, value: Any, name: str = "") -> Edit:
+    """Return the edit that sets a field of ``subject``, and renames it if ``name`` is given."""
+    return Edit(Op.SET, subject, path, value, name)
+
+
+def replica_count(subject: str, scene: Scene) -> int:
+    """Return a workload's replicas without load. An autoscaler's minimum overrides ``spec.replicas``."""
+    found = get(scene.obj(subject) or {}, "spec", "replicas", default=1)
+    count, scaler = found if isinstance(found, int) else 1, scene.scaler(subject)
+    return count if scaler is None else autoscaler(scaler[1]).wanted(count)

@@ -1,0 +1,66 @@
+"""Recipes that add or relax PodDisruptionBudgets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kchaos.fix.edits import Edit, Op
+from kchaos.fix.recipes.common import replica_count, set_field
+from kchaos.fix.recipes.replicas import second_replica
+from kchaos.fix.weakness import (
+    WORKLOADS,
+    Option,
+    Scene,
+    Weakness,
+    label_selector,
+)
+from kchaos.models.api.tree import Obj, get
+
+
+def _allow_one_edit(ident: str, budget: Obj) -> Edit | None:
+    spec = budget["spec"]
+    if "minAvailable" in spec:
+        return set_field(ident, ("spec", "minAvailable"), 1, "maxUnavailable")
+    return set_field(ident, ("spec", "maxUnavailable"), 1) if spec.get("maxUnavailable") in (0, "0%", "0") else None
+
+
+def allow_one_unavailable(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Let the PDB allow one unavailable pod."""
+    for ident, budget in scene.budgets(subject):
+        if edit := _allow_one_edit(ident, budget):
+            yield Option("the PDB allows one eviction", (edit,))
+
+
+def allow_one_of_two(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Add a second replica, and let the PDB allow one unavailable pod."""
+    for more in second_replica(subject, weakness, scene):
+        for one in allow_one_unavailable(subject, weakness, scene):
+            yield Option(f"{one.name}, of {more.name}", (*more.edits, *one.edits), more.gives_up, more.needs)
+
+
+def evict_unhealthy_pods(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Let the PDB always allow the eviction of pods that are not ready."""
+    for ident, budget in scene.budgets(subject):
+        if get(budget, "spec", "unhealthyPodEvictionPolicy") != "AlwaysAllow":
+            yield Option(
+                "the PDB allows evicting unhealthy pods",
+                (set_field(ident, ("spec", "unhealthyPodEvictionPolicy"), "AlwaysAllow"),),
+            )
+
+
+def add_pdb(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Add a PDB, so that two drains can't evict pods at the same time."""
+    obj = scene.obj(subject)
+    if (
+        obj is None
+        or obj["kind"] not in WORKLOADS
+        or "drain" not in weakness.faults
+        or scene.budgets(subject)
+        or replica_count(subject, scene) < 2
+    ):
+        return
+    _, space, name = subject.split("/")
+    meta = {"name": name, **({"namespace": space} if scene.states_namespace(subject) else {})}
+    spec = {"maxUnavailable": 1, "selector": label_selector(obj)}
+    budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": meta, "spec": spec}
+    yield Option("a disruption budget", (Edit(Op.ADD, subject, (), budget),))

@@ -1,0 +1,122 @@
+"""Recipes that add replicas, on a shared volume if they need one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kchaos.fix.edits import Edit, Op
+from kchaos.fix.recipes.common import STRATEGY, replica_count, set_field
+from kchaos.fix.recipes.placement import HOSTNAME, ZONE, ZONE_LABELS, spread_edit
+from kchaos.fix.weakness import (
+    Option,
+    Scene,
+    Weakness,
+)
+from kchaos.models.api.tree import get
+from kchaos.models.autoscalers import autoscaler
+from kchaos.models.datastores import stores
+from kchaos.properties.disruption import TOO_EARLY
+
+NEEDS_SHARED = (
+    "a StorageClass with ReadWriteMany volumes (NFS, CephFS, EFS, Filestore), "
+    "an application whose pods may write at the same time,"
+    " and a new PVC: the access modes of an existing one can't be changed"
+)
+
+
+def _join(*parts: str) -> str:
+    return "; ".join(one for one in parts if one)
+
+
+def _with_replicas(subject: str, count: int, scene: Scene) -> tuple[Edit, ...]:
+    """Return the edits that scale a workload to ``count`` pods; none if no editable object sets that number.
+
+    With an autoscaler `replicas` is never set: each later apply would undo the autoscaler's work.
+    """
+    if (found := scene.scaler(subject)) is None:
+        return (set_field(subject, ("spec", "replicas"), count),)
+    ident, scaler = found
+    one = autoscaler(scaler)
+    if one.kind != "HorizontalPodAutoscaler":
+        return ()
+    room = (set_field(ident, ("spec", "maxReplicas"), count),) if one.maximum < count else ()
+    return (set_field(ident, ("spec", "minReplicas"), count), *room)
+
+
+def _is_database(subject: str, scene: Scene) -> bool:
+    """Return whether a second pod of a workload would be a separate database with its own data."""
+    obj = scene.obj(subject)
+    return obj is not None and any(one.single for one in stores(obj, scene.config_maps(subject)))
+
+
+def second_replica(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Add a second replica, unless it would have different data than the first."""
+    obj = scene.obj(subject)
+    if (
+        obj is None
+        or obj["kind"] not in ("Deployment", "ReplicaSet", "ReplicationController")
+        or replica_count(subject, scene) != 1
+    ):
+        return
+    if weakness.root == TOO_EARLY or _is_database(subject, scene) or scene.claim(subject) or scene.node_data(subject):
+        return
+    if not (edits := _with_replicas(subject, 2, scene)):
+        return
+    has_service = any(subject in behind for behind in scene.backing.values())
+    needs = (
+        ""
+        if has_service
+        else f"a check that two pods of {subject.rpartition('/')[2]} can run at once: no Service sends them requests"
+    )
+    yield Option("two replicas", edits, "", needs)
+    for key, domains in ((HOSTNAME, "nodes"), (ZONE, "zones")):
+        if edit := spread_edit(subject, obj, key):
+            yield Option(
+                f"two replicas spread over {domains}",
+                (*edits, edit),
+                "",
+                _join(needs, ZONE_LABELS if key == ZONE else ""),
+            )
+
+
+def spare_replicas(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Add one or two replicas to a stateless workload that already has several."""
+    obj = scene.obj(subject)
+    if (
+        obj is None
+        or obj["kind"] not in ("Deployment", "ReplicaSet", "ReplicationController")
+        or (now := replica_count(subject, scene)) < 2
+    ):
+        return
+    if _is_database(subject, scene) or scene.claim(subject) or scene.node_data(subject):
+        return
+    for count in (now + 1, now + 2):
+        yield Option(f"{count} replicas", _with_replicas(subject, count, scene))
+
+
+def shared_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Make a volume ReadWriteMany, so that two pods in different zones can use it."""
+    obj, claim = scene.obj(subject), scene.claim(subject)
+    if obj is None or claim is None or obj["kind"] != "Deployment" or _is_database(subject, scene):
+        return
+    edits = [set_field(claim[0], ("spec", "accessModes"), ["ReadWriteMany"])]
+    if replica_count(subject, scene) == 1:
+        edits += _with_replicas(subject, 2, scene)
+    gives_up = ""
+    if get(obj, *STRATEGY, "type") == "Recreate":
+        edits.append(Edit(Op.REMOVE, subject, STRATEGY))
+        gives_up = "the guarantee that only one pod writes at a time"
+    yield Option("pods that share the volume", tuple(edits), gives_up, NEEDS_SHARED)
+    # with late volume binding, pods that start together land on one node
+    for key, domains in (
+        (ZONE, "zones"),
+        (HOSTNAME, "nodes"),
+    ):
+        if edit := spread_edit(subject, obj, key):
+            labels = ZONE_LABELS if key == ZONE else ""
+            yield Option(
+                f"pods that share the volume, spread over {domains}",
+                (*edits, edit),
+                gives_up,
+                _join(NEEDS_SHARED, labels),
+            )

@@ -1,0 +1,94 @@
+"""Recipes for rollouts: the update strategy, and quotas that block it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kchaos.fix.edits import Edit, Op
+from kchaos.fix.recipes.common import STRATEGY, replica_count, set_field
+from kchaos.fix.weakness import (
+    Option,
+    Scene,
+    Weakness,
+)
+from kchaos.models.api.intstr import scaled
+from kchaos.models.api.tree import get
+from kchaos.models.faults.catalog import faults_with
+from kchaos.nemesis.fault import Trait
+
+ROLLING = (*STRATEGY, "rollingUpdate")
+
+
+def start_new_pod_first(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Make a rollout start a new pod before it stops an old one."""
+    obj = scene.obj(subject)
+    if obj is None or not set(weakness.faults) & faults_with(Trait.ROLLS):
+        return
+    if obj["kind"] == "DaemonSet":
+        value = get(obj, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable", default=1)
+        if value != 1:
+            yield Option(
+                "one pod at a time",
+                (set_field(subject, ("spec", "updateStrategy", "rollingUpdate", "maxUnavailable"), 1),),
+            )
+    if obj["kind"] != "Deployment" or scene.claim(subject):
+        return
+    if get(obj, *STRATEGY, "type") == "Recreate":
+        yield Option(
+            "a rolling update",
+            (set_field(subject, (*STRATEGY, "type"), "RollingUpdate"),),
+            "the guarantee that two versions never run at once",
+        )
+        return
+    value, surge = get(obj, *ROLLING, "maxUnavailable", default="25%"), get(obj, *ROLLING, "maxSurge", default="25%")
+    if scaled(value, replica_count(subject, scene), False) > 0:
+        edits = [set_field(subject, (*ROLLING, "maxUnavailable"), 0)]
+        if scaled(surge, replica_count(subject, scene), True) == 0:
+            edits.append(set_field(subject, (*ROLLING, "maxSurge"), 1))
+        yield Option("a rollout starts new pods first", tuple(edits))
+
+
+def stop_old_pod_first(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Make a rollout stop one pod before it starts a new one, for when both do not fit."""
+    obj = scene.obj(subject)
+    if (
+        obj is not None
+        and obj["kind"] == "Deployment"
+        and get(obj, *STRATEGY, "type", default="RollingUpdate") == "RollingUpdate"
+    ):
+        edits = (set_field(subject, (*ROLLING, "maxUnavailable"), 1), set_field(subject, (*ROLLING, "maxSurge"), 0))
+        yield Option("a rollout stops one pod first", edits, "one pod of capacity during a rollout")
+
+
+def recreate(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Use the Recreate strategy if the old and the new pod need a volume that only one can have."""
+    obj = scene.obj(subject)
+    if (
+        obj is None
+        or obj["kind"] != "Deployment"
+        or not scene.claim(subject)
+        or get(obj, *STRATEGY, "type") == "Recreate"
+    ):
+        return
+    without = (
+        (Edit(Op.REMOVE, subject, ROLLING),) if get(obj, *ROLLING) is not None and get(obj, *STRATEGY, "type") else ()
+    )
+    if get(obj, *STRATEGY) is not None and get(obj, *STRATEGY, "type") is None:
+        yield Option("the old pod goes first", (set_field(subject, STRATEGY, {"type": "Recreate"}),))
+    else:
+        yield Option("the old pod goes first", (*without, set_field(subject, (*STRATEGY, "type"), "Recreate")))
+
+
+def raise_quota(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Raise a quota on the number of pods by one."""
+    if "exceeded quota" not in weakness.summary:
+        return
+    space = subject.split("/")[1]
+    for ident, quota in scene.of_kind("ResourceQuota"):
+        for key, value in get(quota, "spec", "hard", default={}).items():
+            if ident.split("/")[1] == space and key in ("pods", "count/pods") and str(value).isdecimal():
+                new = str(int(value) + 1)
+                yield Option(
+                    "the quota has room for one pod more",
+                    (set_field(ident, ("spec", "hard", key), new if isinstance(value, str) else int(new)),),
+                )

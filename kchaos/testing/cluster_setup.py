@@ -1,0 +1,100 @@
+"""Loads the objects of the ``cluster`` fixture, and boots its cluster."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from os import PathLike, fspath
+from typing import Any, NamedTuple
+
+import msgspec
+
+from kchaos.canonical import digest
+from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.engine.inputs.files import check_namespace
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.lint.user_properties import refuse_unknown_keys
+from kchaos.engine.simulation.boot import Boot, System, boot
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import DEFAULT
+from kchaos.models.manifests.load import Text, load
+from kchaos.testing.arguments import json_tree
+from kchaos.testing.files import Files
+
+NODES = 3
+ObjectSource = str | PathLike[str] | Obj | Sequence[Obj]
+Images = dict[Any, tuple[System, Boot]]
+"""Booted clusters by their configuration, cached for the session."""
+
+
+class Setup(NamedTuple):
+    """The arguments of ``cluster.configure()``."""
+
+    nodes: int | None = NODES
+    zones: int | None = None
+    topology: str = ""
+    config: str = ""
+    masters: int = 1
+    seed: int = 0
+
+
+def boot_image(setup: Setup, files: Files, deployed: Sequence[Obj], images: Images) -> tuple[System, Boot]:
+    """Return a booted cluster with the deployed objects, from the cache ``images`` if it is there."""
+    key = (
+        setup,
+        files.folder if setup.topology or setup.config else None,
+        digest(list(deployed)) if deployed else "",
+    )
+    if key not in images:
+        settings = _settings(setup, files)
+        machines: Machines = (
+            of_file(files.find(setup.topology)) if setup.topology else of_numbers(setup.nodes, setup.zones, [])
+        )
+        topology = (
+            msgspec.structs.replace(machines.topology, masters=setup.masters)
+            if setup.masters > 1
+            else machines.topology
+        )
+        inputs = inputs_of(deployed, list(machines.objects), settings, settings.kubernetes or DEFAULT)
+        system = build(msgspec.to_builtins(topology), inputs)
+        booted = boot(system, setup.seed)
+        refuse_unknown_keys(settings.declared(), booted)
+        images[key] = (system, booted)
+    return images[key]
+
+
+def _settings(setup: Setup, files: Files) -> Settings:
+    return files.settings(setup.config, ())[0] if setup.config else Settings()
+
+
+def load_objects(setup: Setup, files: Files, what: Sequence[ObjectSource], namespace: str) -> list[Obj]:
+    """Return the objects in paths, YAML texts and dicts. Raises InvalidScenario if one is invalid or none is given."""
+    if not isinstance(namespace, str):
+        raise InvalidScenario(f"namespace is {namespace!r}", hint="write a namespace's name")
+    check_namespace(namespace)
+    texts: list[Text] = []
+    for index, one in enumerate(what):
+        if isinstance(one, (str, PathLike)):
+            texts += files.texts([fspath(one)], name=f"cluster.apply()[{index}]")
+        else:
+            if not isinstance(one, Mapping | list | tuple):
+                raise InvalidScenario(
+                    f"{one!r} is not a Kubernetes object", hint="give a path, YAML text, a dict, or a list of dicts"
+                )
+            objects = [one] if isinstance(one, Mapping) else one
+            trees = [json_tree("a Kubernetes object", obj) for obj in objects]
+            texts += [Text(f"cluster.apply()[{index}]", json.dumps(tree).encode("utf-8")) for tree in trees]
+    loaded = load(texts, namespace, _settings(setup, files).kubernetes or DEFAULT)
+    for note in loaded.notes:
+        if note.level == "error":
+            raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
+    if loaded.custom:
+        raise InvalidScenario(
+            f"a kind that the simulated API server does not know: {loaded.custom[0]}",
+            hint="apply the other objects",
+        )
+    if not loaded.manifests:
+        raise InvalidScenario("no Kubernetes object to apply", hint="give a path, YAML text, or a dict")
+    return [one.obj for one in loaded.manifests]
