@@ -1,7 +1,7 @@
-"""What the API server's JSON decoder says of an object whose types do not fit its kind.
+"""The errors of the API server's JSON decoder for objects with wrong field types.
 
-Source: UnmarshalTypeError of sigs.k8s.io/json (it names the innermost struct, and the path from the root without indices), and what types
-with a decoder of their own say (Quantity, IntOrString, Time).
+Sources: UnmarshalTypeError of sigs.k8s.io/json, which names the innermost struct and the path without indices, and the
+custom decoders of Quantity, IntOrString and Time.
 """
 
 from __future__ import annotations
@@ -21,21 +21,21 @@ _OWN = {
     "meta/v1.MicroTime": "string",
     "meta/v1.Duration": "string",
 }
-"""Types with a decoder of their own, and what that reads a value into."""
+"""Types with a custom decoder, and the Go type that it decodes into."""
 _NUMBERS = ("int", "int32", "int64", "uint8")
 
 
 def decode_error(obj: Obj) -> str:
-    """Return why the API server can't decode an object of a built-in kind; empty if it can. Unknown fields are not in its way."""
+    """Return the server's decoding error for a built-in object, or an empty string. Unknown fields are ignored."""
     wrong = [one for one in misfits(obj) if not one.unknown] or unreadable(obj)
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
-    return _said(obj, wrong[0].path, struct) if wrong and struct is not None else ""
+    return _error_message(obj, wrong[0].path, struct) if wrong and struct is not None else ""
 
 
 def without_null_items(obj: Obj) -> Obj:
-    """Return an object whose types fit as Go decodes it: a null in a list or map is the zero of what it holds."""
+    """Replace nulls in the lists and maps of a well-typed object with zero values, as Go's decoder does."""
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
-    if struct is None or obj["kind"] == "CustomResourceDefinition":  # whose types nobody has looked at: schema.misfits
+    if struct is None or obj["kind"] == "CustomResourceDefinition":  # schema.misfits does not check these
         return obj
     out: Obj = _filled(obj, struct)
     return out
@@ -62,8 +62,8 @@ def _zero(type_: str) -> Any:
     return {} if shape == "struct" else "" if arg == "string" else False if arg == "bool" else 0
 
 
-def _said(obj: Obj, path: str, struct: str) -> str:
-    """Walk by the structs to the value that does not fit, and say what it was to become."""
+def _error_message(obj: Obj, path: str, struct: str) -> str:
+    """Return the decoder's message for the wrongly typed value at ``path``."""
     value: Any = obj
     type_, holder, trail = struct, struct, []
     while path:
@@ -89,15 +89,15 @@ def _said(obj: Obj, path: str, struct: str) -> str:
     if arg == "api/resource.Quantity":
         return _QUANTITY
     if arg in _OWN:
-        return f"json: cannot unmarshal {_json(value, _OWN[arg])} into Go value of type {_OWN[arg]}"
+        return f"json: cannot unmarshal {_json_type(value, _OWN[arg])} into Go value of type {_OWN[arg]}"
     if arg == "bytes" and isinstance(value, str):
         return "illegal base64 data"
     field = f"{holder.rpartition('.')[2]}.{'.'.join(trail)}"
-    return f"json: cannot unmarshal {_json(value, arg)} into Go struct field {field} of type {_go(type_)}"
+    return f"json: cannot unmarshal {_json_type(value, arg)} into Go struct field {field} of type {_go_type(type_)}"
 
 
-def _json(value: Any, wanted: str) -> str:
-    """Return a value's sort as the decoder words it: a number that does not fit into a number is named."""
+def _json_type(value: Any, wanted: str) -> str:
+    """Return the decoder's name for a value's JSON type. A number is quoted too if the field is numeric."""
     if isinstance(value, bool):
         return "bool"
     if isinstance(value, int | float):
@@ -105,7 +105,7 @@ def _json(value: Any, wanted: str) -> str:
     return "string" if isinstance(value, str) else "array" if isinstance(value, list) else "object"
 
 
-def _go(type_: str) -> str:
+def _go_type(type_: str) -> str:
     """Return a Go type as reflect names it: ``v1.ObjectMeta``, ``[]v1.PolicyRule``, ``map[string]string``."""
     bare = type_.lstrip("*").replace("{}", "")
     if "=" in bare and not bare.startswith(("[]", "map[")):

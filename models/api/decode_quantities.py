@@ -1,4 +1,4 @@
-"""Amounts that are no quantities (``cpu: lots``): the API server can't decode the object, so it is never validated."""
+"""Finds invalid quantities such as ``cpu: lots``, which make decoding fail before the object is validated."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from typing import Any
 
 from kchaos.models.api.gotypes import members, struct_of
 from kchaos.models.api.quantity import exact
-from kchaos.models.api.schema import Misfit
+from kchaos.models.api.schema import SchemaError
 from kchaos.models.api.tree import Obj
 
 _QUANTITY = "api/resource.Quantity"
 
 
-def unreadable(obj: Obj) -> list[Misfit]:
-    """Return the amounts of an object that can't be read, by path; the object's types must fit its kind."""
+def unreadable(obj: Obj) -> list[SchemaError]:
+    """Return the invalid quantities of a well-typed object, with their paths."""
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
     return list(_walk(obj, struct, "")) if struct is not None else []
 
 
-def _bare(type_: str) -> str:
-    """Return the type of what a field holds in the end: lists, maps and pointers taken off."""
+def _element_type(type_: str) -> str:
+    """Return a field's element type, without lists, maps and pointers."""
     if "=" in type_ and not type_.startswith(("*", "[]", "map[")):
         type_ = type_.partition("=")[2]
     while True:
@@ -36,24 +36,24 @@ def _bare(type_: str) -> str:
 
 
 @cache
-def _leading(struct: str) -> dict[str, str]:
-    """Return the fields of a struct that lead to quantities, and what they hold in the end."""
+def _quantity_fields(struct: str) -> dict[str, str]:
+    """Return the fields of a struct that contain quantities, with their element types."""
     out = {}
     for name, field in members(struct).items():
-        bare = _bare(field.type)
-        if bare == _QUANTITY or _leads(bare, frozenset((struct,))):
+        bare = _element_type(field.type)
+        if bare == _QUANTITY or _contains_quantity(bare, frozenset((struct,))):
             out[name] = bare
     return out
 
 
-def _leads(struct: str, above: frozenset[str]) -> bool:
+def _contains_quantity(struct: str, above: frozenset[str]) -> bool:
     if struct in above:
         return False
-    held = [_bare(field.type) for field in members(struct).values()]
-    return _QUANTITY in held or any(_leads(one, above | {struct}) for one in held)
+    held = [_element_type(field.type) for field in members(struct).values()]
+    return _QUANTITY in held or any(_contains_quantity(one, above | {struct}) for one in held)
 
 
-def _walk(value: Any, bare: str, path: str) -> Iterator[Misfit]:
+def _walk(value: Any, bare: str, path: str) -> Iterator[SchemaError]:
     if value is None:
         return
     if isinstance(value, list):
@@ -68,8 +68,8 @@ def _walk(value: Any, bare: str, path: str) -> Iterator[Misfit]:
             exact(value)
         except ValueError:
             hint = "write a number with a suffix such as m, k, M, G, Ki, Mi, Gi: 500m, 0.5, 128Mi"
-            yield Misfit(path, False, f"{path} is {value!r}, which is no quantity", hint)
+            yield SchemaError(path, False, f"{path} is {value!r}, which is not a valid quantity", hint)
     elif isinstance(value, dict):
-        for key, below in _leading(bare).items():
+        for key, below in _quantity_fields(bare).items():
             if key in value:
                 yield from _walk(value[key], below, f"{path}.{key}" if path else key)

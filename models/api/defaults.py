@@ -23,7 +23,7 @@ _GENERATION = "deprecated.daemonset.template.generation"
 
 
 def default_object(obj: Obj) -> Obj:
-    """Return ``obj`` with defaults, in written form; unknown kinds come back as they are."""
+    """Return ``obj`` normalised and with defaults applied. Unknown kinds are returned unchanged."""
     function = _BY_KIND.get(obj.get("kind", ""))
     out = normalise(obj)
     return out if function is None else function(out)
@@ -49,7 +49,7 @@ def _template_labels(spec: Obj) -> dict[str, str]:
 
 
 def _rolling(spec: Obj, key: str, defaults: Obj) -> Obj:
-    """Fill a strategy: RollingUpdate, and that one's parameters with ``defaults``."""
+    """Default a strategy to RollingUpdate, and its parameters to ``defaults``."""
     strategy = fill(spec.get(key) or {}, {"type": "RollingUpdate"})
     if strategy["type"] == "RollingUpdate":
         rolling = strategy.get("rollingUpdate") or {}
@@ -107,7 +107,7 @@ def _daemonset(spec: Obj) -> Obj:
 
 
 def _daemonset_object(obj: Obj) -> Obj:
-    """Fill the spec and the annotation that stands for the template generation (pkg/apis/apps/v1/conversion.go)."""
+    """Default the spec and the template generation annotation (pkg/apis/apps/v1/conversion.go)."""
     obj = _spec(_daemonset)(obj)
     meta = obj.get("metadata") or {}
     annotations = meta.get("annotations") or {}
@@ -155,7 +155,7 @@ def _job(obj: Obj) -> Obj:
 
 
 def job_selector(job: Obj) -> Obj:
-    """Return a Job with selector and pod labels made of its uid (pkg/registry/batch/job: generateSelector)."""
+    """Return a Job with a selector and pod labels based on its uid (pkg/registry/batch/job: generateSelector)."""
     spec, meta = job.get("spec") or {}, job.get("metadata") or {}
     uid = meta.get("uid")
     if not uid or spec.get("manualSelector") or meta.get("resourceVersion"):
@@ -305,7 +305,7 @@ def _endpoints(obj: Obj) -> Obj:
 
 
 def _old_source(source: Obj) -> bool:
-    """Tell whether a dataSource is of a kind that the field always took; others are dropped silently (KEP-1495)."""
+    """Return whether a dataSource has one of the original kinds. Others are silently dropped (KEP-1495)."""
     group, kind = source.get("apiGroup") or "", source.get("kind")
     return (group, kind) in (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
 

@@ -1,7 +1,7 @@
-"""What the API server fills into pods, pod templates and volumes.
+"""The API server's defaults for pods, pod templates and volumes.
 
 Sources: pkg/apis/core/v1/defaults.go, zz_generated.defaults.go and conversion.go of Kubernetes 1.34.
-Input is in written form (``wire.normalise``): a member that is missing is unset.
+Input is normalised (``wire.normalise``): a member that is missing is unset.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _POD_SPEC: Obj = {
 
 
 def fill(part: Obj, defaults: Obj) -> Obj:
-    """Return ``part`` with the members of ``defaults`` that it lacks; ``part`` itself if it lacks none."""
+    """Return ``part`` with missing fields taken from ``defaults``, or the same object if none are missing."""
     for key in defaults:
         if key not in part:
             return {**defaults, **part}
@@ -194,12 +194,12 @@ def _host_ports(one: Obj) -> Obj:
 
 
 def _no_restart_policy(one: Obj) -> Obj:
-    """Drop what the ContainerRestartRules gate (off in 1.34) hides (pkg/api/pod/util.go: dropDisabledFields)."""
+    """Drop the field behind the ContainerRestartRules gate, off in 1.34 (pkg/api/pod/util.go: dropDisabledFields)."""
     return {key: value for key, value in one.items() if key != "restartPolicy"} if "restartPolicy" in one else one
 
 
 def pod_spec(spec: Obj) -> Obj:
-    """Return a PodSpec with what pods and templates share."""
+    """Return a PodSpec with the defaults that apply to both pods and templates."""
     out = fill(spec, _POD_SPEC)
     account = out.get("serviceAccountName") or out.get("serviceAccount")
     if account and (out.get("serviceAccountName") != account or out.get("serviceAccount") != account):
@@ -233,7 +233,7 @@ _POD_LEVEL = ("cpu", "memory")
 
 
 def _sum_of(spec: Obj, which: str) -> Obj:
-    """Return what the containers ask for together: the sum of those that run at once, or the largest init step."""
+    """Return the total resources: the sum of concurrent containers, or the largest init step if that is more."""
     total: Obj = {}
     sidecars: Obj = {}
     largest: Obj = {}

@@ -1,4 +1,4 @@
-"""What the API server answers when it refuses: metav1.Status as an exception.
+"""The API server's error responses: metav1.Status as an exception.
 
 Reasons and codes: k8s.io/apimachinery/pkg/api/errors/errors.go.
 """
@@ -29,7 +29,7 @@ CODES = {
 
 
 class ApiError(Exception):
-    """A refused request, or one whose outcome is unknown (``Timeout``, ``ConnectionLost``: it may have been carried out)."""
+    """A failed request. With reason ``Timeout`` or ``ConnectionLost``, it may still have been executed."""
 
     def __init__(self, reason: str, message: str, details: Obj | None = None, code: int | None = None) -> None:
         super().__init__(message)
@@ -99,7 +99,7 @@ def forbidden(group: str, plural: str, name: str, why: str, causes: list[Obj] | 
 
 
 def too_many_requests(message: str, causes: list[Obj] | None = None, retry_after_s: int = 0) -> ApiError:
-    """Return 429, as an eviction that a disruption budget refuses."""
+    """Return 429, for example for an eviction that a PodDisruptionBudget blocks."""
     details: Obj = {}
     if retry_after_s:
         details["retryAfterSeconds"] = retry_after_s

@@ -1,6 +1,7 @@
 """The Go structs behind the built-in kinds, read from ``types.json`` (made by tools/gotypes from k8s.io/api 0.34).
 
-One table serves the template hash (field order), schema checks (names and types) and strategic merge patches (merge keys).
+One table serves the template hash (field order), schema checks (names and types) and strategic merge patches (merge
+keys).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The hashes in object names: pod-template-hash and controller-revision-hash, equal to the real ones to the last digit.
+"""Computes pod-template-hash and controller-revision-hash exactly as Kubernetes does.
 
-The real controllers hash a dump of the Go struct (pkg/controller/controller_utils.go ComputeHash; pkg/util/hash DeepHashObject with
-spew's ``%#v``), so the dump is reproduced here from the struct table, nil fields and all.
+The real controllers hash a dump of the Go struct (pkg/controller/controller_utils.go ComputeHash; pkg/util/hash
+DeepHashObject with spew's ``%#v``), so the dump is reproduced here from the struct table, nil fields and all.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def pod_template_hash(template: Obj, collision_count: int | None = None) -> str:
 
 
 def revision_data(obj: Obj) -> Obj:
-    """Return the patch that a StatefulSet's or DaemonSet's ControllerRevision holds (getPatch in stateful_set_utils.go)."""
+    """Return the patch stored in a workload's ControllerRevision (getPatch in stateful_set_utils.go)."""
     return {"spec": {"template": {**obj["spec"]["template"], "$patch": "replace"}}}
 
 
@@ -64,16 +64,19 @@ def revision_hash(data: Obj, collision_count: int | None = None) -> str:
     return _safe_encode(str(_fnv32(raw)))
 
 
-# -- spew's %#v ------------------------------------------------------------------------------------------------------------
+# -- spew's %#v --------------------------------------------------------------------------------------------------------
 
 
 def dump(value: Any, go_type: str) -> str:
     """Return what spew prints for ``value`` (JSON) as a Go value of ``go_type``: the type, then the value."""
-    return f"({_shown(go_type)}){_body(value, go_type)}"
+    return f"({_type_name(go_type)}){_body(value, go_type)}"
 
 
-def _shown(go_type: str) -> str:
-    """Return a type as reflection names it: ``core/v1.Pod{}`` is ``v1.Pod``, ``v1.DNSPolicy=string`` is ``v1.DNSPolicy``."""
+def _type_name(go_type: str) -> str:
+    """Return a type's name in Go reflection.
+
+    ``core/v1.Pod{}`` becomes ``v1.Pod``, and ``v1.DNSPolicy=string`` becomes ``v1.DNSPolicy``.
+    """
     prefix = ""
     while True:
         if go_type.startswith("*"):
@@ -120,7 +123,7 @@ def _body(value: Any, go_type: str) -> str:
         below: Any = table if field.json == "" else table.get(field.json)
         if field.json == "" and field.type.startswith("*"):
             below = table if any(name in table for name in members(field.type[1:-2])) else None
-        shown.append(f"{field.go}:({_shown(field.type)}){_body(below, field.type)}")
+        shown.append(f"{field.go}:({_type_name(field.type)}){_body(below, field.type)}")
     return "{" + " ".join(shown) + "}"
 
 
@@ -134,7 +137,10 @@ def _scalar(value: Any, kind: str) -> str:
 
 def _quantity(value: Any) -> str:
     text = canonical_text(value if value is not None else 0)
-    zero = "{i:(resource.int64Amount){value:(int64)0 scale:(resource.Scale)0} d:(resource.infDecAmount){Dec:(*inf.Dec)<nil>}"
+    zero = (
+        "{i:(resource.int64Amount){value:(int64)0 scale:(resource.Scale)0} "
+        "d:(resource.infDecAmount){Dec:(*inf.Dec)<nil>}"
+    )
     if value is None:
         return f"{zero} s:(string) Format:(resource.Format)}}"
     if text.endswith("i"):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 def scaled(value: int | str, total: int, round_up: bool) -> int:
-    """Return ``value`` as a number: ``25%`` of ``total``, rounded as asked. Raises ValueError for other text."""
+    """Resolve a number, or a percentage of ``total`` such as ``25%``. Raises ValueError for other strings."""
     if isinstance(value, int):
         return value
     if not value.endswith("%"):

@@ -1,6 +1,7 @@
 """The three patch types of the API: JSON patch (RFC 6902), JSON merge patch (RFC 7386), strategic merge patch.
 
-Strategic merge rules: k8s.io/apimachinery/pkg/util/strategicpatch/patch.go; list merge keys come from the Go struct tags.
+Strategic merge rules: k8s.io/apimachinery/pkg/util/strategicpatch/patch.go; list merge keys come from the Go struct
+tags.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ def json_patch(obj: Any, operations: list[Obj]) -> Any:
         try:
             obj = _operate(obj, operation)
         except (KeyError, IndexError, ValueError, TypeError) as error:
-            text = f"the server rejected our request due to an error in our request: {operation.get('op')} {operation.get('path')}"
+            text = (
+                f"the server rejected our request due to an error in our request: "
+                f"{operation.get('op')} {operation.get('path')}"
+            )
             raise ApiError("Invalid", text) from error
     return obj
 
@@ -96,7 +100,7 @@ def _operate(obj: Any, operation: Obj) -> Any:
     return _change(obj, path, "add", value)
 
 
-# -- strategic merge -------------------------------------------------------------------------------------------------------
+# -- strategic merge ---------------------------------------------------------------------------------------------------
 
 
 def strategic_merge_patch(obj: Obj, patch: Obj) -> Obj:

@@ -1,4 +1,4 @@
-"""Pods as controllers see them: conditions, readiness, availability, ended, and who owns them."""
+"""Accessors for pods and other objects: metadata, owners, phase, conditions, readiness and availability."""
 
 from __future__ import annotations
 
@@ -40,10 +40,6 @@ def notes_of(obj: Obj) -> dict[str, str]:
     return obj["metadata"].get("annotations") or {}
 
 
-annotations_of = notes_of
-"""The same, by the name that most callers use."""
-
-
 def controller_of(obj: Obj) -> Obj | None:
     """Return the owner reference with controller: true, if any."""
     for ref in obj["metadata"].get("ownerReferences") or ():
@@ -77,17 +73,17 @@ def phase(pod: Obj) -> str:
 
 
 def ended(pod: Obj) -> bool:
-    """Tell whether the pod's phase is final: Succeeded or Failed."""
+    """Return whether the pod's phase is final: Succeeded or Failed."""
     return phase(pod) in ("Succeeded", "Failed")
 
 
 def terminating(obj: Obj) -> bool:
-    """Tell whether deletion was requested."""
+    """Return whether deletion was requested."""
     return bool(obj["metadata"].get("deletionTimestamp"))
 
 
 def active(pod: Obj) -> bool:
-    """Tell whether a controller counts the pod: neither ended nor terminating (controller.IsPodActive)."""
+    """Return whether a controller counts the pod: neither ended nor terminating (controller.IsPodActive)."""
     return not terminating(pod) and not ended(pod)
 
 
@@ -101,18 +97,18 @@ def condition(obj: Obj, kind: str) -> Obj | None:
 
 
 def is_true(obj: Obj, kind: str) -> bool:
-    """Tell whether the condition of that type is True."""
+    """Return whether the condition of that type is True."""
     found = condition(obj, kind)
     return found is not None and found["status"] == "True"
 
 
 def ready(pod: Obj) -> bool:
-    """Tell whether the pod's Ready condition is True."""
+    """Return whether the pod's Ready condition is True."""
     return is_true(pod, "Ready")
 
 
 def available(pod: Obj, min_ready_s: int, now_wall_s: float) -> bool:
-    """Tell whether the pod has been ready for ``min_ready_s`` (pkg/api/v1/pod/util.go: IsPodAvailable)."""
+    """Return whether the pod has been ready for ``min_ready_s`` (pkg/api/v1/pod/util.go: IsPodAvailable)."""
     found = condition(pod, "Ready")
     if found is None or found["status"] != "True":
         return False

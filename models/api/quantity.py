@@ -1,6 +1,7 @@
 """Kubernetes quantities, exact: ``500m``, ``0.5Gi``, ``1e3``, plain numbers.
 
-Rules: k8s.io/apimachinery/pkg/api/resource/quantity.go. Amounts are integers in thousandths (milli); finer digits round up.
+Rules: k8s.io/apimachinery/pkg/api/resource/quantity.go. Amounts are integers in thousandths (milli); finer digits round
+up.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ Quantity = str | int | float
 
 @lru_cache(maxsize=65536)
 def exact(quantity: Quantity) -> Fraction:
-    """Return the exact amount. Raises ValueError in the real server's words."""
+    """Return the exact amount. Raises ValueError with the real server's message."""
     found = _FORM.fullmatch(str(quantity))
     if found is None or isinstance(quantity, bool):
         raise ValueError("quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'")
@@ -78,13 +79,16 @@ def canonical(amount_milli: int, binary: bool = False) -> str:
 
 
 def is_binary(quantity: Quantity) -> bool:
-    """Tell whether a quantity is written with a binary suffix (and is kept so when printed)."""
+    """Return whether a quantity is written with a binary suffix (and is kept so when printed)."""
     return str(quantity).endswith("i")
 
 
 @lru_cache(maxsize=65536)
 def canonical_text(quantity: Quantity) -> str:
-    """Return the form in which the API server stores a quantity: ``0.5Gi`` is ``512Mi``, ``1000m`` is ``1``, ``0.1`` is ``100m``."""
+    """Return a quantity as the API server stores it.
+
+    ``0.5Gi`` becomes ``512Mi``, ``1000m`` becomes ``1``, and ``0.1`` becomes ``100m``.
+    """
     text = str(quantity)
     amount = exact(quantity)
     if is_binary(text) and amount.denominator == 1:
@@ -106,7 +110,7 @@ def canonical_text(quantity: Quantity) -> str:
 
 
 def add(one: Quantity, other: Quantity) -> str:
-    """Return the sum in canonical form, in the first one's notation (binary if that is written so)."""
+    """Return the sum in canonical form, in the notation (binary or decimal) of the first operand."""
     total = exact(one) + exact(other)
     thousandths = total * 1000
     whole = -((-thousandths.numerator) // thousandths.denominator)

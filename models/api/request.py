@@ -10,7 +10,7 @@ from kchaos.models.api.tree import Obj
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Who asks: a user name, its groups, and the short name under which the history lists it (``deployment-controller``)."""
+    """A requester: user name, groups, and the short name used in the history, such as ``deployment-controller``."""
 
     user: str
     groups: tuple[str, ...] = ()
@@ -21,7 +21,7 @@ class Identity:
 
 @dataclass(frozen=True, slots=True)
 class Impersonation:
-    """What the headers Impersonate-User, -Group, -Uid and -Extra-* ask for."""
+    """The values of the headers Impersonate-User, -Group, -Uid and -Extra-*."""
 
     user: str = ""
     groups: tuple[str, ...] = ()
@@ -48,13 +48,16 @@ AS_CONNECTED: Any = "as connected"
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """``verb`` is one of get, list, create, update, patch, delete, deletecollection (watches are subscriptions of their own).
+    """One API request. Watches are opened separately.
 
-    ``options``: propagation_policy, grace_period_seconds, preconditions {uid, resourceVersion}, resource_version (reads; "0" may be
-    stale), label_selector, field_selector, limit, continue, patch_type (merge|strategic|json).
+    ``verb`` is get, list, create, update, patch, delete or deletecollection.
 
-    ``identity`` is whom the server has authenticated before, at the connection's start; with a ``credential``
-    (kchaos.models.security.authentication) it is what that says instead, and None there means anonymous.
+    ``options`` may hold propagation_policy, grace_period_seconds, preconditions {uid, resourceVersion},
+    resource_version (for reads; "0" may be stale), label_selector, field_selector, limit, continue and patch_type
+    (merge|strategic|json).
+
+    ``identity`` was authenticated when the connection was opened. A ``credential``
+    (kchaos.models.security.authentication) overrides it, and a credential of None means anonymous.
     """
 
     verb: str

@@ -1,4 +1,4 @@
-"""The kinds that the API server serves: group, version, plural and what each can do; and the versions that are gone.
+"""The kinds that the API server serves, and the API versions that have been removed.
 
 Sources: the API discovery of a 1.34 server; https://kubernetes.io/docs/reference/using-api/deprecation-guide/.
 """
@@ -11,7 +11,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """One kind. ``has_generation``: a change of spec counts metadata.generation up; ``scale``: it has a scale subresource."""
+    """One kind. With ``has_generation``, a spec change increments metadata.generation.
+
+    With ``scale``, the kind has a scale subresource.
+    """
 
     group: str
     version: str
@@ -120,7 +123,7 @@ BY_PLURAL: Mapping[str, Resource] = {one.plural: one for one in RESOURCES}
 _BY_KIND: Mapping[tuple[str, str], Resource] = {(one.group, one.kind): one for one in RESOURCES}
 _KIND_ALONE: Mapping[str, Resource] = {one.kind: one for one in reversed(RESOURCES)}
 ALSO_SERVED: frozenset[str] = frozenset({"autoscaling/v1", "events.k8s.io/v1"})
-"""Further API versions that 1.34 serves of kinds listed under another version."""
+"""Additional API versions under which 1.34 serves the listed kinds."""
 
 
 def by_kind(api_version: str | None, kind: str) -> Resource | None:
@@ -144,7 +147,7 @@ def _removed() -> dict[tuple[str, str], tuple[str, str, str]]:
             for kind in kinds.split():
                 out[(version, kind)] = (since, replacement, note)
 
-    selector = "spec.selector is required there"
+    selector = "spec.selector is required in the new version"
     gone("extensions/v1beta1", "1.16", "apps/v1", "Deployment DaemonSet ReplicaSet", selector)
     gone(
         "apps/v1beta1 apps/v1beta2",
@@ -160,7 +163,7 @@ def _removed() -> dict[tuple[str, str], tuple[str, str, str]]:
         "1.22",
         "networking.k8s.io/v1",
         "Ingress IngressClass",
-        "backend is written service.name and service.port there, and pathType is required",
+        "the new version uses service.name and service.port in backends, and requires pathType",
     )
     gone("extensions/v1beta1", "1.16", "", "PodSecurityPolicy", "use Pod Security Admission labels on the namespace")
     gone(
@@ -179,7 +182,7 @@ def _removed() -> dict[tuple[str, str], tuple[str, str, str]]:
         "1.25",
         "autoscaling/v2",
         "HorizontalPodAutoscaler",
-        "metrics are written with target: there",
+        "metrics use a target field in the new version",
     )
     gone("autoscaling/v2beta2", "1.26", "autoscaling/v2", "HorizontalPodAutoscaler")
     gone("extensions/v1beta1", "1.9", "autoscaling/v2", "HorizontalPodAutoscaler")
@@ -194,14 +197,14 @@ def _removed() -> dict[tuple[str, str], tuple[str, str, str]]:
         "1.22",
         "apiextensions.k8s.io/v1",
         "CustomResourceDefinition",
-        "a structural schema for each version is required there",
+        "a structural schema for each version is required in the new version",
     )
     gone(
         "admissionregistration.k8s.io/v1beta1",
         "1.22",
         "admissionregistration.k8s.io/v1",
         "MutatingWebhookConfiguration ValidatingWebhookConfiguration",
-        "sideEffects and admissionReviewVersions are required there",
+        "sideEffects and admissionReviewVersions are required in the new version",
     )
     gone("apiregistration.k8s.io/v1beta1", "1.22", "apiregistration.k8s.io/v1", "APIService")
     gone("storage.k8s.io/v1beta1", "1.22", "storage.k8s.io/v1", "StorageClass CSIDriver CSINode VolumeAttachment")

@@ -1,6 +1,7 @@
-"""Does a JSON tree fit the Go structs of its kind: unknown fields and wrong types, by path.
+"""Finds unknown fields and wrong types by comparing an object with the Go structs of its kind.
 
-What the strict decoder of the API server says (sigs.k8s.io/json with DisallowUnknownFields; field validation Strict, which kubectl asks for).
+This follows the API server's strict decoder (sigs.k8s.io/json with DisallowUnknownFields), which kubectl requests with
+field validation Strict.
 """
 
 from __future__ import annotations
@@ -32,12 +33,12 @@ _SPECIAL = {
 }
 _INT32 = (-(2**31), 2**31 - 1)
 _RANGES = {"int32": _INT32, "int64": (-(2**63), 2**63 - 1), "util/intstr.IntOrString": _INT32}
-"""What a whole number may be: the decoder refuses more."""
-_WORDS = {str: "a string", bool: "a boolean (true or false)", int: "a whole number", float: "a number"}
+"""The integer ranges that the decoder accepts."""
+_TYPE_NAMES = {str: "a string", bool: "a boolean (true or false)", int: "a whole number", float: "a number"}
 
 
-class Misfit(NamedTuple):
-    """One field that does not fit. ``unknown``: no such field (else: wrong type)."""
+class SchemaError(NamedTuple):
+    """A schema error: an unknown field if ``unknown`` is set, otherwise a wrong type."""
 
     path: str
     unknown: bool
@@ -67,8 +68,8 @@ def shape_of(type_: str) -> tuple[str, str]:
     return ("scalar", name) if name in _SCALARS else ("free", name)
 
 
-def misfits(obj: dict[str, Any]) -> list[Misfit]:
-    """Return what does not fit in an object; nothing for kinds that are not built in."""
+def misfits(obj: dict[str, Any]) -> list[SchemaError]:
+    """Return an object's schema errors. Kinds that are not built in are not checked."""
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
     if struct is None or obj.get("kind") == "CustomResourceDefinition":
         return []
@@ -80,12 +81,12 @@ def _kind_of(value: Any) -> str:
         return "a mapping"
     if isinstance(value, list):
         return "a list"
-    return _WORDS.get(type(value), "null")
+    return _TYPE_NAMES.get(type(value), "null")
 
 
-def _struct(value: Any, struct: str, path: str) -> Iterator[Misfit]:
+def _struct(value: Any, struct: str, path: str) -> Iterator[SchemaError]:
     if not isinstance(value, dict):
-        yield Misfit(path, False, f"{path} must be a mapping, not {_kind_of(value)}")
+        yield SchemaError(path, False, f"{path} must be a mapping, not {_kind_of(value)}")
         return
     known = members(struct)
     for key, below in value.items():
@@ -93,18 +94,18 @@ def _struct(value: Any, struct: str, path: str) -> Iterator[Misfit]:
         field = known.get(key)
         if field is None:
             near = closest(key, known, cutoff=0.7) or next((k for k in known if k.lower() == key.lower()), "")
-            yield Misfit(at, True, f"unknown field {at}", f"did you mean {near}?" if near else "remove it")
+            yield SchemaError(at, True, f"unknown field {at}", f"did you mean {near}?" if near else "remove it")
         elif below is not None:
             yield from _value(below, field.type, at)
 
 
-def _value(value: Any, type_: str, path: str) -> Iterator[Misfit]:
+def _value(value: Any, type_: str, path: str) -> Iterator[SchemaError]:
     shape, arg = shape_of(type_)
     if shape == "struct":
         yield from _struct(value, arg, path)
     elif shape == "list":
         if not isinstance(value, list):
-            yield Misfit(
+            yield SchemaError(
                 path,
                 False,
                 f"{path} must be a list, not {_kind_of(value)}",
@@ -116,7 +117,7 @@ def _value(value: Any, type_: str, path: str) -> Iterator[Misfit]:
                 yield from _value(item, arg, f"{path}[{index}]")
     elif shape == "map":
         if not isinstance(value, dict):
-            yield Misfit(path, False, f"{path} must be a mapping, not {_kind_of(value)}")
+            yield SchemaError(path, False, f"{path} must be a mapping, not {_kind_of(value)}")
             return
         for key, item in value.items():
             if item is not None:
@@ -129,11 +130,11 @@ def _value(value: Any, type_: str, path: str) -> Iterator[Misfit]:
             yield _wrong(value, allowed, path)
         elif arg == "bytes" and not _is_base64(value):
             hint = "encode it (`base64 -w0`)" + ("; stringData takes plain text" if path.startswith("data.") else "")
-            yield Misfit(path, False, f"{path} is not base64", hint)
+            yield SchemaError(path, False, f"{path} is not base64", hint)
         elif arg in _RANGES and isinstance(value, int | float) and not _RANGES[arg][0] <= value <= _RANGES[arg][1]:
             least, most = _RANGES[arg]
             bound = f"less than or equal to {most}" if value > most else f"greater than or equal to {least}"
-            yield Misfit(
+            yield SchemaError(
                 path,
                 False,
                 f"{path} must be {bound}, not {value}",
@@ -142,7 +143,7 @@ def _value(value: Any, type_: str, path: str) -> Iterator[Misfit]:
 
 
 def _is_base64(value: str) -> bool:
-    """Tell whether Go reads a text as bytes (encoding/base64: line ends are skipped)."""
+    """Return whether Go's encoding/base64, which skips line breaks, can decode a string."""
     try:
         base64.b64decode(value.replace("\r", "").replace("\n", ""), validate=True)
     except ValueError:
@@ -150,12 +151,12 @@ def _is_base64(value: str) -> bool:
     return True
 
 
-def _wrong(value: Any, allowed: tuple[type, ...], path: str) -> Misfit:
-    want = " or ".join(_WORDS[one] for one in allowed)
+def _wrong(value: Any, allowed: tuple[type, ...], path: str) -> SchemaError:
+    want = " or ".join(_TYPE_NAMES[one] for one in allowed)
     hint = ""
     if allowed[0] is str and isinstance(value, bool | int | float):
         text = ("true" if value else "false") if isinstance(value, bool) else str(value)
         hint = f'put it in quotes: "{text}"'
     elif allowed[0] in (int, bool) and isinstance(value, str):
         hint = f"write it without quotes: {value}"
-    return Misfit(path, False, f"{path} must be {want}, not {_kind_of(value)}", hint)
+    return SchemaError(path, False, f"{path} must be {want}, not {_kind_of(value)}", hint)

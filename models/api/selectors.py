@@ -26,7 +26,7 @@ def _always(_: Labels) -> bool:
 
 
 def compile_selector(selector: Obj | None) -> Predicate:
-    """Return the predicate of a metav1.LabelSelector: None selects nothing, an empty one everything. Raises ValueError."""
+    """Compile a metav1.LabelSelector. None selects nothing, and an empty selector everything. Raises ValueError."""
     if selector is None:
         return _never
     return _compiled(encode(selector).decode())
@@ -44,7 +44,7 @@ def _compiled(text: str) -> Predicate:
 
 
 def from_map(labels: Labels) -> Predicate:
-    """Return the predicate of a plain map selector (Services, ReplicationControllers): an empty one selects nothing."""
+    """Compile the map selector of a Service or ReplicationController. An empty map selects nothing."""
     return _all([requirement(k, "In", (v,)) for k, v in labels.items()]) if labels else _never
 
 

@@ -1,4 +1,4 @@
-"""Constants of Kubernetes that moved between versions, or that flags set: one table, each with its source."""
+"""Kubernetes constants that depend on the version or on flags, each with its source."""
 
 from __future__ import annotations
 
@@ -46,13 +46,13 @@ class Constants:
     crash_backoff_max_s: float = 300.0
     """pkg/kubelet: MaxContainerBackOff."""
     crash_backoff_reset_s: float = 600.0
-    """A container that ran this long starts its back-off afresh (twice the longest wait)."""
+    """A container's back-off is reset after it has run this long (twice the maximum back-off)."""
     proxy_min_sync_s: float = 1.0
     """kube-proxy: --iptables-min-sync-period."""
     quota_full_sync_s: float = 300.0
     """--resource-quota-sync-period."""
     namespace_delay_s: float = 5.0
-    """Content of a deleted namespace is touched this long after the request (pkg/controller/namespace, as recorded)."""
+    """The delay before a deleted namespace is emptied (pkg/controller/namespace, as recorded)."""
     endpoints_per_slice: int = 100
     """--max-endpoints-per-slice."""
     client_qps: float | None = None

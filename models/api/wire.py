@@ -30,7 +30,7 @@ _DROP, _KEEP, _SET = 0, 1, 2
 
 
 def normalise(obj: Obj) -> Obj:
-    """Return ``obj`` in written form; ``obj`` itself if nothing changes. Unknown members stay."""
+    """Return ``obj`` as the server serialises it, or the same object if nothing changes. Unknown fields stay."""
     struct = struct_of(obj.get("apiVersion", ""), obj.get("kind", ""))
     if struct is None:
         return obj
@@ -39,7 +39,7 @@ def normalise(obj: Obj) -> Obj:
 
 
 def normalise_struct(struct: str, part: Obj) -> Obj:
-    """Return one part in written form; ``struct`` is an id such as ``core/v1.PodTemplateSpec``."""
+    """Normalise one part of an object. ``struct`` is an id such as ``core/v1.PodTemplateSpec``."""
     out: Obj = _struct(struct)(part)
     return out
 
@@ -64,7 +64,7 @@ def _resource_quantity(value: Any) -> Any:
 
 
 def _handler(kind: str) -> Handler | None:
-    """Return what rewrites a value of a Go type, or None if every value stands as it is."""
+    """Return the function that normalises values of a Go type, or None if they never change."""
     kind = kind.lstrip("*")
     if kind.startswith("v1.ResourceList="):
         return _mapping(_resource_quantity)
@@ -120,7 +120,7 @@ def _is_struct(kind: str) -> bool:
 
 
 def _zero(kind: str) -> Any:
-    """Return what a nil or zero value of a Go type is written as."""
+    """Return the JSON form of a Go type's nil or zero value."""
     if kind.startswith(("*", "[]", "map[")) or kind in _TIMES or kind.endswith(_OPAQUE):
         return None
     if "=" in kind:
@@ -137,7 +137,7 @@ def _zero(kind: str) -> Any:
 
 @cache
 def _struct(struct: str) -> Handler:
-    """Return what rewrites one struct: one pass over the members, a copy only if something changes."""
+    """Return the function that normalises a struct. It makes one pass, and copies only if something changes."""
     table: dict[str, tuple[Handler | None, int]] = {}
     needed: list[tuple[str, str]] = []
     for name, field in members(struct).items():

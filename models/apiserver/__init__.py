@@ -1,1 +1,4 @@
-"""Store, watch caches and the request path of kube-apiserver."""
+"""The model of kube-apiserver: the store, the watch caches and the request path.
+
+Of the model layers, this package may import security and api.
+"""

@@ -1,8 +1,8 @@
-"""The admission plug-ins that this version has: pure functions that change or refuse an object before it is stored.
+"""Admission plugins: functions that modify or reject an object before it is stored.
 
-Order as in pkg/kubeapiserver/options/plugins.go: first all that change (CREATE), then webhooks, then the object's validation, then all
-that only refuse (VALIDATE). What PodSecurity, LimitRanger, NodeRestriction and webhooks decide is in kchaos.models.security. Not
-modelled: ServiceAccount's token volume (no effect on what is simulated).
+The order follows pkg/kubeapiserver/options/plugins.go: mutating plugins (CREATE), webhooks, object validation, then
+validating plugins (VALIDATE). The logic of PodSecurity, LimitRanger, NodeRestriction and webhooks is in
+kchaos.models.security. Not modelled: the ServiceAccount token volume, which does not affect the simulation.
 """
 
 from __future__ import annotations
@@ -45,7 +45,10 @@ def namespace_lifecycle(store: Store, request: Request, resource: Resource, obj:
 
 
 def service_account(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Set the service account's name; one that does not exist is assumed (its file is often not among those given)."""
+    """Default a pod's service account name.
+
+    The account is assumed to exist, because its manifest is often not part of the input.
+    """
     if resource.plural != "pods" or get(obj, "spec", "serviceAccountName"):
         return obj
     if noderestriction.MIRROR in (obj["metadata"].get("annotations") or {}):
@@ -114,9 +117,11 @@ def default_storage_class(store: Store, request: Request, resource: Resource, ob
 
 
 def newest_default_class(classes: Iterable[Obj]) -> Obj | None:
-    """Return the default StorageClass: of several the newest, by name among equals."""
-    marks = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
-    defaults = [one for one in classes if any(get(one, "metadata", "annotations", mark) == "true" for mark in marks)]
+    """Return the default StorageClass. If there are several, the newest wins, and the name breaks ties."""
+    default_keys = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
+    defaults = [
+        one for one in classes if any(get(one, "metadata", "annotations", mark) == "true" for mark in default_keys)
+    ]
     if not defaults:
         return None
     newest = max(one["metadata"].get("creationTimestamp", "") for one in defaults)
@@ -125,7 +130,7 @@ def newest_default_class(classes: Iterable[Obj]) -> Obj | None:
 
 
 def protect_storage(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Keep claims and volumes in use (plugin/pkg/admission/storage/storageobjectinuseprotection)."""
+    """Add the protection finalizer to PVCs and volumes (plugin/pkg/admission/storage/storageobjectinuseprotection)."""
     finalizer = {
         "persistentvolumeclaims": "kubernetes.io/pvc-protection",
         "persistentvolumes": "kubernetes.io/pv-protection",
@@ -137,35 +142,35 @@ def protect_storage(store: Store, request: Request, resource: Resource, obj: Obj
 
 
 def resource_quota(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Refuse what would exceed a quota; count it at once in the quota's status."""
+    """Reject an object that would exceed a quota. Otherwise charge it to the quota's status immediately."""
     check_quota(store, request, resource, obj)
     return obj
 
 
 def limit_defaults(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Give containers the requests and limits that their namespace's LimitRanges say."""
+    """Apply the default requests and limits of the namespace's LimitRanges."""
     return limitranger.with_defaults(store.table, resource, request.namespace, obj)
 
 
 def limit_bounds(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Refuse what is outside of a LimitRange."""
+    """Reject an object that violates a LimitRange."""
     limitranger.check(store.table, resource, request.namespace, obj, pod_resources)
     return obj
 
 
 def node_restriction(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Refuse what a kubelet may not create."""
+    """Reject an object that a kubelet may not create."""
     noderestriction.check(store.table, request, resource, "CREATE", obj, None)
     return obj
 
 
 def pod_security(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
-    """Refuse pods below their namespace's level, tell of others."""
-    warn(request, secured(store, request, resource, obj, None))
+    """Reject pods that violate the namespace's enforced level, and warn about other violations."""
+    warn(request, pod_security_warnings(store, request, resource, obj, None))
     return obj
 
 
-def secured(store: Store, request: Request, resource: Resource, obj: Obj, old: Obj | None) -> list[str]:
+def pod_security_warnings(store: Store, request: Request, resource: Resource, obj: Obj, old: Obj | None) -> list[str]:
     """Return PodSecurity's warnings about a new or changed object. Raises 403 or 422."""
     if resource.plural == "namespaces":
         return podsecurity.check_namespace(store.table, obj, old)
@@ -173,21 +178,21 @@ def secured(store: Store, request: Request, resource: Resource, obj: Obj, old: O
 
 
 def warn(request: Request, texts: list[str]) -> None:
-    """Hand warnings to a client that wants them: it sends a list as the option ``warnings``."""
+    """Append warnings to the list in the request's ``warnings`` option, if the client passed one."""
     wanted = request.options.get("warnings")
     if wanted is not None:
         wanted.extend(texts)
 
 
 def check_update(store: Store, request: Request, resource: Resource, new: Obj, old: Obj) -> None:
-    """Run the plug-ins that look at updates. Raises ApiError."""
+    """Run the admission plugins for an update. Raises ApiError."""
     noderestriction.check(store.table, request, resource, "UPDATE", new, old)
     if not request.subresource:
-        warn(request, secured(store, request, resource, new, old))
+        warn(request, pod_security_warnings(store, request, resource, new, old))
 
 
 def check_delete(store: Store, request: Request, resource: Resource, old: Obj) -> None:
-    """Run the plug-ins that look at deletions. Raises ApiError."""
+    """Run the admission plugins for a deletion. Raises ApiError."""
     noderestriction.check(store.table, request, resource, "DELETE", None, old)
 
 
@@ -203,4 +208,4 @@ CREATE: tuple[Plugin, ...] = (
 )
 VALIDATE: tuple[Plugin, ...] = (limit_bounds, pod_security)
 LAST: tuple[Plugin, ...] = (resource_quota,)
-"""After the validating webhooks."""
+"""Plugins that run after the validating webhooks."""

@@ -1,4 +1,4 @@
-"""Deletion: grace, finalizers and propagation; what one delete request turns an object into.
+"""The effect of a delete request on an object: grace period, finalizers and propagation.
 
 Sources: staging/src/k8s.io/apiserver/pkg/registry/generic/registry/store.go (deletionFinalizersForGarbageCollection,
 BeforeDelete), pkg/registry/core/pod/strategy.go (CheckGracefulDelete).
@@ -28,8 +28,8 @@ def _gc_finalizers(resource: Resource, finalizers: list[str], policy: str | None
     return kept
 
 
-def _pod_grace(pod: Obj, asked: int | None) -> int:
-    grace = asked if asked is not None else get(pod, "spec", "terminationGracePeriodSeconds", default=30)
+def _pod_grace(pod: Obj, requested_s: int | None) -> int:
+    grace = requested_s if requested_s is not None else get(pod, "spec", "terminationGracePeriodSeconds", default=30)
     if not get(pod, "spec", "nodeName") or get(pod, "status", "phase") in ("Failed", "Succeeded"):
         return 0
     return 1 if int(grace) < 0 else int(grace)
@@ -38,9 +38,10 @@ def _pod_grace(pod: Obj, asked: int | None) -> int:
 def mark_deleted(
     resource: Resource, obj: Obj, now_s: float, policy: str | None, grace_s: int | None
 ) -> tuple[Obj, bool]:
-    """Return ``(object after the request, whether it goes at once)``; the same object if the request changes nothing.
+    """Return the object after a delete request, and whether it is removed immediately.
 
-    ``now_s`` is the server's wall clock, ``policy`` Background|Foreground|Orphan or None for the kind's default.
+    The same object is returned if nothing changes. ``now_s`` is the server's wall clock. ``policy`` is Background,
+    Foreground, Orphan, or None for the kind's default.
     """
     meta = obj["metadata"]
     finalizers = _gc_finalizers(resource, list(meta.get("finalizers") or ()), policy)
@@ -81,8 +82,8 @@ def mark_deleted(
     return (obj if new == meta else {**obj, "metadata": new}), gone
 
 
-def ready_to_go(resource: Resource, obj: Obj) -> bool:
-    """Tell whether an object under deletion has nothing left that holds it."""
+def can_be_removed(resource: Resource, obj: Obj) -> bool:
+    """Return whether an object is terminating and has no finalizer or grace period left."""
     meta = obj["metadata"]
     if not meta.get("deletionTimestamp") or meta.get("finalizers"):
         return False

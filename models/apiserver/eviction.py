@@ -1,6 +1,6 @@
 """The eviction subresource: delete a pod only if its disruption budget allows.
 
-Source: pkg/registry/core/pod/storage/eviction.go; texts as recorded from a real 1.34 server.
+Source: pkg/registry/core/pod/storage/eviction.go; the messages were recorded from a real 1.34 server.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from kchaos.models.api.errors import ApiError, too_many_requests
+from kchaos.models.api.pods import ready
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
@@ -18,45 +19,40 @@ if TYPE_CHECKING:
 MAX_DISRUPTED = 2000
 
 
-def ready(pod: Obj) -> bool:
-    """Tell whether the pod's Ready condition is True."""
-    return any(c["type"] == "Ready" and c["status"] == "True" for c in get(pod, "status", "conditions", default=()))
-
-
-def budgets_of(store: Store, pod: Obj) -> list[Obj]:
+def matching_pdbs(store: Store, pod: Obj) -> list[Obj]:
     """Return the disruption budgets that select ``pod``."""
     namespace = pod["metadata"]["namespace"] + "/"
     labels = pod["metadata"].get("labels") or {}
     return [
-        budget
-        for key, budget in sorted(store.table("poddisruptionbudgets").items())
-        if key.startswith(namespace) and compile_selector(budget["spec"].get("selector"))(labels)
+        pdb
+        for key, pdb in sorted(store.table("poddisruptionbudgets").items())
+        if key.startswith(namespace) and compile_selector(pdb["spec"].get("selector"))(labels)
     ]
 
 
 def charge_budget(store: Store, pod: Obj, now_s: float) -> Obj | None:
-    """Return the budget after this eviction is charged to it, None if none needs charging. Raises 429 or 500 when refused."""
+    """Return the PDB after charging this eviction, or None if none is charged. Raises 429 or 500 if refused."""
     if get(pod, "status", "phase") in ("Succeeded", "Failed", "Pending") or pod["metadata"].get("deletionTimestamp"):
         return None
-    budgets = budgets_of(store, pod)
-    if len(budgets) > 1:
+    pdbs = matching_pdbs(store, pod)
+    if len(pdbs) > 1:
         raise ApiError(
             "InternalError",
             "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
         )
-    if not budgets:
+    if not pdbs:
         return None
-    budget = budgets[0]
-    status = budget.get("status") or {}
-    name = budget["metadata"]["name"]
-    policy = budget["spec"].get("unhealthyPodEvictionPolicy")
+    pdb = pdbs[0]
+    status = pdb.get("status") or {}
+    name = pdb["metadata"]["name"]
+    policy = pdb["spec"].get("unhealthyPodEvictionPolicy")
     if not ready(pod):
         if policy == "AlwaysAllow":
             return None
         healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
         if healthy >= desired and desired > 0:
             return None
-    if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
+    if status.get("observedGeneration", 0) < pdb["metadata"].get("generation", 0):
         raise too_many_requests(
             "Cannot evict pod as it would violate the pod's disruption budget.",
             [
@@ -78,4 +74,4 @@ def charge_budget(store: Store, pod: Obj, now_s: float) -> Obj | None:
         )
     disrupted = {**(status.get("disruptedPods") or {}), pod["metadata"]["name"]: stamp(now_s)}
     after = {**status, "disruptionsAllowed": status["disruptionsAllowed"] - 1, "disruptedPods": disrupted}
-    return {**budget, "status": after}
+    return {**pdb, "status": after}

@@ -21,7 +21,10 @@ COMPUTE = ("cpu", "memory", "ephemeral-storage")
 
 
 def pod_resources(spec: Obj, side: str) -> dict[str, int]:
-    """Return what a pod requests or limits (``side``) in milli units: the sum of containers, or the largest init container."""
+    """Return a pod's total requests or limits (``side``) in milli units.
+
+    This is the sum over its containers or the peak of its init containers, whichever is larger.
+    """
     total: dict[str, int] = {}
     for container in spec.get("containers", ()):
         for name, amount in ((container.get("resources") or {}).get(side) or {}).items():
@@ -44,7 +47,10 @@ def pod_resources(spec: Obj, side: str) -> dict[str, int]:
 
 
 def counts_for_quota(pod: Obj) -> bool:
-    """Tell whether a pod is charged: ended pods are not, nor those past their grace (QuotaV1Pod)."""
+    """Return whether a pod is charged, which it is until it ends (QuotaV1Pod).
+
+    The quota controller also exempts pods that are past their grace period.
+    """
     return (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
 
 
@@ -74,18 +80,18 @@ def usage_of(resource: Resource, obj: Obj) -> dict[str, int]:
                 used["services.loadbalancers"] = 1000
     elif plural == "persistentvolumeclaims":
         used[plural] = 1000
-        asked = ((obj["spec"].get("resources") or {}).get("requests") or {}).get("storage", 0)
-        used["requests.storage"] = milli(asked)
+        requested = ((obj["spec"].get("resources") or {}).get("requests") or {}).get("storage", 0)
+        used["requests.storage"] = milli(requested)
         class_name = obj["spec"].get("storageClassName")
         if class_name:
             prefix = f"{class_name}.storageclass.storage.k8s.io/"
-            used[f"{prefix}requests.storage"] = milli(asked)
+            used[f"{prefix}requests.storage"] = milli(requested)
             used[f"{prefix}persistentvolumeclaims"] = 1000
     return used
 
 
 def matches_scopes(quota: Obj, resource: Resource, obj: Obj) -> bool:
-    """Tell whether a quota's scopes select ``obj``; scopes select pods only."""
+    """Return whether a quota's scopes select ``obj``; scopes select pods only."""
     spec = quota["spec"]
     selector = (spec.get("scopeSelector") or {}).get("matchExpressions") or ()
     scopes: list[tuple[str, str, list[str]]] = [(scope, "Exists", []) for scope in spec.get("scopes") or ()]
@@ -127,7 +133,7 @@ def _list(amounts: Iterable[tuple[str, object]]) -> str:
 
 
 def check_quota(store: Store, request: Request, resource: Resource, obj: Obj) -> None:
-    """Charge ``obj`` to each matching quota of its namespace. Raises 403 in the real server's words."""
+    """Charge ``obj`` to each matching quota of its namespace. Raises 403 with the real server's message."""
     prefix = request.namespace + "/"
     quotas = [q for key, q in sorted(store.table("resourcequotas").items()) if key.startswith(prefix)]
     if not quotas:
@@ -136,18 +142,18 @@ def check_quota(store: Store, request: Request, resource: Resource, obj: Obj) ->
     charged: list[Obj] = []
     for quota in quotas:
         hard = (quota.get("status") or {}).get("hard") or quota["spec"].get("hard") or {}
-        mine = {name: amount for name, amount in used.items() if name in hard}
+        limited = {name: amount for name, amount in used.items() if name in hard}
         if resource.plural == "pods" and matches_scopes(quota, resource, obj):
             wanted = [n for n in hard if n in COMPUTE or n.startswith(("requests.", "limits."))]
             missing = sorted(n for n in wanted if n not in used and (n in COMPUTE or n.split(".", 1)[1] in COMPUTE))
             if missing:
                 text = f"failed quota: {quota['metadata']['name']}: must specify {_missing(obj, missing)}"
                 raise forbidden(resource.group, resource.plural, obj["metadata"].get("name", ""), text)
-        if not mine or not matches_scopes(quota, resource, obj):
+        if not limited or not matches_scopes(quota, resource, obj):
             continue
         before = (quota.get("status") or {}).get("used") or {}
-        after = {name: milli(before.get(name, 0)) + amount for name, amount in mine.items()}
-        over = {name: amount for name, amount in mine.items() if after[name] > milli(hard[name])}
+        after = {name: milli(before.get(name, 0)) + amount for name, amount in limited.items()}
+        over = {name: amount for name, amount in limited.items() if after[name] > milli(hard[name])}
         if over:
             text = (
                 f"exceeded quota: {quota['metadata']['name']}, "

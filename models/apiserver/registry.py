@@ -1,4 +1,4 @@
-"""What each verb does to the store: the generic registry of kube-apiserver, kind by kind only through data and strategies.
+"""The generic registry, which applies each verb to the store. Kinds differ only in data and strategies.
 
 Source: staging/src/k8s.io/apiserver/pkg/registry/generic/registry/store.go.
 """
@@ -19,7 +19,7 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation import status_error, validate_create, validate_update
 from kchaos.models.apiserver import admission
-from kchaos.models.apiserver.deletion import mark_deleted, ready_to_go
+from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
 from kchaos.models.apiserver.store import Key, Store
 from kchaos.models.apiserver.strategy import ServiceAllocator, job_status_error, prepare_create, prepare_update
@@ -42,7 +42,7 @@ class Registry:
         self._custom: dict[str, Resource] = {}
 
     def add_custom(self, resource: Resource) -> None:
-        """Serve one more kind, of a CustomResourceDefinition."""
+        """Serve a kind that a CustomResourceDefinition defines."""
         self._custom[resource.plural] = resource
 
     def resource(self, plural: str) -> Resource:
@@ -53,7 +53,7 @@ class Registry:
         return found
 
     def execute(self, request: Request, table: dict[Key, Obj] | None, list_rv: int) -> Obj:
-        """Carry out ``request``; ``table`` replaces the store for reads that may be stale, as of ``list_rv``."""
+        """Execute ``request``. Reads that may be stale use ``table``, which is at revision ``list_rv``."""
         resource = self.resource(request.resource)
         verb = request.verb
         if verb == "get":
@@ -171,8 +171,8 @@ class Registry:
             return self._update_scale(resource, request, body)
         old = self._read(resource, request, None)
         meta = body.get("metadata") or {}
-        asked_rv = meta.get("resourceVersion")
-        if asked_rv and asked_rv != old["metadata"]["resourceVersion"]:
+        requested_rv = meta.get("resourceVersion")
+        if requested_rv and requested_rv != old["metadata"]["resourceVersion"]:
             raise conflict(resource.group, resource.plural, request.name)
         if meta.get("uid") and meta["uid"] != old["metadata"]["uid"]:
             why = (
@@ -202,7 +202,7 @@ class Registry:
         key = self._key(resource, request)
         if request.options.get("dry_run"):
             return new
-        if ready_to_go(resource, new):
+        if can_be_removed(resource, new):
             return self._store.remove(resource.plural, key, request.identity.actor, new)
         return self._store.put(resource.plural, key, new, request.identity.actor)
 
@@ -226,8 +226,8 @@ class Registry:
             raise ApiError("NotFound", "the server could not find the requested resource")
         old = self._read(resource, request, None)
         replicas = get(body, "spec", "replicas", default=0)
-        asked_rv = get(body, "metadata", "resourceVersion")
-        if asked_rv and asked_rv != old["metadata"]["resourceVersion"]:
+        requested_rv = get(body, "metadata", "resourceVersion")
+        if requested_rv and requested_rv != old["metadata"]["resourceVersion"]:
             raise conflict(resource.group, resource.plural, request.name)
         changed = prepare_update(resource, put(old, replicas, "spec", "replicas"), old, "")
         if errors := validate_update(changed, old):
@@ -241,7 +241,10 @@ class Registry:
         wanted = options.get("preconditions") or {}
         for field, label in (("uid", "UID"), ("resourceVersion", "ResourceVersion")):
             if wanted.get(field) and wanted[field] != old["metadata"][field]:
-                why = f"Precondition failed: {label} in precondition: {wanted[field]}, {label} in object meta: {old['metadata'][field]}"
+                why = (
+                    f"Precondition failed: {label} in precondition: {wanted[field]}, {label} in object meta: "
+                    f"{old['metadata'][field]}"
+                )
                 raise conflict(resource.group, resource.plural, old["metadata"]["name"], why)
         if resource.plural == "namespaces" and request.name in admission.IMMORTAL[:3]:
             raise forbidden("", "namespaces", request.name, "this namespace may not be deleted")
@@ -321,9 +324,10 @@ class Registry:
 
 
 def _decoded(request: Request, current: Obj, patched: Obj) -> Obj:
-    """Return a patched object. Raises 422 if its types do not fit its kind, as the server does, which repeats the whole object before that.
+    """Return a patched object after checking its field types.
 
-    Only what people write is looked at: a component's client can't send what does not fit.
+    Raises 422 on a mismatch, like the real server, whose message also quotes the whole object. Only user requests are
+    checked, because a component's typed client cannot send wrong types.
     """
     if request.identity.user == USER.user:
         if (patched.get("apiVersion"), patched.get("kind")) != (current["apiVersion"], current["kind"]):

@@ -1,10 +1,11 @@
-"""kube-apiserver: one process that takes requests through authentication, authorisation and admission to the store.
+"""The kube-apiserver process, which authenticates, authorises and admits requests to the store.
 
-Messages (payloads on the network, tuples):
+Network messages are tuples:
 
-- ``("req", id, Request)`` is answered by ``("resp", id, object, None)`` or ``("resp", id, None, Status)``;
-- ``("watch", id, resource, namespace, label selector, field selector, since rv, bookmarks, identity, credential)`` by ``("events", id, [(type, object)…])``
-  and at its end by ``("end", id, Status | None)``; ``("unwatch", id)`` closes it.
+- ``("req", id, Request)`` gets the response ``("resp", id, object, None)`` or ``("resp", id, None, Status)``.
+- ``("watch", id, resource, namespace, label selector, field selector, since rv, bookmarks, identity, credential)`` gets
+  ``("events", id, [(type, object)…])`` messages and finally ``("end", id, Status | None)``.
+- ``("unwatch", id)`` closes a watch.
 """
 
 from __future__ import annotations
@@ -24,41 +25,50 @@ from kchaos.models.security.seams import Security, with_identity
 from kchaos.runtime import Disconnected, Refused, Runtime
 
 WRITE_S = 0.0023
-"""What a write costs its client beyond the network: the store's fsync. Races between controllers hang on the ratio of this and
-the next; with these two, rollouts take the course that was recorded from real servers."""
+"""The latency that the store's fsync adds to a write.
+
+Races between controllers depend on its ratio to ``CACHE_LAG_S``. With these two values, rollouts match the recordings
+from real servers.
+"""
 CACHE_LAG_S = 0.003
 """How far a healthy watch cache trails the store."""
-LONGEST_WAIT_S = 9.0
-"""What webhooks hold a request up at most: clients here give up after ten seconds, the real ones after the server's minute."""
+MAX_WEBHOOK_WAIT_S = 9.0
+"""The longest time that webhooks delay a request.
+
+Simulated clients give up after ten seconds. Real ones give up after the server's one-minute timeout.
+"""
 BOOKMARK_S = 60.0
 """Interval of bookmarks (cacher.go: bookmarkFrequency is one minute)."""
 
-CHANGING = ("create", "update", "patch", "delete")
-"""Verbs that webhooks may be asked about."""
+WRITE_VERBS = ("create", "update", "patch", "delete")
+"""Verbs that can trigger webhooks."""
 
 WatchFilter = Callable[[Watcher, list[Change]], list[Change]]
-"""A fault in the watch path: called with a batch that is due; what it returns is sent."""
+"""A fault in the watch path. It receives a batch of changes and returns those to send."""
 
 Audit = Callable[[Request, str, int], None]
-"""Called with a request, the stage that it reached (authentication, authorization, admission, complete) and the code of the answer."""
+"""Receives a request, the stage it reached (authentication, authorization, admission, complete) and its status code."""
 Interceptor = Callable[[str, Request], ApiError | None]
-"""A fault in the request path: called with ``before`` or ``after`` the commit; an error replaces the answer."""
+"""A fault in the request path, called ``before`` and ``after`` the commit. A returned error replaces the response."""
 
 
 class Hooks:
-    """What looks on and what interferes: shared by all API servers of a control plane, so that it also holds for those started later."""
+    """Observers and injected faults, shared by all API servers of a control plane, including those started later."""
 
     def __init__(self) -> None:
         self.on_request: list[Callable[[Request], None]] = []
-        """Called with each request before it is carried out."""
+        """Called with each request before it is executed."""
         self.on_answer: list[Callable[[Request, int], None]] = []
-        """Called with each request and the code of its answer."""
+        """Called with each request and its status code."""
         self.on_audit: list[Audit] = []
-        """Called after each request of an ordinary user, as the audit log of the real server."""
+        """Called after each request from an ordinary user, like the real server's audit log."""
         self.interceptors: list[Interceptor] = []
         self.watch_filters: list[WatchFilter] = []
         self.alone: dict[str, int] = {}
-        """Masters whose store member has no quorum, and how many faults keep it so: requests to their servers hang, watches end."""
+        """Masters whose store member has no quorum, each with the number of faults that cause it.
+
+        Requests to their API servers hang, and watches end.
+        """
         self.unanswered = 0
         """Requests that hang, or hung until their client gave up."""
 
@@ -84,7 +94,7 @@ class ApiServer:
     # -- requests ----------------------------------------------------------------------------------------------------
 
     def execute(self, request: Request) -> Obj:
-        """Carry out one request; return the object or list. Raises ApiError."""
+        """Execute one request and return the object or list. Raises ApiError."""
         stage, security = "authentication", self._security
         if request.credential is not AS_CONNECTED:
             request = with_identity(request, ANONYMOUS)
@@ -97,7 +107,7 @@ class ApiServer:
                 request = with_identity(request, identity)
             security.authorise(identity, request)
             stage = "admission"
-            answer = self._admitted(request)
+            response = self._admitted(request)
         except ApiError as error:
             if self._hooks.on_audit and security.ordinary(request.identity):
                 for hook in self._hooks.on_audit:
@@ -106,7 +116,7 @@ class ApiServer:
         if self._hooks.on_audit and security.ordinary(identity):
             for hook in self._hooks.on_audit:
                 hook(request, "complete", 201 if request.verb == "create" else 200)
-        return answer
+        return response
 
     def _admitted(self, request: Request) -> Obj:
         if request.resource in REVIEWS:
@@ -119,11 +129,11 @@ class ApiServer:
         table = None
         if request.verb in ("get", "list") and request.options.get("resource_version") == "0":
             table = self.cache.table(request.resource)
-        answer = self.registry.execute(request, table, self.cache.applied)
+        response = self.registry.execute(request, table, self.cache.applied)
         for interceptor in self._hooks.interceptors:
             if (error := interceptor("after", request)) is not None:
                 raise error
-        return answer
+        return response
 
     def _receive(self, sender: str, payload: Any) -> None:
         if isinstance(payload, Disconnected):
@@ -140,30 +150,30 @@ class ApiServer:
                 self._rt.send(sender, ("end", payload[1], None), payload[1])
         elif kind == "req":
             webhooks = self._security.webhooks
-            if payload[2].verb in CHANGING and webhooks.configured and (wait := webhooks.wait_s(payload[2])):
-                self._rt.call_later(min(wait, LONGEST_WAIT_S), self._answer, sender, payload)
+            if payload[2].verb in WRITE_VERBS and webhooks.configured and (wait := webhooks.wait_s(payload[2])):
+                self._rt.call_later(min(wait, MAX_WEBHOOK_WAIT_S), self._respond, sender, payload)
             else:
-                self._answer(sender, payload)
+                self._respond(sender, payload)
         elif kind == "watch":
             self._open(sender, payload)
         elif kind == "unwatch":
             self.cache.close(sender, payload[1])
 
-    def _answer(self, sender: str, payload: tuple[Any, ...]) -> None:
+    def _respond(self, sender: str, payload: tuple[Any, ...]) -> None:
         try:
-            answer: tuple[Any, ...] = ("resp", payload[1], self.execute(payload[2]), None)
+            response: tuple[Any, ...] = ("resp", payload[1], self.execute(payload[2]), None)
             code = 200
         except ApiError as error:
             code = error.code
-            answer = ("resp", payload[1], None, error.status())
+            response = ("resp", payload[1], None, error.status())
         for hook in self._hooks.on_answer:
             hook(payload[2], code)
-        if not code:  # a fault: the answer never leaves the server
+        if not code:  # a fault drops the response
             return
         if payload[2].verb in ("get", "list"):
-            self._rt.send(sender, answer)
+            self._rt.send(sender, response)
         else:
-            self._rt.call_later(WRITE_S, self._rt.send, sender, answer)
+            self._rt.call_later(WRITE_S, self._rt.send, sender, response)
 
     # -- watches -----------------------------------------------------------------------------------------------------
 
@@ -173,7 +183,7 @@ class ApiServer:
             "watch", resource, namespace, options={"field_selector": fields}, identity=identity, credential=credential
         )
         try:
-            self._allowed_watch(request)
+            self._authorise_watch(request)
         except ApiError as refused:
             self._rt.send(sender, ("end", key, refused.status()), key)
             return
@@ -187,8 +197,8 @@ class ApiServer:
         if first:
             self._rt.send(sender, ("events", key, first), key)
 
-    def _allowed_watch(self, request: Request) -> None:
-        """Authenticate and authorise a watch, and tell the audit log. Raises 401 or 403."""
+    def _authorise_watch(self, request: Request) -> None:
+        """Authenticate and authorise a watch, and write the audit log. Raises 401 or 403."""
         stage, security = "authentication", self._security
         if request.credential is not AS_CONNECTED:
             request = with_identity(request, ANONYMOUS)
@@ -207,7 +217,10 @@ class ApiServer:
                     hook(request, stage, code)
 
     def close_watches(self, resource: str = "", status: Obj | None = None) -> int:
-        """End watches from this side, as a server does at its time-out (or at random after 30 to 60 minutes); return how many."""
+        """Close watches and return how many.
+
+        A real server does this at the watch's timeout, or at random after 30 to 60 minutes.
+        """
         closed = 0
         for watcher in self.cache.watchers():
             if not resource or watcher.resource == resource:
@@ -219,9 +232,9 @@ class ApiServer:
     def _committed(self, _event: object) -> None:
         if not self._due and not self.frozen:
             self._due = True
-            self._rt.call_later(self.cache_lag_s, self._pump, background=True)
+            self._rt.call_later(self.cache_lag_s, self._update_cache, background=True)
 
-    def _pump(self) -> None:
+    def _update_cache(self) -> None:
         self._due = False
         if self.frozen:
             return
@@ -231,14 +244,17 @@ class ApiServer:
             self.send_changes(watcher, batch)
 
     def send_changes(self, watcher: Watcher, batch: list[Change]) -> None:
-        """Send changes on one watch, as far as faults let them pass."""
+        """Send changes on one watch, after passing them through the fault filters."""
         for filter_ in self._hooks.watch_filters:
             batch = filter_(watcher, batch)
         if batch:
             self._rt.send(watcher.address, ("events", watcher.key, batch), watcher.key)
 
     def freeze(self, frozen: bool) -> None:
-        """Stop following the store, or end one such stop, the last of which lets it go on: reads at version 0 and watches go stale."""
+        """Freeze or unfreeze the watch cache.
+
+        While it is frozen, watches and reads at version 0 are stale. Freezes nest, so the last unfreeze resumes it.
+        """
         self._freezes = max(0, self._freezes + (1 if frozen else -1))
         self.follow()
 

@@ -1,6 +1,7 @@
 """The store behind all API servers: objects by kind and key, one revision per write, and the log that watches read.
 
-This is etcd as the API server sees it: linearizable, versioned, compacted. Rules: https://etcd.io/docs/v3.6/learning/api_guarantees/.
+This is etcd as the API server sees it: linearizable, versioned, compacted. Rules:
+https://etcd.io/docs/v3.6/learning/api_guarantees/.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ def key_of(obj: Obj) -> Key:
 
 
 class Event(NamedTuple):
-    """One committed write. ``prev`` is the object before (None if it did not exist), ``actor`` who asked for it."""
+    """One committed write. ``prev`` is the previous object or None, and ``actor`` sent the request."""
 
     rv: int
     type: str
@@ -34,7 +35,7 @@ class Event(NamedTuple):
 
 
 class Store:
-    """Objects, revision and log. ``subscribe`` is called synchronously at each commit, in commit order."""
+    """The objects, revision and event log. Subscribers are called synchronously, in commit order."""
 
     def __init__(self, retain: int = 50_000) -> None:
         self.revision = 1
@@ -60,7 +61,7 @@ class Store:
         return self.table(resource).get(key)
 
     def put(self, resource: str, key: Key, obj: Obj, actor: str) -> Obj:
-        """Write ``obj`` as it is but for a new resourceVersion; return what was stored."""
+        """Store ``obj`` with a new resourceVersion, and return the stored object."""
         table = self.table(resource)
         prev = table.get(key)
         self.revision += 1

@@ -91,7 +91,10 @@ _SERVER_OWNED = (
 
 
 def prepare_update(resource: Resource, new: Obj, old: Obj, subresource: str) -> Obj:
-    """Return what ``new`` means as an update of ``old``: server-owned metadata kept, spec and status kept apart, generation counted."""
+    """Return ``new`` prepared as an update of ``old``.
+
+    Server-owned metadata is kept, spec and status are updated separately, and a spec change raises the generation.
+    """
     meta = {key: value for key, value in new.get("metadata", {}).items() if key not in _SERVER_OWNED}
     for key in _SERVER_OWNED:
         if key in old["metadata"]:
@@ -102,14 +105,13 @@ def prepare_update(resource: Resource, new: Obj, old: Obj, subresource: str) -> 
     if subresource == "status":
         kept = dict(old["metadata"])
         for key in ("finalizers", "labels", "annotations", "ownerReferences"):
-            # as the real strategies do: metadata of a status update is mostly the old one; labels and annotations may change
+            # As in the real strategies, a status update keeps the old metadata except for labels and annotations.
             if key in ("labels", "annotations") and key in meta:
                 kept[key] = meta[key]
         out = {**old, "metadata": kept, "status": new.get("status", {})}
         return out
-    if (
-        resource.plural == "namespaces"
-    ):  # only the subresource finalize may change spec.finalizers (namespace/strategy.go)
+    # only the subresource finalize may change spec.finalizers (namespace/strategy.go)
+    if resource.plural == "namespaces":
         if subresource == "finalize":
             return put(old, get(new, "spec", "finalizers", default=[]), "spec", "finalizers")
         new = {**new, "spec": old.get("spec", {})}
@@ -134,19 +136,25 @@ def prepare_update(resource: Resource, new: Obj, old: Obj, subresource: str) -> 
 
 
 def job_status_error(status: Obj) -> str:
-    """Return why a Job's status is refused, empty if it is not (ValidateJobStatus; the Job controller does run into this one)."""
+    """Return why a Job's status is invalid, or an empty string (ValidateJobStatus).
+
+    The Job controller does trigger this error.
+    """
     active, ready = status.get("active", 0), status.get("ready") or 0
     return f"status.ready: Invalid value: {ready}: cannot set more ready pods than active" if ready > active else ""
 
 
 class ServiceAllocator:
-    """Gives each Service a cluster IP and node ports that no other has; freed with the Service."""
+    """Gives each Service a unique cluster IP and node ports, which are freed when it is deleted."""
 
     def __init__(self, rng: Callable[[], random.Random]) -> None:
         self._rng = rng
 
     def allocate(self, service: Obj, store: Store) -> Obj:
-        """Return ``service`` with what is missing allocated. Raises ValueError with the real server's text when taken."""
+        """Return ``service`` with its missing IP and ports allocated.
+
+        Raises ValueError with the real server's message if no IP is free.
+        """
         spec = service.get("spec") or {}
         if spec.get("type") == "ExternalName":
             return service

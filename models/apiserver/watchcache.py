@@ -1,7 +1,7 @@
 """One API server's view of the store: a cache that trails behind, and the watches that it feeds.
 
-Every watcher from one resourceVersion sees the same events in revision order; an object that leaves a selector is DELETED on that
-watch, one that enters is ADDED (staging/src/k8s.io/apiserver/pkg/storage/cacher/cache_watcher.go).
+Every watcher from one resourceVersion sees the same events in revision order; an object that leaves a selector is
+DELETED on that watch, one that enters is ADDED (staging/src/k8s.io/apiserver/pkg/storage/cacher/cache_watcher.go).
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Watcher:
         self.sent_rv = 0
 
     def selects(self, key: Key, obj: Obj | None) -> bool:
-        """Tell whether ``obj`` belongs to this watch."""
+        """Return whether ``obj`` belongs to this watch."""
         if obj is None or (self.namespace and not key.startswith(self.namespace)):
             return False
         if self.node and obj["spec"].get("nodeName", "") != self.node:
@@ -81,7 +81,7 @@ def _last(event: Event) -> Obj:
 
 
 class WatchCache:
-    """State as of ``applied`` and the watches of one API server."""
+    """One API server's watches, and its copy of the store at revision ``applied``."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -94,7 +94,7 @@ class WatchCache:
     def table(self, resource: str) -> dict[Key, Obj]:
         """Return this cache's objects of a kind."""
         found = self._tables.get(resource)
-        if found is None:  # filled at first use: from then on kept by apply()
+        if found is None:  # filled on first use, then maintained by apply()
             found = dict(self._store.table(resource))
             for event in reversed(self._store.since(self.applied)):
                 if event.resource == resource:
@@ -106,7 +106,7 @@ class WatchCache:
         return found
 
     def open(self, watcher: Watcher, since_rv: int) -> list[Change]:
-        """Start a watch and return what it sees at once. Raises LookupError if ``since_rv`` is compacted (410)."""
+        """Start a watch and return its initial changes. Raises LookupError if ``since_rv`` is compacted (410)."""
         if since_rv == 0:
             items = self.table(watcher.resource).items()
             first: list[Change] = [("ADDED", obj) for key, obj in items if watcher.selects(key, obj)]
@@ -118,7 +118,7 @@ class WatchCache:
                 for change in (watcher.change(event),)
                 if change is not None
             ]
-        # a watch from the future (a fresher server named it) must not see what is older than it asked for
+        # The revision may come from a server that is ahead of this one. Never send older events.
         watcher.sent_rv = max(self.applied, since_rv)
         ident = (watcher.address, watcher.key)
         self._watchers[ident] = watcher
@@ -146,7 +146,7 @@ class WatchCache:
         return list(self._watchers.values())
 
     def apply(self) -> list[Watcher]:
-        """Take over all commits since the last call; return the watchers that have something pending, in a fixed order."""
+        """Apply all commits since the last call. Return the watchers with pending changes, in a fixed order."""
         touched: dict[Watcher, None] = {}
         for event in self._store.since(self.applied):
             self.applied = event.rv

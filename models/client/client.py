@@ -1,6 +1,6 @@
-"""Requests to the API servers from one process: fail-over, time-outs, rate limits; and watches over the same connection.
+"""One process's API client: requests and watches, with failover, timeouts and rate limits.
 
-Writes are never retried by the client, as in client-go: a lost answer leaves the outcome unknown and the caller's reconcile decides.
+As in client-go, writes are never retried. A lost response leaves the outcome unknown, and the caller must reconcile.
 """
 
 from __future__ import annotations
@@ -17,13 +17,16 @@ from kchaos.models.apiserver.watchcache import Change
 from kchaos.runtime import Disconnected, Gate, Refused, Runtime
 
 TIMEOUT_S = 10.0
-"""How long a request waits for its answer."""
+"""How long a request waits for its response."""
 
-Answer = Callable[[Obj | None, ApiError | None], None]
+ResponseCallback = Callable[[Obj | None, ApiError | None], None]
 
 
 class WatchStream:
-    """One open watch: ``events`` is called with each batch, ``ended`` once with a Status or None (closed, connection lost)."""
+    """One open watch. ``events`` is called with each batch.
+
+    ``ended`` is called once, with a Status, or with None if the watch was closed or the connection lost.
+    """
 
     __slots__ = ("ended", "events", "server")
 
@@ -35,11 +38,11 @@ class WatchStream:
         self.server = server
 
 
-class _Waiting:
-    __slots__ = ("answer", "deadline", "server")
+class _PendingRequest:
+    __slots__ = ("callback", "deadline", "server")
 
-    def __init__(self, answer: Answer, deadline: float, server: str) -> None:
-        self.answer = answer
+    def __init__(self, callback: ResponseCallback, deadline: float, server: str) -> None:
+        self.callback = callback
         self.deadline = deadline
         self.server = server
 
@@ -61,47 +64,50 @@ class Client:
     ) -> None:
         self._rt = rt
         self._servers = servers
-        self._at = first % len(servers)
+        self._server_index = first % len(servers)
         self._qps, self._burst = qps, burst
         self._tokens, self._filled = float(burst), rt.now()
         self._timeout_s = timeout_s
-        # a restarted process must not take the watches of the one before, which a server may still serve, for its own
+        # Ids depend on the time, because a server may still serve the watches from before this process restarted.
         self._ids = itertools.count(int(rt.now() * 1000) * 1000 + 1)
-        self._waiting: dict[int, _Waiting] = {}
+        self._waiting: dict[int, _PendingRequest] = {}
         self._watches: dict[int, WatchStream] = {}
         self._sweeping = False
-        self._queue: deque[tuple[Request, Answer]] = deque()
+        self._queue: deque[tuple[Request, ResponseCallback]] = deque()
         rt.listen(self._receive)
 
     @property
     def server(self) -> str:
         """Return the address of the API server that requests go to now."""
-        return self._servers[self._at]
+        return self._servers[self._server_index]
 
     # -- requests ----------------------------------------------------------------------------------------------------
 
     async def request(self, request: Request) -> Obj:
-        """Send ``request`` and wait for the answer. Raises ApiError; reason Timeout or ConnectionLost: outcome unknown."""
+        """Send ``request`` and wait for the response.
+
+        Raises ApiError. With reason Timeout or ConnectionLost, the outcome is unknown.
+        """
         gate: Gate = self._rt.gate()
 
-        def answer(obj: Obj | None, error: ApiError | None) -> None:
+        def callback(obj: Obj | None, error: ApiError | None) -> None:
             if error is not None:
                 gate.fail(error)
             else:
                 gate.open(obj)
 
-        self.call(request, answer)
+        self.call(request, callback)
         result: Obj = await gate.wait()
         return result
 
-    def call(self, request: Request, answer: Answer) -> None:
-        """Send ``request``; ``answer(object, error)`` is called later, exactly once unless this process crashes."""
-        if self._qps is not None and not self._take():
-            self._queue.append((request, answer))
+    def call(self, request: Request, callback: ResponseCallback) -> None:
+        """Send ``request``. ``callback(object, error)`` is called later, exactly once unless this process crashes."""
+        if self._qps is not None and not self._take_token():
+            self._queue.append((request, callback))
             return
-        self._send(request, answer)
+        self._send(request, callback)
 
-    def _take(self) -> bool:
+    def _take_token(self) -> bool:
         assert self._qps is not None
         now = self._rt.now()
         self._tokens = min(self._burst, self._tokens + (now - self._filled) * self._qps)
@@ -124,32 +130,32 @@ class Client:
         if self._queue:
             self._rt.call_later((1 - self._tokens) / self._qps, self._drain)
 
-    def _send(self, request: Request, answer: Answer) -> None:
+    def _send(self, request: Request, callback: ResponseCallback) -> None:
         rt = self._rt
         key = next(self._ids)
-        server = self._servers[self._at]
-        self._waiting[key] = _Waiting(answer, rt.now() + self._timeout_s, server)
+        server = self._servers[self._server_index]
+        self._waiting[key] = _PendingRequest(callback, rt.now() + self._timeout_s, server)
         if not self._sweeping:
             self._sweeping = True
-            rt.call_later(self._timeout_s, self._sweep, background=True)
+            rt.call_later(self._timeout_s, self._expire_requests, background=True)
         rt.send(server, ("req", key, request))
 
-    def _sweep(self) -> None:
+    def _expire_requests(self) -> None:
         now = self._rt.now()
         overdue = [key for key, waiting in self._waiting.items() if waiting.deadline <= now + 1e-9]
         for key in overdue:
             waiting = self._waiting.pop(key)
             self._next_server(waiting.server)
-            waiting.answer(None, ApiError("Timeout", "context deadline exceeded"))
+            waiting.callback(None, ApiError("Timeout", "context deadline exceeded"))
         if self._waiting:
             first = next(iter(self._waiting.values()))
-            self._rt.call_later(max(0.0, first.deadline - now), self._sweep, background=True)
+            self._rt.call_later(max(0.0, first.deadline - now), self._expire_requests, background=True)
         else:
             self._sweeping = False
 
     def _next_server(self, failed: str) -> None:
-        if self._servers[self._at] == failed:
-            self._at = (self._at + 1) % len(self._servers)
+        if self._servers[self._server_index] == failed:
+            self._server_index = (self._server_index + 1) % len(self._servers)
 
     def _receive(self, sender: str, payload: Any) -> None:
         if isinstance(payload, Refused):
@@ -163,7 +169,7 @@ class Client:
             waiting = self._waiting.pop(key, None)
             if waiting is not None:
                 status = payload[3]
-                waiting.answer(payload[2], ApiError.from_status(status) if status is not None else None)
+                waiting.callback(payload[2], ApiError.from_status(status) if status is not None else None)
         elif kind == "events":
             stream = self._watches.get(key)
             if stream is not None:
@@ -177,7 +183,7 @@ class Client:
         self._next_server(server)
         waiting = self._waiting.pop(key, None)
         if waiting is not None:
-            waiting.answer(
+            waiting.callback(
                 None, ApiError("ConnectionRefused", f"dial tcp {server}: connect: connection refused", code=0)
             )
         stream = self._watches.pop(key, None)
@@ -190,12 +196,12 @@ class Client:
             if server.startswith(prefix):
                 self._next_server(server)
         for key in [k for k, w in self._waiting.items() if w.server.startswith(prefix)]:
-            self._waiting.pop(key).answer(None, ApiError("ConnectionLost", "http2: client connection lost", code=0))
+            self._waiting.pop(key).callback(None, ApiError("ConnectionLost", "http2: client connection lost", code=0))
         for key in [k for k, s in self._watches.items() if s.server.startswith(prefix)]:
             self._watches.pop(key).ended(None)
 
     def as_(self, identity: Identity) -> Session:
-        """Return this connection's face for one identity."""
+        """Return a session that sends requests as ``identity``."""
         return Session(self, identity)
 
     # -- watches -----------------------------------------------------------------------------------------------------
@@ -212,9 +218,13 @@ class Client:
         identity: Identity = USER,
         credential: Any = AS_CONNECTED,
     ) -> Callable[[], None]:
-        """Open a watch after ``since_rv`` (0: everything, as ADDED, first), as ``identity`` or by ``credential``; return what closes it."""
+        """Watch the changes after ``since_rv``, and return a function that closes the watch.
+
+        With ``since_rv`` 0, all existing objects arrive first as ADDED. The caller is identified by ``identity`` or
+        ``credential``.
+        """
         key = next(self._ids)
-        server = self._servers[self._at]
+        server = self._servers[self._server_index]
         self._watches[key] = WatchStream(events, ended, server)
         self._rt.send(
             server, ("watch", key, resource, namespace, labels, fields, since_rv, True, identity, credential), key
@@ -228,10 +238,16 @@ class Client:
 
 
 class PatientClient(Client):
-    """A person's or pipeline's client: asks again while no server answers, so that a fault does not swallow the step that shows it."""
+    """The client of a person or pipeline, which retries while no server responds.
+
+    Otherwise a fault could swallow the very step that would reveal its effect.
+    """
 
     async def request(self, request: Request) -> Obj:
-        """Send ``request``, again each second while no answer comes. Raises ApiError for any other refusal, or after two minutes."""
+        """Send ``request``, retrying every second while there is no response.
+
+        Raises ApiError for any other error, or after two minutes.
+        """
         for _ in range(120):
             try:
                 return await super().request(request)
@@ -244,7 +260,7 @@ class PatientClient(Client):
 
 
 class Session:
-    """Typed calls under one identity; each waits for the answer and raises ApiError."""
+    """Typed API calls under one identity. Each waits for the response and may raise ApiError."""
 
     __slots__ = ("client", "identity")
 
@@ -273,7 +289,7 @@ class Session:
         return await self.client.request(Request("create", resource, namespace, body=obj, identity=self.identity))
 
     async def update(self, resource: str, obj: Obj, subresource: str = "") -> Obj:
-        """Replace the object of that name; with a resourceVersion in it, only if unchanged since (409)."""
+        """Replace an object. Raises 409 if ``obj`` has an outdated resourceVersion."""
         meta = obj["metadata"]
         return await self.client.request(
             Request(
@@ -291,7 +307,7 @@ class Session:
         patch_type: str = "strategic",
         subresource: str = "",
     ) -> Obj:
-        """Patch; ``patch_type`` merge, strategic or json."""
+        """Patch an object. ``patch_type`` is merge, strategic or json."""
         options: Obj = {"patch_type": patch_type}
         return await self.client.request(
             Request("patch", resource, namespace, name, subresource, body, options, self.identity)
@@ -308,7 +324,7 @@ class Session:
         propagation_policy: str | None = None,
         grace_period_seconds: int | None = None,
     ) -> Obj:
-        """Delete; ``uid`` and ``resource_version`` are preconditions."""
+        """Delete an object. ``uid`` and ``resource_version`` are preconditions."""
         conditions = {k: v for k, v in (("uid", uid), ("resourceVersion", resource_version)) if v}
         options: Obj = {"preconditions": conditions, "grace_period_seconds": grace_period_seconds}
         if propagation_policy:
@@ -318,7 +334,7 @@ class Session:
         )
 
     async def evict(self, namespace: str, name: str) -> Obj:
-        """Ask to evict a pod; 429 while its budget does not allow it."""
+        """Evict a pod. Raises 429 if its PodDisruptionBudget does not allow it."""
         body = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name, "namespace": namespace}}
         return await self.client.request(
             Request("create", "pods", namespace, name, "eviction", body, identity=self.identity)

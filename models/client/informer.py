@@ -1,7 +1,7 @@
-"""Informers: a local copy of one kind, kept by list and watch, with indices and handlers (client-go's shared informer).
+"""Informers: local copies of one kind, kept current by list and watch (client-go's shared informer).
 
-Reflector rules: list at resourceVersion 0 (may be stale), then watch from there; a watch that ends is resumed from the last version
-seen, one that ends with 410 starts over with a list (tools/cache/reflector.go).
+As in tools/cache/reflector.go, an informer lists at resourceVersion 0, which may be stale, and watches from there. An
+ended watch resumes from the last version seen. After a 410, the informer lists again.
 """
 
 from __future__ import annotations
@@ -18,14 +18,17 @@ from kchaos.models.client.client import Client
 from kchaos.runtime import Runtime
 
 Handler = Callable[[Obj | None, Obj | None], None]
-"""Called with (old, new): (None, new) added, (old, new) changed, (old, None) deleted; ``old`` may be older than the last state."""
+"""Called with (None, new) for an addition, (old, new) for a change and (old, None) for a deletion.
+
+``old`` may be older than the object's last state.
+"""
 
 BACKOFF_S = (0.8, 30.0)
 """First and longest wait of a reflector whose list or watch fails (reflector.go)."""
 
 
 class Informer:
-    """One kind, optionally restricted by namespace or selectors."""
+    """A cache of one kind with indexes and handlers, optionally restricted by namespace or selectors."""
 
     def __init__(
         self,
@@ -79,7 +82,7 @@ class Informer:
                 table.setdefault(value, {})[key] = obj
 
     def add_handler(self, handler: Handler) -> None:
-        """Call ``handler`` at each change from now on, and at once for what is there."""
+        """Call ``handler`` now for each existing object, and then for each change."""
         self._handlers.append(handler)
         for obj in self.values():
             handler(None, obj)
@@ -105,18 +108,18 @@ class Informer:
             Request("list", self.resource, namespace, options=options, identity=self._identity), self._listed
         )
 
-    def _listed(self, answer: Obj | None, error: ApiError | None) -> None:
+    def _listed(self, response: Obj | None, error: ApiError | None) -> None:
         if self._stopped:
             return
-        if answer is None:
-            self._later(self._list)
+        if response is None:
+            self._retry_with_backoff(self._list)
             return
-        rv = int(answer["metadata"]["resourceVersion"])
+        rv = int(response["metadata"]["resourceVersion"])
         if rv < self._rv:  # a staler server than the one before: a reflector never goes back in time
-            self._later(self._list)
+            self._retry_with_backoff(self._list)
             return
         self._rv = rv
-        fresh = {key_of(obj): obj for obj in answer["items"]}
+        fresh = {key_of(obj): obj for obj in response["items"]}
         for key in [key for key in self.items if key not in fresh]:
             self._set(key, None)
         for key, obj in fresh.items():
@@ -154,9 +157,9 @@ class Informer:
         if status is not None and status.get("code") == 410:
             self._rt.call_soon(self._list)
         else:
-            self._later(self._watch)
+            self._retry_with_backoff(self._watch)
 
-    def _later(self, action: Callable[[], None]) -> None:
+    def _retry_with_backoff(self, action: Callable[[], None]) -> None:
         wait_s = self._backoff_s * (1 + self._rt.random("reflector").random())
         self._backoff_s = min(BACKOFF_S[1], self._backoff_s * 2)
         self._rt.call_later(wait_s, action)
@@ -187,7 +190,7 @@ class Informer:
 
 
 class Informers:
-    """The informers of one process, one a kind (client-go's SharedInformerFactory)."""
+    """The informers of one process, one per kind (client-go's SharedInformerFactory)."""
 
     def __init__(self, rt: Runtime, client: Client, identity: Identity) -> None:
         self._rt = rt
@@ -196,17 +199,17 @@ class Informers:
         self._by_resource: dict[str, Informer] = {}
 
     def of(self, resource: str) -> Informer:
-        """Return the informer of a kind, made at the first call; call before :meth:`start`."""
+        """Return the informer of a kind, creating it on first use. Call this before :meth:`start`."""
         found = self._by_resource.get(resource)
         if found is None:
             found = self._by_resource[resource] = Informer(self._rt, self._client, resource, self._identity)
         return found
 
     def start(self, ready: Callable[[], None]) -> None:
-        """Start all; call ``ready`` once when every one has listed."""
+        """Start all informers, and call ``ready`` once they have all synced."""
         missing = {name: None for name, informer in self._by_resource.items() if not informer.synced}
 
-        def one(name: str) -> Callable[[], None]:
+        def callback_for(name: str) -> Callable[[], None]:
             def synced() -> None:
                 missing.pop(name, None)
                 if not missing:
@@ -215,5 +218,5 @@ class Informers:
             return synced
 
         for name in list(missing):
-            self._by_resource[name].on_synced.append(one(name))
+            self._by_resource[name].on_synced.append(callback_for(name))
             self._by_resource[name].start()

@@ -1,7 +1,8 @@
-"""Leader election on a Lease, as controller manager and scheduler do it.
+"""Leader election on a Lease, as used by the controller manager and the scheduler.
 
-client-go/tools/leaderelection: lease 15 s, renew deadline 10 s, retry 2 s, no fencing: an old leader may still write until it notices.
-A candidate compares what it last *observed to change* on its own clock, never the timestamps in the Lease.
+Follows client-go/tools/leaderelection: lease 15 s, renew deadline 10 s, retry 2 s. There is no fencing, so an old
+leader may write until it notices. A candidate measures the time since it last *saw the Lease change* on its own clock.
+It ignores the timestamps in the Lease.
 """
 
 from __future__ import annotations
@@ -46,14 +47,14 @@ class LeaderElector:
 
     def start(self) -> None:
         """Begin to compete."""
-        self._try()
+        self._acquire_or_renew()
 
-    def _try(self) -> None:
+    def _acquire_or_renew(self) -> None:
         request = Request("get", "leases", "kube-system", self._name, identity=self._identity)
         if self.leading and self._seen is not None:
             self._renew(self._seen)  # fast path: update what we hold, without a read
         else:
-            self._client.call(request, self._got)
+            self._client.call(request, self._on_read)
 
     def _spec(self, old: Obj | None) -> Obj:
         now = micro(self._rt.wall())
@@ -68,7 +69,7 @@ class LeaderElector:
             }
         return {**old, "renewTime": now}
 
-    def _got(self, lease: Obj | None, error: ApiError | None) -> None:
+    def _on_read(self, lease: Obj | None, error: ApiError | None) -> None:
         if error is not None and error.reason == "NotFound":
             body = {
                 "apiVersion": "coordination.k8s.io/v1",
@@ -76,7 +77,9 @@ class LeaderElector:
                 "metadata": {"name": self._name},
                 "spec": self._spec(None),
             }
-            self._client.call(Request("create", "leases", "kube-system", body=body, identity=self._identity), self._won)
+            self._client.call(
+                Request("create", "leases", "kube-system", body=body, identity=self._identity), self._on_written
+            )
             return
         if lease is None:
             self._failed()
@@ -95,10 +98,10 @@ class LeaderElector:
     def _renew(self, lease: Obj) -> None:
         body = {**lease, "spec": self._spec(lease["spec"])}
         self._client.call(
-            Request("update", "leases", "kube-system", self._name, body=body, identity=self._identity), self._won
+            Request("update", "leases", "kube-system", self._name, body=body, identity=self._identity), self._on_written
         )
 
-    def _won(self, lease: Obj | None, error: ApiError | None) -> None:
+    def _on_written(self, lease: Obj | None, error: ApiError | None) -> None:
         if lease is None:
             self._failed()
             return
@@ -107,7 +110,7 @@ class LeaderElector:
         if not self.leading:
             self.leading = True
             self._started()
-        self._rt.call_later(RETRY_S, self._try, background=True)
+        self._rt.call_later(RETRY_S, self._acquire_or_renew, background=True)
 
     def _failed(self) -> None:
         if self.leading:
@@ -119,7 +122,7 @@ class LeaderElector:
             self._rt.call_later(RETRY_S, self._retry_as_leader, background=True)
             return
         jitter = 1 + 1.2 * self._rt.random("leader-election").random()
-        self._rt.call_later(RETRY_S * jitter, self._try, background=True)
+        self._rt.call_later(RETRY_S * jitter, self._acquire_or_renew, background=True)
 
     def _retry_as_leader(self) -> None:
-        self._client.call(Request("get", "leases", "kube-system", self._name, identity=self._identity), self._got)
+        self._client.call(Request("get", "leases", "kube-system", self._name, identity=self._identity), self._on_read)

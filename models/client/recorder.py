@@ -1,9 +1,13 @@
-"""Which Events a process really writes: similar ones are counted up, combined, or dropped. Pure.
+"""Decides which Events a process writes. Similar Events are deduplicated, combined or dropped.
 
-k8s.io/client-go/tools/record/events_cache.go (EventCorrelator): an Event of the same text is counted up in the one that there is; from the
-tenth text of the same reason within ten minutes all go into one "(combined from similar events)"; of one source about one object there
-are at most 25 at once and one more every five minutes. The scheduler records through events.k8s.io, where only what happened counts, not
-the text (tools/events/event_recorder.go, event_broadcaster.go: isomorphic events become a series).
+Follows k8s.io/client-go/tools/record/events_cache.go (EventCorrelator):
+
+- A repeated message increments the count of the existing Event.
+- From the tenth different message with one reason in ten minutes, all go into one "(combined from similar events)".
+- Each source gets a burst of 25 Events per object, and one more every five minutes.
+
+The scheduler records through events.k8s.io, where Events that differ only in their message form a series
+(tools/events/event_recorder.go, event_broadcaster.go).
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ NEW_API = ("default-scheduler", "kube-scheduler")
 
 
 class Correlator:
-    """What a process remembers of the events that it has recorded."""
+    """Correlates new Events with those that the process has already recorded."""
 
     def __init__(self) -> None:
         self._texts: dict[tuple[str, ...], tuple[dict[str, None], float]] = {}
@@ -27,7 +31,10 @@ class Correlator:
         self._tokens: dict[tuple[str, str], tuple[float, float]] = {}
 
     def record(self, source: str, about: str, kind: str, reason: str, message: str, now_s: float) -> str | None:
-        """Return the message of the Event to create; None if one is counted up or all is dropped. ``about`` is the object's uid."""
+        """Return the message of the Event to create, or None if it is a duplicate or dropped.
+
+        ``about`` is the object's uid.
+        """
         if source in NEW_API:
             return self._series((source, about, kind, reason), message, now_s)
         group = (source, about, kind, reason)

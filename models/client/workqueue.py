@@ -1,7 +1,8 @@
-"""The work queue of a controller: keys without doubles, one worker a key at a time, exponential back-off per key.
+"""A controller's work queue: deduplicated keys, at most one worker per key, and exponential back-off per key.
 
-Rules: k8s.io/client-go/util/workqueue (default controller rate limiter: 5 ms doubling to 1000 s per item; the overall 10 qps bucket
-of 100 is not modelled, it only delays bursts of over 100 failures). Workers are started on demand, up to ``workers`` at a time.
+Rules: k8s.io/client-go/util/workqueue (default controller rate limiter: 5 ms doubling to 1000 s per item; the overall
+10 qps bucket of 100 is not modelled, it only delays bursts of over 100 failures). Workers are started on demand, up to
+``workers`` at a time.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ MAX_S = 1000.0
 
 
 class WorkQueue:
-    """Calls ``sync(key)`` for each key added; an ApiError puts the key back with back-off. Other errors fail the run."""
+    """Calls ``sync(key)`` for each key added; an ApiError puts the key back with back-off.
+
+    Other errors fail the run.
+    """
 
     def __init__(
         self,
@@ -42,16 +46,16 @@ class WorkQueue:
         self.on_error: Callable[[str, ApiError], None] | None = None
 
     def start(self) -> None:
-        """Begin to work on what was added."""
+        """Start processing keys."""
         self._running = True
         self._feed()
 
     def stop(self) -> None:
-        """Take up nothing new."""
+        """Stop taking new keys from the queue."""
         self._running = False
 
     def add(self, key: str) -> None:
-        """Sync ``key`` soon: once, however often it is added before; again, if it is being worked on now."""
+        """Queue ``key`` unless it is already queued. If it is being synced now, it is synced again afterwards."""
         if key in self._dirty:
             return
         self._dirty[key] = None
@@ -83,11 +87,11 @@ class WorkQueue:
         self.add_after(key, min(self._max_s, self._base_s * 2 ** min(failures, 30)))
 
     def forget(self, key: str) -> None:
-        """Start the back-off of ``key`` afresh."""
+        """Reset the back-off of ``key``."""
         self._failures.pop(key, None)
 
     def failures(self, key: str) -> int:
-        """Return how often ``key`` was put back since it was last forgotten."""
+        """Return how often ``key`` was requeued since its back-off was last reset."""
         return self._failures.get(key, 0)
 
     def _feed(self) -> None:

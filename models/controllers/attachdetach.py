@@ -1,10 +1,13 @@
-"""Attaching disks to the nodes whose pods use them, and detaching them when the last such pod is gone.
+"""Attaches disks to the nodes whose pods use them, and detaches them when the last such pod is gone.
 
-pkg/controller/volume/attachdetach/{attach_detach_controller.go,reconciler/reconciler.go,util/util.go}. A pod that has ended, or is
-terminating without running containers, uses nothing. One on a dead node is terminating and was last reported as running: it keeps its
-disks until somebody takes it away (docs/adr/0004-forced-detach.md). A disk that only one node may have waits until the other node
-has let go of it. A node that is not ready can't say that it has unmounted: disks that no pod uses are taken by force after six minutes, at
-once if it is tainted out-of-service. ``Attacher`` stands for the CSI driver's external-attacher; how long the cloud takes is an assumption.
+Source: pkg/controller/volume/attachdetach/{attach_detach_controller.go,reconciler/reconciler.go,util/util.go}.
+
+A pod that has ended, or is terminating without running containers, uses no disks. A terminating pod on a dead node was
+last reported as running, so it keeps its disks until it is removed (docs/adr/0004-forced-detach.md). A single-node disk
+is attached only after the previous node has released it. A node that is not ready cannot confirm an unmount. Its unused
+disks are force-detached after six minutes, or immediately if it has the out-of-service taint.
+
+``Attacher`` models the CSI driver's external-attacher. The cloud's latency is an assumption.
 """
 
 from __future__ import annotations
@@ -30,7 +33,7 @@ DETACH_S = 2.0
 
 
 def uses_volumes(pod: Obj) -> bool:
-    """Tell whether a pod with a node still needs its volumes there (DetermineVolumeAction, IsPodTerminated)."""
+    """Return whether a scheduled pod still needs its volumes (DetermineVolumeAction, IsPodTerminated)."""
     if not pod["spec"].get("nodeName") or ended(pod):
         return False
     if not terminating(pod):
@@ -38,8 +41,8 @@ def uses_volumes(pod: Obj) -> bool:
     return any("running" in (one.get("state") or {}) for one in get(pod, "status", "containerStatuses", default=()))
 
 
-def lets_go_s(node: Obj | None, since_s: float, now_s: float, force_s: float) -> float:
-    """Return in how many seconds a disk may be detached from ``node``; unused since ``since_s``."""
+def detach_delay_s(node: Obj | None, since_s: float, now_s: float, force_s: float) -> float:
+    """Return the seconds until a disk that has been unused since ``since_s`` may be detached from ``node``."""
     if node is not None and (
         is_true(node, "Ready") or any(t["key"] == OUT_OF_SERVICE for t in node["spec"].get("taints") or ())
     ):
@@ -48,7 +51,7 @@ def lets_go_s(node: Obj | None, since_s: float, now_s: float, force_s: float) ->
 
 
 class AttachDetachController(Controller):
-    """The shell: keys are names of volumes."""
+    """Creates and deletes VolumeAttachments. Queue keys are volume names."""
 
     name = "attachdetach-controller"
 
@@ -65,11 +68,11 @@ class AttachDetachController(Controller):
         )
         self._attachments.add_index("node", lambda one: (one["spec"]["nodeName"],))
         self._unused: dict[str, float] = {}
-        self._told: dict[str, str] = {}
+        self._reported: dict[str, str] = {}
         self._queue = ctx.queue(self.name, self._sync, workers=100)
 
     def start(self) -> None:
-        """Watch pods, claims, attachments, and nodes that fall ill."""
+        """Watch pods, PVCs, attachments and node health."""
         self._pods.add_handler(self._pod_changed)
         self._claims.add_handler(self._claim_changed)
         self._attachments.add_handler(self._attachment_changed)
@@ -105,7 +108,7 @@ class AttachDetachController(Controller):
         assert one is not None
         self._queue.add(get(one, "spec", "source", "persistentVolumeName", default=""))
         if new is not None and get(new, "status", "attached") and (old is None or not get(old, "status", "attached")):
-            self._say_attached(new)
+            self._report_attached(new)
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         node = new if new is not None else old
@@ -117,7 +120,7 @@ class AttachDetachController(Controller):
         for one in self._attachments.by("node", name(node)):
             self._queue.add(get(one, "spec", "source", "persistentVolumeName", default=""))
 
-    def _say_attached(self, attachment: Obj) -> None:
+    def _report_attached(self, attachment: Obj) -> None:
         volume = attachment["spec"]["source"]["persistentVolumeName"]
         for pod in self._users(volume).get(attachment["spec"]["nodeName"], ()):
             self.event(pod, "Normal", "SuccessfulAttachVolume", f'AttachVolume.Attach succeeded for volume "{volume}" ')
@@ -155,7 +158,7 @@ class AttachDetachController(Controller):
             if node in held:
                 continue
             if exclusive(volume) and held:
-                self._refuse(volume, pods, next(iter(held)), users)
+                self._report_multi_attach(volume, pods, next(iter(held)), users)
                 continue
             await self._attach(volume, node)
             held[node] = {"spec": {"nodeName": node}}
@@ -176,7 +179,7 @@ class AttachDetachController(Controller):
     async def _detach(self, volume: str, node: str, attachment: Obj) -> None:
         mark = f"{volume}/{node}"
         since = self._unused.setdefault(mark, self.rt.now())
-        wait = lets_go_s(self._nodes.get(node), since, self.rt.now(), self.ctx.constants.force_detach_s)
+        wait = detach_delay_s(self._nodes.get(node), since, self.rt.now(), self.ctx.constants.force_detach_s)
         if wait > 0:
             self._queue.add_after(volume, wait)
             return
@@ -186,8 +189,8 @@ class AttachDetachController(Controller):
             if error.reason != "NotFound":
                 raise
 
-    def _refuse(self, volume: Obj, pods: list[Obj], holder: str, users: dict[str, list[Obj]]) -> None:
-        """Say once a pod why its disk is not attached (reportMultiAttachError)."""
+    def _report_multi_attach(self, volume: Obj, pods: list[Obj], holder: str, users: dict[str, list[Obj]]) -> None:
+        """Record one event per pod that explains why its disk is not attached (reportMultiAttachError)."""
         others = ", ".join(name(pod) for pod in users.get(holder, ()))
         why = (
             f"Volume is already used by pod(s) {others}"
@@ -196,15 +199,15 @@ class AttachDetachController(Controller):
         )
         for pod in pods:
             mark = f"{name(volume)}/{pod['metadata']['uid']}"
-            if mark not in self._told:
-                self._told[mark] = why
+            if mark not in self._reported:
+                self._reported[mark] = why
                 self.event(
                     pod, "Warning", "FailedAttachVolume", f'Multi-Attach error for volume "{name(volume)}" {why}'
                 )
 
 
 class Attacher(Controller):
-    """The CSI drivers' external-attacher: asks the cloud, then says so in the attachment."""
+    """The CSI external-attacher: waits for the cloud, then updates the VolumeAttachment."""
 
     name = "csi-attacher"
 

@@ -1,8 +1,8 @@
-"""HorizontalPodAutoscalers: a workload has at least the minimum of replicas and at most the maximum.
+"""The HorizontalPodAutoscaler controller, which keeps replicas between the minimum and the maximum.
 
-pkg/controller/podautoscaler/horizontal.go. There are no metrics here, as in a cluster without a metrics server: between the bounds nothing
-is ever scaled, and no condition tells of metrics. Each autoscaler looks first 15 s after it was seen, then every 15 s; here it is woken only
-when that would change something.
+Source: pkg/controller/podautoscaler/horizontal.go. As in a cluster without a metrics server, nothing is scaled within
+the bounds. No condition mentions metrics. An autoscaler is first synced 15 s after it appears, then every 15 s. The
+model skips the syncs that would change nothing.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from kchaos.models.controllers.base import Context, Controller
 
 SYNC_S = 15.0
 """--horizontal-pod-autoscaler-sync-period."""
-LOOKED, DISABLED = "SucceededGetScale", "ScalingDisabled"
+GOT_SCALE, DISABLED = "SucceededGetScale", "ScalingDisabled"
 BELOW, ABOVE = "Current number of replicas below Spec.MinReplicas", "Current number of replicas above Spec.MaxReplicas"
 
 
-def told(status: Obj, replicas: int, wanted: int, now: str) -> Obj:
-    """Return the status after a look: the current and the wanted number of replicas, and what came of it."""
+def next_status(status: Obj, replicas: int, wanted: int, now: str) -> Obj:
+    """Return the status after a sync, with the current and desired replicas and the resulting conditions."""
     if wanted != replicas:
         able = ("SucceededRescale", f"the HPA controller was able to update the target scale to {wanted}")
     else:
-        able = (LOOKED, "the HPA controller was able to get the target's current scale")
+        able = (GOT_SCALE, "the HPA controller was able to get the target's current scale")
     conditions = [one for one in status.get("conditions") or () if one["reason"] != DISABLED]
     conditions = set_condition(conditions, _condition("AbleToScale", "True", *able), now)
     if wanted == replicas == 0:
@@ -40,10 +40,10 @@ def told(status: Obj, replicas: int, wanted: int, now: str) -> Obj:
     return {**out, "lastScaleTime": now} if wanted != replicas else out
 
 
-def looks_the_same(status: Obj, replicas: int) -> bool:
-    """Tell whether an autoscaler that leaves ``replicas`` alone has nothing new to tell."""
+def status_is_current(status: Obj, replicas: int) -> bool:
+    """Return whether the status is up to date for an autoscaler that leaves ``replicas`` unchanged."""
     reasons = [one["reason"] for one in status.get("conditions") or ()]
-    return status.get("currentReplicas") == replicas == status.get("desiredReplicas") and LOOKED in reasons
+    return status.get("currentReplicas") == replicas == status.get("desiredReplicas") and GOT_SCALE in reasons
 
 
 def _condition(kind: str, status: str, reason: str, message: str) -> Obj:
@@ -51,7 +51,7 @@ def _condition(kind: str, status: str, reason: str, message: str) -> Obj:
 
 
 class HorizontalPodAutoscalers(Controller):
-    """The shell."""
+    """Scales workloads whose replicas are outside their autoscaler's bounds."""
 
     name = "horizontal-pod-autoscaler"
 
@@ -75,21 +75,23 @@ class HorizontalPodAutoscalers(Controller):
             self._first_s.pop(key_of(old or {}), None)
             return
         self._first_s.setdefault(key_of(new), self.rt.now())
-        self._wake(new)
+        self._schedule_sync(new)
 
     def _target_changed(self, kind: str, old: Obj | None, new: Obj | None) -> None:
         if new is None or (old is not None and old["spec"].get("replicas") == new["spec"].get("replicas")):
             return
         for scaler in self._scalers.by("target", f"{kind}/{namespace(new)}/{name(new)}"):
-            self._wake(scaler)
+            self._schedule_sync(scaler)
 
-    def _wake(self, scaler: Obj) -> None:
-        """Look at the next tick of an autoscaler's own clock, if that changes anything."""
+    def _schedule_sync(self, scaler: Obj) -> None:
+        """Schedule a sync for the autoscaler's next tick, if it would change anything."""
         target = self._target(autoscaler(scaler))
         if target is None:
             return
         replicas = int(target["spec"].get("replicas", 1))
-        if self._wanted(scaler, replicas) != replicas or not looks_the_same(scaler.get("status") or {}, replicas):
+        if self._desired_replicas(scaler, replicas) != replicas or not status_is_current(
+            scaler.get("status") or {}, replicas
+        ):
             key = key_of(scaler)
             since = self.rt.now() - self._first_s.setdefault(key, self.rt.now())
             self._queue.add_after(key, SYNC_S - since % SYNC_S)
@@ -98,7 +100,7 @@ class HorizontalPodAutoscalers(Controller):
         kind, _, key = one.target.partition("/")
         return self._targets[kind].get(key) if kind in self._targets else None
 
-    def _wanted(self, scaler: Obj, replicas: int) -> int:
+    def _desired_replicas(self, scaler: Obj, replicas: int) -> int:
         one = autoscaler(scaler)
         rivals = [autoscaler(other) for other in self._scalers.by("target", one.target)]
         return replicas if contradict(rivals) else one.wanted(replicas)
@@ -117,9 +119,9 @@ class HorizontalPodAutoscalers(Controller):
         except ApiError as error:
             if error.reason != "NotFound":
                 raise
-            return  # it is looked at again when there is one
+            return  # synced again when the target appears
         replicas = int(get(scale, "spec", "replicas", default=0))
-        wanted = self._wanted(scaler, replicas)
+        wanted = self._desired_replicas(scaler, replicas)
         if wanted != replicas:
             await self.api.update(_plural(kind), {**scale, "spec": {"replicas": wanted}}, "scale")
             self.event(
@@ -128,7 +130,7 @@ class HorizontalPodAutoscalers(Controller):
                 "SuccessfulRescale",
                 f"New size: {wanted}; reason: {BELOW if wanted > replicas else ABOVE}",
             )
-        status = told(scaler.get("status") or {}, replicas, wanted, self.ctx.now())
+        status = next_status(scaler.get("status") or {}, replicas, wanted, self.ctx.now())
         if status != scaler.get("status"):
             await self.api.update("horizontalpodautoscalers", {**scaler, "status": status}, "status")
 

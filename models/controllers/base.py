@@ -1,7 +1,7 @@
-"""What every controller is given, and the shape all of them share.
+"""The base class of all controllers, and the context they share.
 
-A controller is a shell: handlers put keys into a queue, a worker reads the informers, asks a pure function what to do, and does it
-through its session. Decisions live in pure functions beside it and are tested alone.
+Event handlers put keys into a queue. A worker reads the informers, calls a pure function to decide what to do, and
+sends the requests through its session. The pure functions are tested on their own.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ from kchaos.models.client.workqueue import WorkQueue
 from kchaos.runtime import Runtime
 
 EventSink = Callable[[str, Obj, str, str, str], None]
-"""Called with (reporting controller, regarding object, Normal|Warning, reason, message); recorded in the Run, not stored."""
+"""Receives (reporting controller, regarding object, Normal|Warning, reason, message).
+
+Events are recorded in the Run. They are not stored as API objects.
+"""
 
 
 class Context:
@@ -35,11 +38,11 @@ class Context:
         self._events = events
 
     def now(self) -> str:
-        """Return the API timestamp of now on this host's clock."""
+        """Return this host's current time as an API timestamp."""
         return stamp(self.rt.wall())
 
     def session(self, controller: str) -> Session:
-        """Return API calls under the controller's own service account."""
+        """Return an API session that uses the controller's service account."""
         return self.client.as_(service_account(controller))
 
     def informer(self, resource: str) -> Informer:
@@ -47,7 +50,7 @@ class Context:
         return self.informers.of(resource)
 
     def owned(self, resource: str) -> Informer:
-        """Return the shared informer of a kind with the index ``controller``: uid of the controlling owner -> objects."""
+        """Return the shared informer of a kind, with the index ``controller`` (uid of the controlling owner)."""
         informer = self.informers.of(resource)
         informer.add_index("controller", controller_uid)
         return informer
@@ -68,10 +71,10 @@ class Context:
 
 
 class Controller:
-    """Base of all controllers: constructed before the informers start, started when they have listed."""
+    """Base class of controllers, which are constructed before the informers start and started once they sync."""
 
     name = ""
-    """As in the user agent and service account: ``deployment-controller``."""
+    """The name in the user agent and service account, such as ``deployment-controller``."""
 
     def __init__(self, ctx: Context) -> None:
         self.ctx = ctx
@@ -79,7 +82,7 @@ class Controller:
         self.api = ctx.session(self.name)
 
     def start(self) -> None:
-        """Begin to work; all informers have listed."""
+        """Start working. Called once all informers have synced."""
 
     def event(self, regarding: Obj, kind: str, reason: str, message: str) -> None:
         """Record a Kubernetes Event from this controller."""

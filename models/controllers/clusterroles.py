@@ -1,6 +1,6 @@
 """Cluster role aggregation: a role with an aggregationRule has the rules of all roles that it selects.
 
-pkg/controller/clusterroleaggregation/clusterroleaggregation_controller.go.
+Source: pkg/controller/clusterroleaggregation/clusterroleaggregation_controller.go.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from kchaos.models.security.bootstrap import aggregated
 
 
 class ClusterRoleAggregation(Controller):
-    """The shell."""
+    """Keeps the rules of aggregated ClusterRoles up to date."""
 
     name = "clusterrole-aggregation-controller"
 
@@ -22,10 +22,10 @@ class ClusterRoleAggregation(Controller):
         super().__init__(ctx)
         self._roles = ctx.informer("clusterroles")
         self._queue = ctx.queue(self.name, self._sync)
-        self._gathering: dict[str, None] = {}
+        self._aggregated_roles: dict[str, None] = {}
 
     def start(self) -> None:
-        """Watch all roles: any change may concern each that aggregates."""
+        """Watch all ClusterRoles, because any change may affect every aggregated role."""
         self._roles.add_handler(self._changed)
         self._queue.start()
 
@@ -33,10 +33,10 @@ class ClusterRoleAggregation(Controller):
         role = new if new is not None else old
         assert role is not None
         if new is not None and new.get("aggregationRule"):
-            self._gathering[key_of(role)] = None
+            self._aggregated_roles[key_of(role)] = None
         else:
-            self._gathering.pop(key_of(role), None)
-        for key in self._gathering:
+            self._aggregated_roles.pop(key_of(role), None)
+        for key in self._aggregated_roles:
             self._queue.add(key)
 
     async def _sync(self, key: str) -> None:

@@ -1,6 +1,6 @@
-"""CronJob: the shell. Each sync settles which jobs are still active, starts the one that is due, and removes old ones.
+"""The CronJob controller.
 
-pkg/controller/cronjob/cronjob_controllerv2.go. Of several missed starts only the latest is made up for.
+Source: pkg/controller/cronjob/cronjob_controllerv2.go. If several starts were missed, only the latest one is run.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from kchaos.runtime import Timer
 
 
 class CronJobController(Controller):
-    """The shell."""
+    """Updates the list of active jobs, starts the job that is due, and deletes old jobs."""
 
     name = "cronjob-controller"
 
@@ -50,7 +50,7 @@ class CronJobController(Controller):
             schedule = self._schedule(new)
             wait = decide.wait_s(new, schedule, self.rt.wall()) if schedule is not None else None
             if wait is not None:
-                self._wake(key, wait)
+                self._schedule_sync(key, wait)
                 return
         self._queue.add(key)
 
@@ -60,8 +60,8 @@ class CronJobController(Controller):
             if job is not None and ref is not None and ref["kind"] == "CronJob":
                 self._queue.add(f"{namespace(job)}/{ref['name']}")
 
-    def _wake(self, key: str, wait_s: float) -> None:
-        """Sync again then: in the background, for a schedule that never ends must not keep a run alive."""
+    def _schedule_sync(self, key: str, wait_s: float) -> None:
+        """Sync again after ``wait_s``, in the background so that an endless schedule does not keep the run alive."""
         found = self._timers.pop(key, None)
         if found is not None:
             found.cancel()
@@ -86,13 +86,13 @@ class CronJobController(Controller):
         jobs = self._jobs.by("controller", uid(cron))
         status = {**(cron.get("status") or {})}
         active = list(status.get("active") or ())
-        changed = await self._settle(cron, jobs, status, active)
+        changed = await self._prune_active(cron, jobs, status, active)
         failure: ApiError | None = None
         try:
             changed = await self._start_due(cron, status, active) or changed
         except ApiError as error:
             failure = error
-        for job in decide.too_old(cron, jobs):
+        for job in decide.beyond_history_limit(cron, jobs):
             changed = await self._delete(cron, job, active) or changed
         if changed:
             status["active"] = active
@@ -102,8 +102,8 @@ class CronJobController(Controller):
         if failure is not None:
             raise failure
 
-    async def _settle(self, cron: Obj, jobs: list[Obj], status: Obj, active: list[Obj]) -> bool:
-        """Take ended and vanished jobs off the active list; tell whether the status changed."""
+    async def _prune_active(self, cron: Obj, jobs: list[Obj], status: Obj, active: list[Obj]) -> bool:
+        """Remove finished and missing jobs from the active list. Return whether the status changed."""
         changed = False
         for job in jobs:
             listed = any(one["uid"] == uid(job) for one in active)
@@ -136,7 +136,7 @@ class CronJobController(Controller):
         return changed
 
     async def _start_due(self, cron: Obj, status: Obj, active: list[Obj]) -> bool:
-        """Start the job that is due, if any; tell whether the status changed."""
+        """Start the job that is due, if any. Return whether the status changed."""
         if terminating(cron):
             return False
         zone = cron["spec"].get("timeZone")
@@ -156,13 +156,13 @@ class CronJobController(Controller):
         due = decide.most_recent(cron, schedule, now, deadline=True)
         changed = False
         if due.start_s is not None:
-            if due.missed > decide.MANY:
+            if due.missed > decide.TOO_MANY_MISSED:
                 text = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
                 self.event(cron, "Warning", "TooManyMissedTimes", text)
             changed = await self._start(cron, due.start_s, status, active)
         wait = decide.wait_s({**cron, "status": status}, schedule, now)
         if wait is not None:
-            self._wake(key_of(cron), wait)
+            self._schedule_sync(key_of(cron), wait)
         return changed
 
     async def _start(self, cron: Obj, start_s: float, status: Obj, active: list[Obj]) -> bool:

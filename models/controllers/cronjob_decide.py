@@ -1,6 +1,6 @@
-"""What a CronJob does next: which start is due, how long until the next, which old jobs go. Pure.
+"""Pure CronJob decisions: which start is due, when the next one is, and which old jobs to delete.
 
-pkg/controller/cronjob/{cronjob_controllerv2,utils}.go.
+Source: pkg/controller/cronjob/{cronjob_controllerv2,utils}.go.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from kchaos.models.controllers.cronjob_schedule import Schedule, next_s
 
 DELTA_S = 0.1
 """The controller wakes this long after a start is due (nextScheduleDelta)."""
-MANY = 100
+TOO_MANY_MISSED = 100
 SCHEDULED_AT = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
 
 class Due(NamedTuple):
-    """The latest unmet start (None: none), from when it was looked for, and how many were missed."""
+    """The latest start that has not run (or None), the beginning of the search, and the number of missed starts."""
 
     start_s: float | None
     since_s: float
@@ -30,7 +30,7 @@ class Due(NamedTuple):
 
 
 def finished(job: Obj) -> str:
-    """Return Complete or Failed, empty if the job is under way."""
+    """Return Complete or Failed, or an empty string if the job has not finished."""
     for kind in ("Complete", "Failed"):
         found = condition(job, kind)
         if found is not None and found["status"] == "True":
@@ -39,7 +39,10 @@ def finished(job: Obj) -> str:
 
 
 def most_recent(cron: Obj, schedule: Schedule, now_s: float, deadline: bool) -> Due:
-    """Return the latest start not after now (mostRecentScheduleTime). ``deadline``: none before startingDeadlineSeconds."""
+    """Return the latest start that is not in the future (mostRecentScheduleTime).
+
+    With ``deadline``, starts older than startingDeadlineSeconds are ignored.
+    """
     last = get(cron, "status", "lastScheduleTime")
     since = parse(last if last else cron["metadata"]["creationTimestamp"])
     limit = cron["spec"].get("startingDeadlineSeconds")
@@ -61,7 +64,7 @@ def most_recent(cron: Obj, schedule: Schedule, now_s: float, deadline: bool) -> 
 
 
 def wait_s(cron: Obj, schedule: Schedule, now_s: float) -> float | None:
-    """Return how long until the controller must look again (nextScheduleTimeDuration)."""
+    """Return the seconds until the next sync is needed (nextScheduleTimeDuration)."""
     due = most_recent(cron, schedule, now_s, deadline=False)
     begin = due.start_s if due.start_s is not None else due.since_s if due.missed == 0 else now_s
     at = next_s(schedule, begin)
@@ -69,18 +72,18 @@ def wait_s(cron: Obj, schedule: Schedule, now_s: float) -> float | None:
 
 
 def too_late(cron: Obj, start_s: float, now_s: float) -> bool:
-    """Tell whether a start is beyond startingDeadlineSeconds."""
+    """Return whether a start is beyond startingDeadlineSeconds."""
     limit = cron["spec"].get("startingDeadlineSeconds")
     return limit is not None and start_s + float(limit) < now_s
 
 
 def job_name(cron: Obj, start_s: float) -> str:
-    """Return the name of the job of a start: by the minute."""
+    """Return the job name for a start time. The suffix is the time in minutes."""
     return f"{name(cron)}-{int(start_s) // 60}"
 
 
 def new_job(cron: Obj, start_s: float) -> Obj:
-    """Return the job of a start (getJobFromTemplate2)."""
+    """Return the job to create for a start time (getJobFromTemplate2)."""
     template = cron["spec"]["jobTemplate"]
     meta = template.get("metadata") or {}
     zone = cron["spec"].get("timeZone")
@@ -95,7 +98,7 @@ def new_job(cron: Obj, start_s: float) -> Obj:
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": body, "spec": template["spec"]}
 
 
-def too_old(cron: Obj, jobs: Iterable[Obj]) -> list[Obj]:
+def beyond_history_limit(cron: Obj, jobs: Iterable[Obj]) -> list[Obj]:
     """Return the ended jobs beyond the history limits, the oldest first (cleanupFinishedJobs)."""
     out: list[Obj] = []
     ended = [(finished(job), job) for job in jobs]

@@ -1,7 +1,8 @@
-"""When a cron schedule fires next. Pure.
+"""Parses cron schedules and computes when they fire next.
 
-github.com/robfig/cron/v3 (parser.go: ParseStandard, spec.go: SpecSchedule.Next, constantdelay.go), as the CronJob controller uses it: five
-fields or a descriptor, in a time zone. A local time that a clock change skips does not fire, one that it repeats fires twice.
+Follows github.com/robfig/cron/v3 (parser.go: ParseStandard, spec.go: SpecSchedule.Next, constantdelay.go) as the
+CronJob controller uses it: five fields or a descriptor, in a time zone. A local time that a clock change skips does not
+fire. A repeated local time fires twice.
 """
 
 from __future__ import annotations
@@ -38,7 +39,10 @@ _YEARS_S = 5 * 366 * 86400
 
 
 class Schedule(NamedTuple):
-    """The sets of each field, and whether days of month and of week are both restricted; or a constant delay."""
+    """A parsed schedule: the allowed values of each field, or a constant delay.
+
+    ``either_day`` is set if both the day of the month and the day of the week are restricted.
+    """
 
     minutes: frozenset[int]
     hours: frozenset[int]
@@ -52,7 +56,7 @@ class Schedule(NamedTuple):
 
 @lru_cache(maxsize=1024)
 def parse(text: str, zone: str = "") -> Schedule:
-    """Return the schedule of ``*/5 * * * *``, ``@daily``, ``@every 90s``. Raises ValueError."""
+    """Parse a schedule such as ``*/5 * * * *``, ``@daily`` or ``@every 90s``. Raises ValueError."""
     text = text.strip()
     if text.startswith("@every "):
         return Schedule(*(frozenset[int](),) * 5, False, max(1.0, float(int(_duration(text[7:])))), zone)
@@ -110,7 +114,7 @@ def next_s(schedule: Schedule, after_s: float) -> float | None:
         local = datetime.fromtimestamp(at, zone)
         to_hour = 3600 - local.minute * 60
         if local.month not in schedule.months or not _day_fits(schedule, local):
-            at += to_hour + max(0, 20 - local.hour) * 3600  # not to midnight at once: the clock may change before it
+            at += to_hour + max(0, 20 - local.hour) * 3600  # stop before midnight, as the clock may change first
         elif local.hour not in schedule.hours:
             at += to_hour
         elif local.minute not in schedule.minutes:

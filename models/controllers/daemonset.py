@@ -1,7 +1,7 @@
-"""DaemonSet: the shell around the decision.
+"""The DaemonSet controller. Its decisions are in ``daemonset_decide``.
 
-pkg/controller/daemon/daemon_controller.go, update.go. Failed pods are deleted at once the first time and then with a back-off per node
-of 1 s doubling to 15 minutes.
+Source: pkg/controller/daemon/{daemon_controller,update}.go. The first failed pod on a node is deleted immediately.
+Later ones wait for a per-node back-off that starts at 1 s and doubles up to 15 minutes.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers import revisions as history
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.daemonset_decide import (
+    GENERATION_ANNOTATION,
     GENERATION_LABEL,
-    GENERATION_NOTE,
     excess,
     failed,
     for_node,
@@ -42,7 +42,7 @@ from kchaos.models.controllers.daemonset_decide import (
 )
 from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.ownership import claim
-from kchaos.models.controllers.podcontrol import Answer, all_of, pod_from_template, slow_start
+from kchaos.models.controllers.podcontrol import Answer, pod_from_template, send_all, slow_start
 from kchaos.models.controllers.revisions import LABEL, ordered
 
 BURST = 250
@@ -51,7 +51,7 @@ _Verdict = tuple[bool, bool]
 
 
 class DaemonSetController(Controller):
-    """The shell."""
+    """Keeps one up-to-date pod on every eligible node."""
 
     name = "daemon-set-controller"
 
@@ -109,7 +109,7 @@ class DaemonSetController(Controller):
             self._queue.add_after(key, wait + 1)
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
-        """Look only at what must be made or deleted on a node now (syncNodeUpdate); a node that goes is not looked at."""
+        """Queue the sets that must create or delete a pod on the node, ignoring deleted nodes (syncNodeUpdate)."""
         if new is None or (old is not None and self._node_facts(old) == self._node_facts(new)):
             return
         for owner in self._sets.values():
@@ -133,8 +133,8 @@ class DaemonSetController(Controller):
     def _template(owner: Obj) -> Obj:
         return with_tolerations(owner["spec"]["template"]["spec"])
 
-    def _where(self, owner: Obj) -> dict[str, _Verdict]:
-        """Return node -> (should run, may stay); verdicts on nodes and sets that did not change are remembered."""
+    def _placement(self, owner: Obj) -> dict[str, _Verdict]:
+        """Return node -> (should run, may stay). Results are cached while the node and the set are unchanged."""
         template = owner["spec"]["template"]
         found = self._verdicts.get(uid(owner))
         if found is None or (found[0] is not template and found[0] != template):
@@ -142,10 +142,10 @@ class DaemonSetController(Controller):
         spec = self._template(owner)
         out: dict[str, _Verdict] = {}
         for key, node in self._nodes.items.items():
-            marks, body = node["metadata"].get("labels"), node["spec"]
+            node_labels, body = node["metadata"].get("labels"), node["spec"]
             known = found[1].get(key)
-            if known is None or known[0] is not marks or known[1] is not body:
-                known = found[1][key] = (marks, body, should_run(spec, node))
+            if known is None or known[0] is not node_labels or known[1] is not body:
+                known = found[1][key] = (node_labels, body, should_run(spec, node))
             out[key] = known[2]
         return out
 
@@ -155,27 +155,26 @@ class DaemonSetController(Controller):
             return
         current, old = await self._history(owner)
         digest = labels(current)[LABEL]
-        where = self._where(owner)
+        placement = self._placement(owner)
         pods, by_node = await self._nodes_to_pods(owner)
         failure: ApiError | None = None
         acted = self._expect.satisfied(key)
         if acted:
-            failure = await self._manage(key, owner, where, by_node, digest)
+            failure = await self._manage(key, owner, placement, by_node, digest)
             if failure is None and self._expect.satisfied(key):
-                pods, by_node = await self._nodes_to_pods(
-                    owner
-                )  # looked up anew (rollingUpdate): pods that were just made count
+                # List the pods again, so that those just created count (rollingUpdate).
+                pods, by_node = await self._nodes_to_pods(owner)
                 if get(owner, "spec", "updateStrategy", "type") == "RollingUpdate":
-                    desired = sum(1 for wanted, _ in where.values() if wanted)
-                    doomed, nodes = roll(owner, by_node, digest, desired, self.rt.wall())
-                    failure = await self._apply(key, owner, digest, nodes, doomed)
-                await self._clean(owner, old, pods)
-        await self._write_status(owner, where, by_node, digest, acted)
+                    desired = sum(1 for wanted, _ in placement.values() if wanted)
+                    to_delete, nodes = roll(owner, by_node, digest, desired, self.rt.wall())
+                    failure = await self._apply(key, owner, digest, nodes, to_delete)
+                await self._prune_history(owner, old, pods)
+        await self._write_status(owner, placement, by_node, digest, acted)
         if failure is not None:
             raise failure
 
     async def _nodes_to_pods(self, owner: Obj) -> tuple[list[Obj], dict[str, list[Obj]]]:
-        """Return the pods of a set, all and by the node that they are on or for (getNodesToDaemonPods)."""
+        """Return a set's pods, as a list and grouped by target node (getNodesToDaemonPods)."""
         fits = compile_selector(owner["spec"].get("selector"))
         candidates = [*self._pods.by("controller", uid(owner)), *self._pods.by("orphan", namespace(owner))]
         pods = await claim(self.api, "daemonsets", owner, "pods", candidates, fits)
@@ -186,17 +185,17 @@ class DaemonSetController(Controller):
         return pods, by_node
 
     async def _manage(
-        self, key: str, owner: Obj, where: dict[str, _Verdict], by_node: dict[str, list[Obj]], digest: str
+        self, key: str, owner: Obj, placement: dict[str, _Verdict], by_node: dict[str, list[Obj]], digest: str
     ) -> ApiError | None:
         create: list[str] = []
-        doomed: list[Obj] = []
-        for node, (wanted, stays) in where.items():
+        to_delete: list[Obj] = []
+        for node, (wanted, stays) in placement.items():
             pods = by_node.get(node)
             if not pods:
                 if wanted:
                     create.append(node)
             elif not stays:
-                doomed += [pod for pod in pods if not terminating(pod)]
+                to_delete += [pod for pod in pods if not terminating(pod)]
             else:
                 running: list[Obj] = []
                 for pod in pods:
@@ -206,43 +205,47 @@ class DaemonSetController(Controller):
                         if self._may_retry(key, owner, node):
                             text = f"Found failed daemon pod {key_of(pod)} on node {node}, will try to kill it"
                             self.event(owner, "Warning", "FailedDaemonPod", text)
-                            doomed.append(pod)
+                            to_delete.append(pod)
                     elif phase(pod) == "Succeeded":
                         text = f"Found succeeded daemon pod {key_of(pod)} on node {node}, will try to delete it"
                         self.event(owner, "Normal", "SucceededDaemonPod", text)
-                        doomed.append(pod)
+                        to_delete.append(pod)
                     else:
                         running.append(pod)
-                doomed += excess(owner, running, digest, self.rt.wall())
-        for node, pods in by_node.items():  # pods for nodes that are gone before they were bound
-            if node not in where:
-                doomed += [pod for pod in pods if not pod["spec"].get("nodeName") and not terminating(pod)]
-        return await self._apply(key, owner, digest, create, doomed)
+                to_delete += excess(owner, running, digest, self.rt.wall())
+        for node, pods in by_node.items():  # pods whose node was deleted before they were bound
+            if node not in placement:
+                to_delete += [pod for pod in pods if not pod["spec"].get("nodeName") and not terminating(pod)]
+        return await self._apply(key, owner, digest, create, to_delete)
 
     def _may_retry(self, key: str, owner: Obj, node: str) -> bool:
-        """Tell whether a failed pod's back-off is over, and begin the next; otherwise look again when it is."""
+        """Return whether a failed pod's back-off is over. If so, start the next one, otherwise requeue."""
         mark = f"{uid(owner)}/{owner['metadata'].get('generation', 1)}/{node}"
         now = self.rt.now()
         since, wait = self._backoff.get(mark, (now, 0.0))
         if now - since > 2 * BACKOFF_S[1]:
             wait = 0.0
         left = since + wait - now
-        if left > 1e-6:  # less is what rounding leaves: a wait that short would never end
+        if left > 1e-6:  # anything less is a rounding error, and such a short wait would never end
             self._queue.add_after(key, left)
             return False
         self._backoff[mark] = (now, min(BACKOFF_S[1], wait * 2 or BACKOFF_S[0]))
         return True
 
-    async def _apply(self, key: str, owner: Obj, digest: str, nodes: list[str], doomed: list[Obj]) -> ApiError | None:
-        """Make pods on ``nodes`` and delete ``doomed`` (syncNodes)."""
-        nodes, doomed = nodes[:BURST], doomed[:BURST]
-        if not nodes and not doomed:
+    async def _apply(
+        self, key: str, owner: Obj, digest: str, nodes: list[str], to_delete: list[Obj]
+    ) -> ApiError | None:
+        """Create pods on ``nodes`` and delete the pods in ``to_delete`` (syncNodes)."""
+        nodes, to_delete = nodes[:BURST], to_delete[:BURST]
+        if not nodes and not to_delete:
             return None
         self._expect.expect_creations(key, len(nodes))
-        self._expect.expect_deletions(key, [uid(pod) for pod in doomed])
+        self._expect.expect_deletions(key, [uid(pod) for pod in to_delete])
         template = put(owner["spec"]["template"], self._template(owner), "spec")
-        marks = {GENERATION_LABEL: notes_of(owner).get(GENERATION_NOTE, "1"), LABEL: digest}
-        template = put(template, {**(get(template, "metadata", "labels", default={})), **marks}, "metadata", "labels")
+        extra_labels = {GENERATION_LABEL: notes_of(owner).get(GENERATION_ANNOTATION, "1"), LABEL: digest}
+        template = put(
+            template, {**(get(template, "metadata", "labels", default={})), **extra_labels}, "metadata", "labels"
+        )
         body = pod_from_template(template, owner_reference(owner), name(owner) + "-")
         space = namespace(owner)
         creates = [
@@ -253,10 +256,10 @@ class DaemonSetController(Controller):
         ]
         answered = 0
 
-        def created(_: int, answer: Answer) -> None:
+        def created(_: int, response: Answer) -> None:
             nonlocal answered
             answered += 1
-            obj, error = answer
+            obj, error = response
             if obj is not None:
                 self.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name(obj)}")
             else:
@@ -276,8 +279,8 @@ class DaemonSetController(Controller):
             failure = None
         failures = [failure] if failure is not None else []
 
-        def deleted(index: int, answer: Answer) -> None:
-            pod, error = doomed[index], answer[1]
+        def deleted(index: int, response: Answer) -> None:
+            pod, error = to_delete[index], response[1]
             if error is None:
                 self.event(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {name(pod)}")
                 return
@@ -295,15 +298,15 @@ class DaemonSetController(Controller):
                 options={"preconditions": {"uid": uid(pod)}},
                 identity=self.api.identity,
             )
-            for pod in doomed
+            for pod in to_delete
         ]
-        await all_of(self.rt, self.api, deletes, deleted)
+        await send_all(self.rt, self.api, deletes, deleted)
         return failures[0] if failures else None
 
     # -- history -----------------------------------------------------------------------------------------------------
 
     async def _history(self, owner: Obj) -> tuple[Obj, list[Obj]]:
-        """Return the revision of the present template, made or renumbered if need be, and the others (constructHistory)."""
+        """Return the current revision, created or renumbered if needed, and the old ones (constructHistory)."""
         data = revision_data(owner)
         revisions = await history.owned(self.api, owner, "daemonsets", self._revisions)
         same = [one for one in revisions if one["data"] == data]
@@ -347,7 +350,7 @@ class DaemonSetController(Controller):
             await self.api.update("daemonsets", {**owner, "status": status}, "status")
             raise
 
-    async def _clean(self, owner: Obj, old: list[Obj], pods: list[Obj]) -> None:
+    async def _prune_history(self, owner: Obj, old: list[Obj], pods: list[Obj]) -> None:
         excess_count = len(old) - int(owner["spec"].get("revisionHistoryLimit", 10))
         live = {labels(pod).get(LABEL): None for pod in pods}
         for one in ordered(old):
@@ -360,11 +363,11 @@ class DaemonSetController(Controller):
     # -- status ------------------------------------------------------------------------------------------------------
 
     async def _write_status(
-        self, owner: Obj, where: dict[str, _Verdict], by_node: dict[str, list[Obj]], digest: str, observed: bool
+        self, owner: Obj, placement: dict[str, _Verdict], by_node: dict[str, list[Obj]], digest: str, observed: bool
     ) -> None:
         wall = self.rt.wall()
         status = status_of(
-            owner, [(node, wanted) for node, (wanted, _) in where.items()], by_node, digest, wall, observed
+            owner, [(node, wanted) for node, (wanted, _) in placement.items()], by_node, digest, wall, observed
         )
         if status != (owner.get("status") or {}):
             try:

@@ -1,7 +1,7 @@
-"""Which nodes a DaemonSet's pods belong on, which are too many, and which the rolling update replaces next. Pure.
+"""Pure DaemonSet decisions: which nodes need a pod, which pods are surplus, and which to update next.
 
-pkg/controller/daemon/daemon_controller.go (NodeShouldRunDaemonPod, podsShouldBeOnNode, updateDaemonSetStatus), update.go
-(rollingUpdate), util/daemonset_util.go.
+Source: pkg/controller/daemon/daemon_controller.go (NodeShouldRunDaemonPod, podsShouldBeOnNode, updateDaemonSetStatus),
+update.go (rollingUpdate), util/daemonset_util.go.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from kchaos.models.controllers.revisions import LABEL
 from kchaos.models.controllers.tainteviction import tolerates
 
 GENERATION_LABEL = "pod-template-generation"
-GENERATION_NOTE = "deprecated.daemonset.template.generation"
+GENERATION_ANNOTATION = "deprecated.daemonset.template.generation"
 _PREFIX = "node.kubernetes.io/"
 _TOLERATED = (
     ("not-ready", "NoExecute"),
@@ -30,14 +30,14 @@ _TOLERATED = (
 
 
 def with_tolerations(spec: Obj) -> Obj:
-    """Return a pod spec that tolerates what every daemon pod does (AddOrUpdateDaemonPodTolerations)."""
+    """Return the pod spec with the tolerations that every daemon pod gets (AddOrUpdateDaemonPodTolerations)."""
     wanted = [*_TOLERATED, *([("network-unavailable", "NoSchedule")] if spec.get("hostNetwork") else [])]
     added = [{"key": _PREFIX + key, "operator": "Exists", "effect": effect} for key, effect in wanted]
     return {**spec, "tolerations": [*(one for one in spec.get("tolerations") or () if one not in added), *added]}
 
 
 def for_node(spec: Obj, node: str) -> Obj:
-    """Return a pod spec that only ``node`` fits (ReplaceDaemonSetPodNodeNameNodeAffinity)."""
+    """Return the pod spec pinned to ``node`` (ReplaceDaemonSetPodNodeNameNodeAffinity)."""
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
     affinity = spec.get("affinity") or {}
     required = {
@@ -48,7 +48,7 @@ def for_node(spec: Obj, node: str) -> Obj:
 
 
 def target_of(pod: Obj) -> str:
-    """Return the node that a daemon pod is on or for (GetTargetNodeName)."""
+    """Return the node that a daemon pod is bound or pinned to (GetTargetNodeName)."""
     if pod["spec"].get("nodeName"):
         return str(pod["spec"]["nodeName"])
     path = ("spec", "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms")
@@ -63,15 +63,17 @@ def _term_fits(term: Obj, node: Obj) -> bool:
     expressions, fields = term.get("matchExpressions") or (), term.get("matchFields") or ()
     if not expressions and not fields:
         return False
-    marks = labels(node)
-    if not all(requirement(one["key"], one["operator"], tuple(one.get("values") or ()))(marks) for one in expressions):
+    node_labels = labels(node)
+    if not all(
+        requirement(one["key"], one["operator"], tuple(one.get("values") or ()))(node_labels) for one in expressions
+    ):
         return False
     named = {"metadata.name": name(node)}
     return all(requirement(one["key"], one["operator"], tuple(one.get("values") or ()))(named) for one in fields)
 
 
 def node_fits(spec: Obj, node: Obj) -> bool:
-    """Tell whether nodeSelector and required node affinity of a pod spec admit ``node``."""
+    """Return whether nodeSelector and required node affinity of a pod spec admit ``node``."""
     if any(labels(node).get(key) != value for key, value in (spec.get("nodeSelector") or {}).items()):
         return False
     terms = get(spec, "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms")
@@ -79,7 +81,7 @@ def node_fits(spec: Obj, node: Obj) -> bool:
 
 
 def should_run(spec: Obj, node: Obj) -> tuple[bool, bool]:
-    """Return (a daemon pod of this spec should be made on ``node``, one that is there may stay)."""
+    """Return whether a daemon pod should be created on ``node``, and whether an existing one may stay."""
     if spec.get("nodeName") and spec["nodeName"] != name(node):
         return False, False
     if not node_fits(spec, node):
@@ -97,15 +99,15 @@ def by_age(pods: Iterable[Obj]) -> list[Obj]:
 
 
 def updated(pod: Obj, digest: str, owner: Obj) -> bool:
-    """Tell whether a pod is of the present template."""
-    generation = notes_of(owner).get(GENERATION_NOTE)
+    """Return whether a pod was created from the current template."""
+    generation = notes_of(owner).get(GENERATION_ANNOTATION)
     return labels(pod).get(LABEL) == digest or (
         generation is not None and labels(pod).get(GENERATION_LABEL) == generation
     )
 
 
 class Limits(NamedTuple):
-    """How far a rolling update may go now."""
+    """maxSurge and maxUnavailable of a rolling update, in pods."""
 
     surge: int
     unavailable: int
@@ -120,12 +122,12 @@ def limits(owner: Obj, desired: int) -> Limits:
 
 
 def surges(owner: Obj) -> bool:
-    """Tell whether the update strategy makes new pods before old ones go."""
+    """Return whether the update strategy creates new pods before it deletes old ones."""
     return get(owner, "spec", "updateStrategy", "type") == "RollingUpdate" and limits(owner, 100).surge > 0
 
 
 def excess(owner: Obj, running: list[Obj], digest: str, wall_s: float) -> list[Obj]:
-    """Return which of a node's running daemon pods are too many."""
+    """Return the surplus pods among a node's running daemon pods."""
     if len(running) <= 1:
         return []
     ordered = by_age(running)
@@ -150,7 +152,7 @@ def excess(owner: Obj, running: list[Obj], digest: str, wall_s: float) -> list[O
 
 
 def _pair(owner: Obj, pods: list[Obj], digest: str) -> tuple[Obj | None, Obj | None] | None:
-    """Return (new pod, old pod) of a node; None if there are several of one sort (findUpdatedPodsOnNode)."""
+    """Return a node's (new pod, old pod), or None if it has several of either (findUpdatedPodsOnNode)."""
     new = [pod for pod in pods if not terminating(pod) and updated(pod, digest, owner)]
     old = [pod for pod in pods if not terminating(pod) and not updated(pod, digest, owner)]
     return (new[0] if new else None, old[0] if old else None) if len(new) <= 1 and len(old) <= 1 else None
@@ -159,7 +161,7 @@ def _pair(owner: Obj, pods: list[Obj], digest: str) -> tuple[Obj | None, Obj | N
 def roll(
     owner: Obj, by_node: Mapping[str, list[Obj]], digest: str, desired: int, wall_s: float
 ) -> tuple[list[Obj], list[str]]:
-    """Return (pods to delete, nodes to make new pods on) of this step of the rolling update."""
+    """Return the next step of a rolling update: (pods to delete, nodes that need a new pod)."""
     limit = limits(owner, desired)
     wait = owner["spec"].get("minReadySeconds", 0)
     up: Callable[[Obj], bool] = lambda pod: available(pod, wait, wall_s)  # noqa: E731
@@ -199,14 +201,17 @@ def status_of(
     wall_s: float,
     observed: bool,
 ) -> Obj:
-    """Return the status; ``nodes`` are (name, should run). ``observed``: this generation has been acted upon."""
+    """Return the DaemonSet's status.
+
+    ``nodes`` holds (name, should run). ``observed`` means that the controller has acted on this generation.
+    """
     old = owner.get("status") or {}
     wait = owner["spec"].get("minReadySeconds", 0)
-    desired = current = wrong = up = fresh = usable = 0
+    desired = current = misscheduled = up = fresh = usable = 0
     for node, wanted in nodes:
         pods = by_node.get(node)
         if not wanted:
-            wrong += 1 if pods else 0
+            misscheduled += 1 if pods else 0
             continue
         desired += 1
         if not pods:
@@ -219,7 +224,7 @@ def status_of(
     status: Obj = {
         "desiredNumberScheduled": desired,
         "currentNumberScheduled": current,
-        "numberMisscheduled": wrong,
+        "numberMisscheduled": misscheduled,
         "numberReady": up,
     }
     status.update(
@@ -243,5 +248,5 @@ def status_of(
 
 
 def failed(pod: Obj) -> bool:
-    """Tell whether a daemon pod has failed."""
+    """Return whether a daemon pod has failed."""
     return phase(pod) == "Failed"

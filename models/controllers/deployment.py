@@ -1,6 +1,7 @@
-"""Deployment: one ReplicaSet per pod template, moved from old to new as the strategy says.
+"""The Deployment controller, which keeps one ReplicaSet per pod template.
 
-pkg/controller/deployment/deployment_controller.go and sync.go; the decisions are in deployment_rolling and deployment_status.
+Source: pkg/controller/deployment/{deployment_controller,sync}.go. The decisions are in ``deployment_rolling`` and
+``deployment_status``.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ NOT_COPIED = {
 
 
 class DeploymentController(Controller):
-    """The shell."""
+    """Moves replicas from the old ReplicaSets to the new one according to the strategy."""
 
     name = "deployment-controller"
 
@@ -70,7 +71,7 @@ class DeploymentController(Controller):
                     self._queue.add(key_of(one))
 
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
-        """A Recreate rollout goes on when the last old pod is gone."""
+        """Continue a Recreate rollout when the last old pod is gone."""
         if new is not None or old is None:
             return
         ref = controller_of(old)
@@ -79,10 +80,10 @@ class DeploymentController(Controller):
             if ref is not None and ref["kind"] == "ReplicaSet"
             else None
         )
-        above = controller_of(rs) if rs is not None else None
-        if above is None:
+        parent_ref = controller_of(rs) if rs is not None else None
+        if parent_ref is None:
             return
-        deployment = self._deployments.get(f"{namespace(old)}/{above['name']}")
+        deployment = self._deployments.get(f"{namespace(old)}/{parent_ref['name']}")
         if deployment is not None and not rolling.is_rolling(deployment):
             self._queue.add(key_of(deployment))
 
@@ -100,12 +101,12 @@ class DeploymentController(Controller):
         new = self._find_new(deployment, sets)
         if deployment["spec"].get("paused") or rolling.is_scaling_event(deployment, sets):
             if new is not None:
-                deployment, new = await self._keep_new(deployment, new, sets)
+                deployment, new = await self._update_new(deployment, new, sets)
             olds = [rs for rs in sets if new is None or uid(rs) != uid(new)]
             plan = rolling.plan_scale(deployment, new, olds)
             sets = await self._apply(deployment, plan, sets)
             if deployment["spec"].get("paused"):
-                await self._clean(deployment, [rs for rs in sets if new is None or uid(rs) != uid(new)])
+                await self._prune_history(deployment, [rs for rs in sets if new is None or uid(rs) != uid(new)])
             await self._plain_status(deployment, sets)
         elif rolling.is_rolling(deployment):
             await self._roll(deployment, sets)
@@ -124,13 +125,13 @@ class DeploymentController(Controller):
         if plan:
             sets = await self._apply(deployment, plan, sets)
         elif progress.complete(deployment, deployment.get("status") or {}):
-            await self._clean(deployment, olds)
+            await self._prune_history(deployment, olds)
         await self._rollout_status(deployment, uid(new), sets)
 
     async def _recreate(self, deployment: Obj, sets: list[Obj]) -> None:
         new = self._find_new(deployment, sets)
         if new is not None:
-            deployment, new = await self._keep_new(deployment, new, sets)
+            deployment, new = await self._update_new(deployment, new, sets)
         olds = [rs for rs in sets if new is None or uid(rs) != uid(new)]
         plan = rolling.plan_recreate(olds)
         if plan:
@@ -147,7 +148,7 @@ class DeploymentController(Controller):
         if rolling.replicas(new) != rolling.replicas(deployment):
             sets = await self._apply(deployment, [(new, rolling.replicas(deployment))], sets)
         if progress.complete(deployment, deployment.get("status") or {}):
-            await self._clean(deployment, olds)
+            await self._prune_history(deployment, olds)
         await self._rollout_status(deployment, uid(new), sets)
 
     # -- the new ReplicaSet ------------------------------------------------------------------------------------------
@@ -173,28 +174,27 @@ class DeploymentController(Controller):
     def _revision(obj: Obj) -> int:
         return int(notes_of(obj).get(rolling.REVISION) or 0)
 
-    async def _keep_new(self, deployment: Obj, new: Obj, sets: list[Obj]) -> tuple[Obj, Obj]:
-        """Bring the existing new set's annotations up to date, and the Deployment's revision with it."""
+    async def _update_new(self, deployment: Obj, new: Obj, sets: list[Obj]) -> tuple[Obj, Obj]:
+        """Update the annotations of the existing new ReplicaSet, and then the Deployment's revision."""
         olds = [rs for rs in sets if uid(rs) != uid(new)]
         revision = max([self._revision(rs) for rs in olds], default=0) + 1
-        notes = self._notes(deployment, new, revision, exists=True)
+        notes = self._new_annotations(deployment, new, revision, exists=True)
         wait = deployment["spec"].get("minReadySeconds", 0)
         if notes != notes_of(new) or new["spec"].get("minReadySeconds", 0) != wait:
             changed = put(new, notes, "metadata", "annotations")
             if wait or "minReadySeconds" in new["spec"]:
                 changed = put(changed, wait, "spec", "minReadySeconds")
-            return deployment, await self.api.update(
-                "replicasets", changed
-            )  # the Deployment's revision follows in the next sync
+            # the Deployment's revision follows in the next sync
+            return deployment, await self.api.update("replicasets", changed)
         conditions = list(get(deployment, "status", "conditions", default=()))
         if progress.has_deadline(deployment) and progress.find(conditions, "Progressing") is None:
             text = f'Found new replica set "{name(new)}"'
             found = progress.new_condition("Progressing", "True", "FoundNewReplicaSet", text, self.ctx.now())
             conditions = progress.with_condition(conditions, found)
-        deployment = await self._note(deployment, notes[rolling.REVISION], conditions)
+        deployment = await self._write_revision(deployment, notes[rolling.REVISION], conditions)
         return deployment, new
 
-    async def _note(self, deployment: Obj, revision: str, conditions: list[Obj]) -> Obj:
+    async def _write_revision(self, deployment: Obj, revision: str, conditions: list[Obj]) -> Obj:
         """Write the Deployment's revision annotation and conditions if they differ."""
         changed = deployment
         if notes_of(deployment).get(rolling.REVISION) != revision:
@@ -203,7 +203,7 @@ class DeploymentController(Controller):
             changed = put(changed, conditions, "status", "conditions")
         return deployment if changed is deployment else await self.api.update("deployments", changed, "status")
 
-    def _notes(self, deployment: Obj, rs: Obj, revision: int, exists: bool) -> dict[str, str]:
+    def _new_annotations(self, deployment: Obj, rs: Obj, revision: int, exists: bool) -> dict[str, str]:
         """Return the annotations of the new set (SetNewReplicaSetAnnotations)."""
         notes = dict(notes_of(rs))
         notes.update({k: v for k, v in notes_of(deployment).items() if k not in NOT_COPIED})
@@ -214,14 +214,14 @@ class DeploymentController(Controller):
                 notes[HISTORY] = ",".join([*past, old])
             notes[rolling.REVISION] = str(revision)
         if not exists:
-            notes.update(_sizes(deployment))
+            notes.update(_size_annotations(deployment))
         return notes
 
     async def _ensure_new(self, deployment: Obj, sets: list[Obj]) -> tuple[Obj, Obj, list[Obj]]:
-        """Return (Deployment, its new set, all sets), after creating the new set if need be (getNewReplicaSet)."""
+        """Return (Deployment, new set, all sets), creating the new set if needed (getNewReplicaSet)."""
         new = self._find_new(deployment, sets)
         if new is not None:
-            deployment, kept = await self._keep_new(deployment, new, sets)
+            deployment, kept = await self._update_new(deployment, new, sets)
             return deployment, kept, [kept if uid(rs) == uid(kept) else rs for rs in sets]
         body = self._new_set(deployment, sets)
         created = True
@@ -237,24 +237,24 @@ class DeploymentController(Controller):
                 await self._creation_failed(deployment, body, error)
                 raise
         if created and rolling.replicas(new) > 0:
-            self._scaled(deployment, name(new), 0, rolling.replicas(new))
+            self._report_scaled(deployment, name(new), 0, rolling.replicas(new))
         conditions = list(get(deployment, "status", "conditions", default=()))
         if created and progress.has_deadline(deployment):
             text = f'Created new replica set "{name(new)}"'
-            made = progress.new_condition("Progressing", "True", "NewReplicaSetCreated", text, self.ctx.now())
-            conditions = progress.with_condition(conditions, made)
-        deployment = await self._note(deployment, notes_of(new)[rolling.REVISION], conditions)
+            condition = progress.new_condition("Progressing", "True", "NewReplicaSetCreated", text, self.ctx.now())
+            conditions = progress.with_condition(conditions, condition)
+        deployment = await self._write_revision(deployment, notes_of(new)[rolling.REVISION], conditions)
         return deployment, new, [*[rs for rs in sets if uid(rs) != uid(new)], new]
 
     def _new_set(self, deployment: Obj, sets: list[Obj]) -> Obj:
         template, digest = deployment["spec"]["template"], self._hash(deployment)
-        marks = {**((template.get("metadata") or {}).get("labels") or {}), HASH: digest}
+        pod_labels = {**((template.get("metadata") or {}).get("labels") or {}), HASH: digest}
         selector = deployment["spec"]["selector"]
         chosen = {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), HASH: digest}}
         spec: Obj = {
             "replicas": rolling.new_size(deployment, None, sets),
             "selector": chosen,
-            "template": {**template, "metadata": {**(template.get("metadata") or {}), "labels": marks}},
+            "template": {**template, "metadata": {**(template.get("metadata") or {}), "labels": pod_labels}},
         }
         if deployment["spec"].get("minReadySeconds"):
             spec["minReadySeconds"] = deployment["spec"]["minReadySeconds"]
@@ -265,15 +265,18 @@ class DeploymentController(Controller):
             "metadata": {
                 "name": f"{name(deployment)}-{digest}",
                 "namespace": namespace(deployment),
-                "labels": marks,
+                "labels": pod_labels,
                 "ownerReferences": [owner_reference(deployment)],
             },
         }
         revision = max([self._revision(rs) for rs in sets], default=0) + 1
-        return put(body, self._notes(deployment, body, revision, exists=False), "metadata", "annotations")
+        return put(body, self._new_annotations(deployment, body, revision, exists=False), "metadata", "annotations")
 
     async def _collision(self, deployment: Obj, body: Obj, error: ApiError) -> Obj:
-        """The name is taken: by this Deployment's own set that the cache does not show yet, or by another (a hash collision)."""
+        """Handle a ReplicaSet name that is already in use.
+
+        Either it is this Deployment's own set, which is not in the cache yet, or it is a hash collision.
+        """
         found = await self.api.get("replicasets", namespace(deployment), body["metadata"]["name"])
         ref = controller_of(found)
         if ref is not None and ref["uid"] == uid(deployment) and self._find_new(deployment, [found]) is not None:
@@ -288,31 +291,31 @@ class DeploymentController(Controller):
         if progress.has_deadline(deployment):
             failed = progress.new_condition("Progressing", "False", "ReplicaSetCreateError", text, self.ctx.now())
             conditions = progress.with_condition(list(get(deployment, "status", "conditions", default=())), failed)
-            await self._note(deployment, notes_of(deployment).get(rolling.REVISION, ""), conditions)
+            await self._write_revision(deployment, notes_of(deployment).get(rolling.REVISION, ""), conditions)
 
     # -- scaling, history, status ------------------------------------------------------------------------------------
 
     async def _apply(self, deployment: Obj, plan: rolling.Plan, sets: list[Obj]) -> list[Obj]:
-        """Carry a plan out; return the sets as they are now."""
+        """Apply a scaling plan and return the updated ReplicaSets."""
         current = {uid(rs): rs for rs in sets}
         for planned, size in plan:
             rs = current[uid(planned)]
             before = rolling.replicas(rs)
-            notes = {**notes_of(rs), **_sizes(deployment)}
+            notes = {**notes_of(rs), **_size_annotations(deployment)}
             if size == before and notes == notes_of(rs):
                 continue
             changed = put(put(rs, size, "spec", "replicas"), notes, "metadata", "annotations")
             current[uid(rs)] = await self.api.update("replicasets", changed)
             if size != before:
-                self._scaled(deployment, name(rs), before, size)
+                self._report_scaled(deployment, name(rs), before, size)
         return list(current.values())
 
-    def _scaled(self, deployment: Obj, replicaset: str, before: int, after: int) -> None:
+    def _report_scaled(self, deployment: Obj, replicaset: str, before: int, after: int) -> None:
         way = "up" if after > before else "down"
         text = f"Scaled {way} replica set {replicaset} from {before} to {after}"
         self.event(deployment, "Normal", "ScalingReplicaSet", text)
 
-    async def _clean(self, deployment: Obj, olds: list[Obj]) -> None:
+    async def _prune_history(self, deployment: Obj, olds: list[Obj]) -> None:
         for rs in rolling.stale_history(deployment, olds):
             try:
                 await self.api.delete("replicasets", namespace(rs), name(rs))
@@ -347,14 +350,14 @@ class DeploymentController(Controller):
     async def _rollout_status(self, deployment: Obj, new_uid: str, sets: list[Obj]) -> None:
         new = next((rs for rs in sets if uid(rs) == new_uid), None)
         status = progress.rollout_status(deployment, new, sets, self.ctx.now(), self.rt.wall())
-        wait = progress.stuck_for_s(deployment, status, self.rt.wall())
+        wait = progress.deadline_check_delay_s(deployment, status, self.rt.wall())
         if wait is not None:
             self._queue.add_after(key_of(deployment), wait)
         if status != (deployment.get("status") or {}):
             await self.api.update("deployments", {**deployment, "status": status}, "status")
 
 
-def _sizes(deployment: Obj) -> dict[str, str]:
+def _size_annotations(deployment: Obj) -> dict[str, str]:
     surge, _ = rolling.bounds(deployment)
     want = rolling.replicas(deployment)
     return {rolling.DESIRED: str(want), rolling.MAX: str(want + surge)}

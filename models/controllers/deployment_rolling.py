@@ -1,6 +1,6 @@
-"""How many replicas each ReplicaSet of a Deployment should have: rolling update, recreate, proportional scaling. Pure.
+"""Pure functions that size a Deployment's ReplicaSets for rolling updates, Recreate and proportional scaling.
 
-pkg/controller/deployment/{rolling,recreate,sync}.go and util/deployment_util.go.
+Source: pkg/controller/deployment/{rolling,recreate,sync}.go and util/deployment_util.go.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ MAX = "deployment.kubernetes.io/max-replicas"
 REVISION = "deployment.kubernetes.io/revision"
 
 Plan = list[tuple[Obj, int]]
-"""ReplicaSets and the size each should get, in the order in which to do it."""
+"""ReplicaSets with their new sizes, in the order in which to scale them."""
 
 
 def replicas(obj: Obj) -> int:
@@ -28,7 +28,7 @@ def available(rs: Obj) -> int:
 
 
 def is_rolling(deployment: Obj) -> bool:
-    """Tell whether the strategy is RollingUpdate."""
+    """Return whether the strategy is RollingUpdate."""
     return bool(get(deployment, "spec", "strategy", "type", default="RollingUpdate") == "RollingUpdate")
 
 
@@ -51,7 +51,7 @@ def by_age(sets: list[Obj]) -> list[Obj]:
 
 
 def new_size(deployment: Obj, new: Obj | None, others: list[Obj]) -> int:
-    """Return the size that the new ReplicaSet (None: not yet made) should have next (NewRSNewReplicas)."""
+    """Return the next size of the new ReplicaSet. ``new`` is None if it does not exist yet (NewRSNewReplicas)."""
     if not is_rolling(deployment):
         return replicas(deployment)
     surge, _ = bounds(deployment)
@@ -64,7 +64,7 @@ def new_size(deployment: Obj, new: Obj | None, others: list[Obj]) -> int:
 
 
 def plan_new(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
-    """Return how to size the new ReplicaSet in a rolling update; empty if it is right (reconcileNewReplicaSet)."""
+    """Return the plan for the new ReplicaSet in a rolling update, possibly empty (reconcileNewReplicaSet)."""
     if replicas(new) == replicas(deployment):
         return []
     if replicas(new) > replicas(deployment):
@@ -74,7 +74,10 @@ def plan_new(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
 
 
 def plan_olds(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
-    """Return how to shrink the old ReplicaSets without going below the floor: unhealthy pods first (reconcileOldReplicaSets)."""
+    """Return the plan that shrinks the old ReplicaSets within maxUnavailable (reconcileOldReplicaSets).
+
+    Unhealthy pods are removed first.
+    """
     active = [rs for rs in olds if replicas(rs) > 0]
     if not active:
         return []
@@ -91,9 +94,8 @@ def plan_olds(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
         if taken >= budget:
             break
         unhealthy = replicas(rs) - available(rs)
-        if (
-            unhealthy < 0
-        ):  # the set was sized and its status not yet written: what is available there is not known ("invalid request")
+        # The set was scaled but its status is stale, so its availability is unknown ("invalid request")
+        if unhealthy < 0:
             return plan
         count = min(budget - taken, unhealthy)
         if count > 0:
@@ -101,7 +103,7 @@ def plan_olds(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
             taken += count
             plan.append((rs, size[uid(rs)]))
     spare = sum(available(rs) for rs in [*olds, new]) - floor
-    for rs in by_age(active):  # scaleDownOldReplicaSetsForRollingUpdate, a second request where both take from one set
+    for rs in by_age(active):  # scaleDownOldReplicaSetsForRollingUpdate; may scale the same set a second time
         count = min(size[uid(rs)], spare)
         if count > 0:
             size[uid(rs)] -= count
@@ -111,12 +113,12 @@ def plan_olds(deployment: Obj, new: Obj, olds: list[Obj]) -> Plan:
 
 
 def plan_recreate(olds: list[Obj]) -> Plan:
-    """Return how to take all old pods away (scaleDownOldReplicaSetsForRecreate)."""
+    """Return the plan that scales all old ReplicaSets to zero (scaleDownOldReplicaSetsForRecreate)."""
     return [(rs, 0) for rs in olds if replicas(rs) > 0]
 
 
 def is_scaling_event(deployment: Obj, sets: list[Obj]) -> bool:
-    """Tell whether spec.replicas changed since the sets were last sized."""
+    """Return whether spec.replicas changed since the sets were last sized."""
     for rs in sets:
         desired = notes_of(rs).get(DESIRED)
         if replicas(rs) > 0 and desired is not None and desired != str(replicas(deployment)):
@@ -125,7 +127,7 @@ def is_scaling_event(deployment: Obj, sets: list[Obj]) -> bool:
 
 
 def plan_scale(deployment: Obj, new: Obj | None, olds: list[Obj]) -> Plan:
-    """Return how to scale: the one active set, or all in proportion to their sizes (Deployment.scale)."""
+    """Return the plan that scales the only active set, or all sets in proportion to size (Deployment.scale)."""
     want = replicas(deployment)
     active = [rs for rs in [*olds, *([new] if new is not None else [])] if replicas(rs) > 0]
     if len(active) <= 1:
@@ -155,7 +157,7 @@ def plan_scale(deployment: Obj, new: Obj | None, olds: list[Obj]) -> Plan:
 
 
 def _saturated(deployment: Obj, new: Obj) -> bool:
-    """Tell whether the new set alone serves the Deployment (IsSaturated)."""
+    """Return whether the new set alone serves the Deployment (IsSaturated)."""
     desired = notes_of(new).get(DESIRED)
     want = replicas(deployment)
     return replicas(new) == want and desired == str(want) and available(new) == want

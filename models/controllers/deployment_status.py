@@ -1,6 +1,7 @@
-"""A Deployment's status and conditions. Pure.
+"""Pure functions that compute a Deployment's status and conditions.
 
-pkg/controller/deployment/{sync,progress}.go. A condition keeps its times while status and reason stay the same.
+Source: pkg/controller/deployment/{sync,progress}.go. A condition keeps its timestamps while its status and reason stay
+the same.
 """
 
 from __future__ import annotations
@@ -16,13 +17,13 @@ PAUSED = "DeploymentPaused"
 
 
 def has_deadline(deployment: Obj) -> bool:
-    """Tell whether a progress deadline is set (the largest int32 means none)."""
+    """Return whether a progress deadline is set (the largest int32 means none)."""
     deadline = deployment["spec"].get("progressDeadlineSeconds")
     return deadline is not None and deadline != 2**31 - 1
 
 
 def new_condition(kind: str, status: str, reason: str, message: str, now: str) -> Obj:
-    """Return a condition stamped now."""
+    """Return a condition with both timestamps set to ``now``."""
     return {
         "type": kind,
         "status": status,
@@ -39,7 +40,7 @@ def find(conditions: list[Obj], kind: str) -> Obj | None:
 
 
 def with_condition(conditions: list[Obj], new: Obj) -> list[Obj]:
-    """Return conditions with ``new`` last; unchanged if status and reason are what they were (SetDeploymentCondition)."""
+    """Return the conditions with ``new`` last, unless its status and reason are unchanged (SetDeploymentCondition)."""
     old = find(conditions, new["type"])
     if old is not None and old["status"] == new["status"] and old["reason"] == new["reason"]:
         return conditions
@@ -54,7 +55,7 @@ def without(conditions: list[Obj], kind: str) -> list[Obj]:
 
 
 def complete(deployment: Obj, status: Obj) -> bool:
-    """Tell whether all replicas are updated and available and no old ones are left (DeploymentComplete)."""
+    """Return whether all replicas are updated and available and no old ones are left (DeploymentComplete)."""
     want = replicas(deployment)
     return bool(
         status.get("updatedReplicas", 0) == want == status.get("replicas", 0) == status.get("availableReplicas", 0)
@@ -75,7 +76,7 @@ def _progressing(old: Obj, new: Obj) -> bool:
 
 
 def timed_out(deployment: Obj, conditions: list[Obj], wall_s: float) -> bool:
-    """Tell whether there was no progress for progressDeadlineSeconds (DeploymentTimedOut)."""
+    """Return whether there was no progress for progressDeadlineSeconds (DeploymentTimedOut)."""
     found = find(conditions, "Progressing")
     if not has_deadline(deployment) or found is None or found["reason"] == NEW_AVAILABLE:
         return False
@@ -152,8 +153,8 @@ def _failure(sets: list[Obj], new: Obj | None) -> Obj | None:
     return None
 
 
-def stuck_for_s(deployment: Obj, status: Obj, wall_s: float) -> float | None:
-    """Return in how many seconds the progress deadline must be looked at again; None if never (requeueStuckDeployment)."""
+def deadline_check_delay_s(deployment: Obj, status: Obj, wall_s: float) -> float | None:
+    """Return the seconds until the next progress deadline check, or None for never (requeueStuckDeployment)."""
     found = find(status["conditions"], "Progressing")
     if not has_deadline(deployment) or found is None or complete(deployment, status) or found["reason"] == TIMED_OUT:
         return None

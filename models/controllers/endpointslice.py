@@ -1,7 +1,8 @@
-"""EndpointSlice: which pods a Service's requests may go to, and in what condition each is.
+"""The EndpointSlice controller, which lists the pods behind each Service and their conditions.
 
-pkg/controller/endpointslice and k8s.io/endpointslice/reconciler.go: at most 100 endpoints a slice; existing slices are changed as little as
-possible. ready is false while terminating, serving is not (KEP-1672); publishNotReadyAddresses makes ready always true.
+Source: pkg/controller/endpointslice and k8s.io/endpointslice/reconciler.go. A slice holds at most 100 endpoints, and
+existing slices are changed as little as possible. Termination clears ``ready`` but not ``serving`` (KEP-1672). With
+publishNotReadyAddresses, ``ready`` is always true.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ SERVICE = "kubernetes.io/service-name"
 MANAGER = "endpointslice.kubernetes.io/managed-by"
 HEADLESS = "service.kubernetes.io/headless"
 STALE_S = 1.0
-"""How long a sync is put off while the cache lacks our own last writes; ten times that long at most."""
+"""How long a sync is delayed while the cache lacks our latest writes. The total delay is at most ten times this."""
 
 
 def endpoint_of(pod: Obj, service: Obj, zone: str | None) -> Obj:
@@ -45,7 +46,7 @@ def endpoint_of(pod: Obj, service: Obj, zone: str | None) -> Obj:
 
 
 def ports_of(pod: Obj, service: Obj) -> list[Obj]:
-    """Return the ports that a pod offers of a Service; a named target port is looked up in its containers."""
+    """Return the Service ports that a pod serves. Named target ports are looked up in its containers."""
     out: list[Obj] = []
     for port in service["spec"].get("ports") or ():
         target: Any = port.get("targetPort", port["port"])
@@ -74,12 +75,13 @@ def pack(
 ) -> tuple[list[tuple[Obj, list[Obj]]], list[list[Obj]], list[Obj]]:
     """Return (existing slices with their new endpoints, contents of new slices, slices to delete).
 
-    Endpoints stay where they are; new ones fill slices that change anyway, then new slices, or the fullest one that has room.
+    Endpoints stay where they are; new ones fill slices that change anyway, then new slices, or the fullest one that has
+    room.
     """
     left = dict(wanted)
     kept: list[tuple[Obj, list[Obj], bool]] = []
     for one in slices:
-        mine: list[Obj] = []
+        endpoints: list[Obj] = []
         changed = False
         for endpoint in one.get("endpoints") or ():
             key = get(endpoint, "targetRef", "uid", default="")
@@ -87,16 +89,16 @@ def pack(
             if new is None:
                 changed = True
             else:
-                mine.append(new)
+                endpoints.append(new)
                 changed = changed or new != endpoint
-        kept.append((one, mine, changed))
-    delete = [one for one, mine, _ in kept if not mine and (left == {} or len([k for k in kept if k[1]]) > 0)]
+        kept.append((one, endpoints, changed))
+    delete = [one for one, endpoints, _ in kept if not endpoints and (left == {} or len([k for k in kept if k[1]]) > 0)]
     kept = [k for k in kept if k[0] not in delete]
     rest = list(left.values())
-    for _, mine, changed in kept:
+    for _, endpoints, changed in kept:
         if changed and rest:
-            room = limit - len(mine)
-            mine.extend(rest[:room])
+            room = limit - len(endpoints)
+            endpoints.extend(rest[:room])
             rest = rest[room:]
     if rest and len(rest) < limit:
         roomy = [k for k in kept if not k[2] and len(k[1]) + len(rest) <= limit]
@@ -104,13 +106,13 @@ def pack(
             best = max(roomy, key=lambda k: len(k[1]))
             best[1].extend(rest)
             rest = []
-    updates = [(one, mine) for one, mine, _ in kept if mine != (one.get("endpoints") or [])]
+    updates = [(one, endpoints) for one, endpoints, _ in kept if endpoints != (one.get("endpoints") or [])]
     creates = [rest[i : i + limit] for i in range(0, len(rest), limit)]
     return updates, creates, delete
 
 
 class EndpointSliceController(Controller):
-    """The shell."""
+    """Keeps each Service's EndpointSlices in sync with its pods."""
 
     name = "endpointslice-controller"
 
@@ -163,14 +165,14 @@ class EndpointSliceController(Controller):
         )
 
     def _seen_own_writes(self, key: str) -> bool:
-        """Tell whether the cache has caught up with what we wrote (endpointslice tracker, StaleSlices)."""
+        """Return whether the cache has caught up with what we wrote (endpointslice tracker, StaleSlices)."""
         awaited = self._awaited.get(key)
         if not awaited:
             return True
         for slice_key, (version, until) in list(awaited.items()):
             seen = self._slices.get(slice_key)
             if int(seen["metadata"]["resourceVersion"]) >= version if seen is not None else self.rt.now() >= until:
-                del awaited[slice_key]  # or it came and went unseen
+                del awaited[slice_key]  # in the cache now, or deleted before the cache saw it
         if not awaited:
             del self._awaited[key]
         return key not in self._awaited
@@ -179,13 +181,13 @@ class EndpointSliceController(Controller):
         if not self._seen_own_writes(key):
             if any(self._slices.get(one) is None for one in self._awaited[key]):
                 self._queue.add_after(key, STALE_S)
-            return  # until the cache catches up, which is an event
+            return  # an event triggers another sync when the cache catches up
         service = self._services.get(key)
         if service is None or not service["spec"].get("selector") or service["spec"].get("type") == "ExternalName":
             return
         if terminating(service):
             return
-        groups = self._wanted(service)
+        groups = self._desired_endpoints(service)
         existing = [
             one
             for one in self._slices.by("service", key)
@@ -193,16 +195,16 @@ class EndpointSliceController(Controller):
         ]
         taken: list[Obj] = []
         for ports, wanted in groups:
-            mine = [one for one in existing if (one.get("ports") or []) == ports and one not in taken]
-            if not mine and len(groups) == 1:
-                mine = existing
-            taken += mine
-            await self._bring(service, ports, wanted, mine)
+            slices = [one for one in existing if (one.get("ports") or []) == ports and one not in taken]
+            if not slices and len(groups) == 1:
+                slices = existing
+            taken += slices
+            await self._bring(service, ports, wanted, slices)
         for one in existing:
             if one not in taken:
                 await self._delete(one)
 
-    def _wanted(self, service: Obj) -> list[tuple[list[Obj], dict[str, Obj]]]:
+    def _desired_endpoints(self, service: Obj) -> list[tuple[list[Obj], dict[str, Obj]]]:
         fits = from_map(service["spec"]["selector"])
         groups: list[tuple[list[Obj], dict[str, Obj]]] = []
         for pod in self._pods.by("namespace", namespace(service)):
@@ -227,30 +229,33 @@ class EndpointSliceController(Controller):
             groups.append((ports_of(first, service), {}))
         return groups
 
-    async def _bring(self, service: Obj, ports: list[Obj], wanted: dict[str, Obj], mine: list[Obj]) -> None:
-        updates, creates, deletes = pack(wanted, mine, self.ctx.constants.endpoints_per_slice)
+    async def _bring(self, service: Obj, ports: list[Obj], wanted: dict[str, Obj], slices: list[Obj]) -> None:
+        updates, creates, deletes = pack(wanted, slices, self.ctx.constants.endpoints_per_slice)
         if not wanted:  # one empty slice stays as a placeholder
-            updates = [(one, []) for one in mine[:1] if one.get("endpoints")]
-            deletes = mine[1:]
-            creates = [] if mine else [[]]
+            updates = [(one, []) for one in slices[:1] if one.get("endpoints")]
+            deletes = slices[1:]
+            creates = [] if slices else [[]]
         for one, endpoints in updates:
-            meta = {**one["metadata"], "annotations": {**(one["metadata"].get("annotations") or {}), **self._trigger()}}
+            meta = {
+                **one["metadata"],
+                "annotations": {**(one["metadata"].get("annotations") or {}), **self._trigger_annotation()},
+            }
             await self._tolerant(
                 "update",
                 {**one, "metadata": meta, "endpoints": endpoints, "ports": ports if wanted else one.get("ports")},
             )
         for endpoints in creates:
-            await self._tolerant("create", self._new(service, ports, endpoints))
+            await self._tolerant("create", self._new_slice(service, ports, endpoints))
         for one in deletes:
             await self._delete(one)
 
-    def _trigger(self) -> dict[str, str]:
+    def _trigger_annotation(self) -> dict[str, str]:
         return {"endpoints.kubernetes.io/last-change-trigger-time": stamp(self.rt.wall())}
 
-    def _new(self, service: Obj, ports: list[Obj], endpoints: list[Obj]) -> Obj:
-        marks = {**labels(service), MANAGER: self.MANAGED_BY, SERVICE: name(service)}
+    def _new_slice(self, service: Obj, ports: list[Obj], endpoints: list[Obj]) -> Obj:
+        slice_labels = {**labels(service), MANAGER: self.MANAGED_BY, SERVICE: name(service)}
         if service["spec"].get("clusterIP") == "None":
-            marks[HEADLESS] = ""
+            slice_labels[HEADLESS] = ""
         return {
             "apiVersion": "discovery.k8s.io/v1",
             "kind": "EndpointSlice",
@@ -260,8 +265,8 @@ class EndpointSliceController(Controller):
             "metadata": {
                 "generateName": f"{name(service)}-",
                 "namespace": namespace(service),
-                "labels": marks,
-                "annotations": self._trigger(),
+                "labels": slice_labels,
+                "annotations": self._trigger_annotation(),
                 "ownerReferences": [owner_reference(service)],
             },
         }
@@ -269,15 +274,15 @@ class EndpointSliceController(Controller):
     async def _tolerant(self, verb: str, body: Obj) -> None:
         try:
             if verb == "create":
-                made = await self.api.create("endpointslices", namespace(body), body)
+                written = await self.api.create("endpointslices", namespace(body), body)
             else:
-                made = await self.api.update("endpointslices", body)
+                written = await self.api.update("endpointslices", body)
         except ApiError as error:
             if "because it is being terminated" not in error.message and error.reason != "NotFound":
                 raise
             return
-        awaited = self._awaited.setdefault(f"{namespace(made)}/{labels(made).get(SERVICE, '')}", {})
-        awaited[key_of(made)] = (int(made["metadata"]["resourceVersion"]), self.rt.now() + 10 * STALE_S)
+        awaited = self._awaited.setdefault(f"{namespace(written)}/{labels(written).get(SERVICE, '')}", {})
+        awaited[key_of(written)] = (int(written["metadata"]["resourceVersion"]), self.rt.now() + 10 * STALE_S)
 
     async def _delete(self, one: Obj) -> None:
         try:

@@ -1,6 +1,7 @@
-"""What a controller has asked for and not yet seen: until then its cache is too old to act on.
+"""Tracks the creations and deletions that a controller has requested but not yet observed.
 
-pkg/controller/controller_utils.go, ControllerExpectations; they expire after five minutes.
+Until it observes them, its cache is too stale to act on. Expectations expire after five minutes. Source:
+pkg/controller/controller_utils.go (ControllerExpectations).
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ TIMEOUT_S = 300.0
 
 
 class Expectations:
-    """Creations and deletions under way, by the key of the owner."""
+    """Pending creations and deletions, by owner key."""
 
     def __init__(self, rt: Runtime) -> None:
         self._rt = rt
@@ -41,15 +42,15 @@ class Expectations:
             found[0].pop(uid, None)
 
     def satisfied(self, key: str) -> bool:
-        """Tell whether all was seen, or waited for too long."""
+        """Return whether all expectations were met or have expired."""
         now = self._rt.now()
         left, since = self._adds.get(key, (0, now))
         if left > 0 and now - since < TIMEOUT_S:
             return False
-        waiting, asked = self._deletes.get(key, ({}, now))
-        return not waiting or now - asked >= TIMEOUT_S
+        waiting, requested_s = self._deletes.get(key, ({}, now))
+        return not waiting or now - requested_s >= TIMEOUT_S
 
     def forget(self, key: str) -> None:
-        """Drop what is expected for a deleted owner."""
+        """Drop the expectations of a deleted owner."""
         self._adds.pop(key, None)
         self._deletes.pop(key, None)

@@ -1,7 +1,10 @@
-"""The garbage collector: dependents go when their last owner is gone; owners wait for dependents, or let them go, as asked.
+"""The garbage collector, which deletes objects whose last owner is gone.
 
-pkg/controller/garbagecollector/garbagecollector.go (attemptToDeleteItem, processDeletingDependentsItem, attemptToOrphan). Owners of
-kinds that are not served are taken to exist. Not modelled: owners that are custom resources.
+Depending on the propagation policy, a deleted owner may also wait for its dependents or orphan them. Source:
+pkg/controller/garbagecollector/garbagecollector.go (attemptToDeleteItem, processDeletingDependentsItem,
+attemptToOrphan).
+
+Owners of kinds that are not served are assumed to exist. Not modelled: owners that are custom resources.
 """
 
 from __future__ import annotations
@@ -17,9 +20,9 @@ from kchaos.models.controllers.garbagecollector_graph import (
     OwnerGraph,
     Place,
     Work,
+    held_by_finalizer,
     place_of_owner,
     refs_of,
-    waits,
 )
 
 KINDS = (
@@ -63,7 +66,7 @@ WORKERS = 20
 
 
 class GarbageCollector(Controller):
-    """The shell; keys are uids."""
+    """Deletes or orphans dependents. Queue keys are uids."""
 
     name = "generic-garbage-collector"
 
@@ -75,13 +78,13 @@ class GarbageCollector(Controller):
         self._orphans = ctx.queue(self.name, self._orphan, workers=WORKERS)
 
     def start(self) -> None:
-        """Watch everything; owners first, so that known ones need not be asked for."""
+        """Watch all kinds. The graph is filled before work starts, so known owners need no API request."""
         pending: list[Work] = []
         started = False
 
         def follow(kind: str) -> Handler:
             def changed(old: Obj | None, new: Obj | None) -> None:
-                if old is not None and new is not None and not self._matters(old, new):
+                if old is not None and new is not None and not self._affects_graph(old, new):
                     return
                 work = self._graph.changed(kind, old, new)
                 if started:
@@ -100,7 +103,7 @@ class GarbageCollector(Controller):
         self._orphans.start()
 
     @staticmethod
-    def _matters(old: Obj, new: Obj) -> bool:
+    def _affects_graph(old: Obj, new: Obj) -> bool:
         one, other = old["metadata"], new["metadata"]
         return any(
             one.get(field) != other.get(field)
@@ -126,7 +129,7 @@ class GarbageCollector(Controller):
             return
         place, item = found
         if terminating(item):
-            if waits(item, FOREGROUND):
+            if held_by_finalizer(item, FOREGROUND):
                 await self._waiting_for_dependents(place, item)
             return
         if not refs_of(item):
@@ -144,7 +147,7 @@ class GarbageCollector(Controller):
         policy = "Background"
         finalizers = item["metadata"].get("finalizers") or ()
         if waiting and self._graph.dependents(key):
-            await self._unblock_circle(place, item)
+            await self._unblock_cycle(place, item)
             policy = "Foreground"
         elif ORPHAN in finalizers:
             policy = "Orphan"
@@ -156,11 +159,11 @@ class GarbageCollector(Controller):
             if error.reason not in ("NotFound", "Conflict"):
                 raise
 
-    async def _unblock_circle(self, place: Place, item: Obj) -> None:
-        """A dependent that is itself being deleted in the foreground would wait for this item for ever (circles of owners)."""
+    async def _unblock_cycle(self, place: Place, item: Obj) -> None:
+        """Break an ownership cycle, in which a dependent in foreground deletion would wait for this item forever."""
         for dependent in self._graph.dependents(uid(item)):
             found = self._item(dependent)
-            if found is not None and waits(found[1], FOREGROUND):
+            if found is not None and held_by_finalizer(found[1], FOREGROUND):
                 await self._set_refs(
                     place, item, [{**ref, "blockOwnerDeletion": False} for ref in item["metadata"]["ownerReferences"]]
                 )
@@ -178,14 +181,17 @@ class GarbageCollector(Controller):
     async def _classify(
         self, place: Place, item: Obj
     ) -> tuple[dict[str, None], dict[str, None], dict[str, None]] | None:
-        """Return (solid, dangling, waiting for dependents) owners; None if an owner can't be one: then nothing is ever done."""
+        """Group an item's owners into (solid, dangling, waiting for dependents).
+
+        Return None if an owner reference is invalid. Such an item is never collected.
+        """
         solid: dict[str, None] = {}
         dangling: dict[str, None] = {}
         waiting: dict[str, None] = {}
         for owner, ref in refs_of(item).items():
             wanted = place_of_owner(ref, namespace(item))
             if wanted == MISPLACED:
-                self._say_misplaced(item, ref)
+                self._report_invalid_owner(item, ref)
                 return None
             if wanted is None:
                 solid[owner] = None
@@ -194,15 +200,15 @@ class GarbageCollector(Controller):
             if live is None:
                 dangling[owner] = None
                 if owner in self._graph.places:
-                    self._say_misplaced(item, ref)
-            elif waits(live, FOREGROUND):
+                    self._report_invalid_owner(item, ref)
+            elif held_by_finalizer(live, FOREGROUND):
                 waiting[owner] = None
             else:
                 solid[owner] = None
         return solid, dangling, waiting
 
     async def _owner(self, key: str, wanted: Place) -> Obj | None:
-        """Return an owner: as the graph knows it if it does, else as the server has it."""
+        """Return an owner from the graph, or from the API server if the graph does not have it."""
         if self._graph.absent.get(key) == wanted:
             return None
         found = self._item(key)
@@ -221,8 +227,11 @@ class GarbageCollector(Controller):
             return None
         return live
 
-    def _say_misplaced(self, item: Obj, ref: Obj) -> None:
-        text = f"ownerRef [{ref['apiVersion']}/{ref['kind']}, namespace: {namespace(item)}, name: {ref['name']}, uid: {ref['uid']}]"
+    def _report_invalid_owner(self, item: Obj, ref: Obj) -> None:
+        text = (
+            f"ownerRef [{ref['apiVersion']}/{ref['kind']}, namespace: {namespace(item)}, name: {ref['name']}, uid: "
+            f"{ref['uid']}]"
+        )
         self.event(
             item, "Warning", "OwnerRefInvalidNamespace", f'{text} does not exist in namespace "{namespace(item)}"'
         )
@@ -231,7 +240,7 @@ class GarbageCollector(Controller):
 
     async def _orphan(self, key: str) -> None:
         found = self._item(key)
-        if found is None or not waits(found[1], ORPHAN):
+        if found is None or not held_by_finalizer(found[1], ORPHAN):
             return
         for dependent in list(self._graph.dependents(key)):
             child = self._item(dependent)

@@ -1,6 +1,7 @@
-"""Who depends on whom, by uid: the memory of the garbage collector, kept from informer events.
+"""The garbage collector's graph of owners and dependents, keyed by uid and built from informer events.
 
-pkg/controller/garbagecollector/graph_builder.go (processGraphChanges). Pure but for the dictionaries it keeps.
+Source: pkg/controller/garbagecollector/graph_builder.go (processGraphChanges). It has no side effects beyond its own
+state.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
 from kchaos.models.apiserver.store import key_of
 
 MISPLACED = ("", "")
-"""Where an owner is that can't be one: namespaced, of a cluster-scoped dependent."""
+"""The location of an invalid owner: a namespaced owner of a cluster-scoped object."""
 
 
 class Place(NamedTuple):
@@ -39,13 +40,13 @@ def place_of_owner(ref: Obj, space: str) -> Place | None:
     return Place(kind.plural, f"{space}/{ref['name']}") if space else Place(*MISPLACED)
 
 
-def waits(obj: Obj | None, finalizer: str) -> bool:
-    """Tell whether ``obj`` is under deletion and held by ``finalizer`` (deletionStartsWithFinalizer)."""
+def held_by_finalizer(obj: Obj | None, finalizer: str) -> bool:
+    """Return whether ``obj`` is under deletion and held by ``finalizer`` (deletionStartsWithFinalizer)."""
     return obj is not None and terminating(obj) and finalizer in (obj["metadata"].get("finalizers") or ())
 
 
 class Work(NamedTuple):
-    """Uids to look at after a change: ``attempt`` for deletion, ``orphan`` to let dependents go."""
+    """The uids to process after a change: ``attempt`` for deletion, ``orphan`` for orphaning their dependents."""
 
     attempt: list[str]
     orphan: list[str]
@@ -64,7 +65,7 @@ class OwnerGraph:
         return self._dependents.get(owner, {})
 
     def changed(self, resource: str, old: Obj | None, new: Obj | None) -> Work:
-        """Take a change in; return what follows from it."""
+        """Apply a change to the graph and return the resulting work."""
         if new is None:
             assert old is not None
             return self._removed(old)
@@ -85,9 +86,9 @@ class OwnerGraph:
                 freed = ref.get("blockOwnerDeletion") and not after.get(owner, {}).get("blockOwnerDeletion")
                 if freed and owner in self.places:
                     attempt[owner] = None
-        if waits(new, ORPHAN) and not waits(old, ORPHAN):
+        if held_by_finalizer(new, ORPHAN) and not held_by_finalizer(old, ORPHAN):
             orphan.append(key)
-        elif waits(new, FOREGROUND) and not waits(old, FOREGROUND):
+        elif held_by_finalizer(new, FOREGROUND) and not held_by_finalizer(old, FOREGROUND):
             attempt.update(dict.fromkeys(self.dependents(key)))
             attempt[key] = None
         return Work(list(attempt), orphan)

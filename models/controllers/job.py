@@ -1,12 +1,10 @@
-"""Job: the shell. Each sync counts pods, makes or deletes some, and accounts for those that ended by taking their finalizer away.
+"""The Job controller. Its decisions are in ``job_decide``, and ``job_status`` counts the finished pods.
 
-pkg/controller/job/job_controller.go. Pod events are batched for a second; a pod's end is first noted in uncountedTerminatedPods, then
-its finalizer goes, then the counters move: so nothing is counted twice or lost. Suspending and scaling down do not count as failures.
+Source: pkg/controller/job/job_controller.go. Pod events are batched for one second. Pods that are deleted by suspending
+or scaling down do not count as failures.
 """
 
 from __future__ import annotations
-
-from dataclasses import dataclass, field
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import (
@@ -32,8 +30,8 @@ from kchaos.models.controllers.job_decide import (
     INDEX,
     Backoff,
     Verdict,
-    census,
-    counts,
+    count_pods,
+    counts_as_failure,
     deadline_left_s,
     delayed,
     failed_indexes,
@@ -44,12 +42,10 @@ from kchaos.models.controllers.job_decide import (
     index_wait_s,
     indexed,
     inherited_failures,
-    parse_indexes,
     pending_indexes,
     per_index,
     pod_failed,
-    show_indexes,
-    standing_verdict,
+    recorded_verdict,
     succeeded_indexes,
     success_policy,
     surplus,
@@ -57,37 +53,19 @@ from kchaos.models.controllers.job_decide import (
     verdict,
     wanted_active,
 )
+from kchaos.models.controllers.job_status import JobSync, count_freed_pods, record_finished_pods
 from kchaos.models.controllers.ownership import claim
-from kchaos.models.controllers.podcontrol import BURST, Answer, all_of, pod_from_template, slow_start
+from kchaos.models.controllers.podcontrol import BURST, Answer, pod_from_template, send_all, slow_start
 from kchaos.runtime import Timer
 
 BATCH_S = 1.0
 """syncJobBatchPeriod."""
-FAR_S = 600.0
-"""A deadline further away is not waited for."""
-
-
-@dataclass
-class _Sync:
-    """What one sync has found and decided."""
-
-    job: Obj
-    pods: list[Obj]
-    skip: dict[str, None]
-    live: list[Obj]
-    ready: int
-    going: int
-    succeeded: int = 0
-    backoff: Backoff = field(default_factory=Backoff)
-    done: dict[int, None] = field(default_factory=dict)
-    failed: dict[int, None] = field(default_factory=dict)
-    held: dict[int, Obj] = field(default_factory=dict)
-    verdict: Verdict | None = None
-    active: int = 0
+DISTANT_DEADLINE_S = 600.0
+"""A deadline further away than this does not keep the run alive."""
 
 
 class JobController(Controller):
-    """The shell."""
+    """Creates and deletes the pods of Jobs, and accounts for finished pods by removing their finalizer."""
 
     name = "job-controller"
 
@@ -150,7 +128,7 @@ class JobController(Controller):
         self._queue.add_after(key, BATCH_S)
 
     async def _free_orphan(self, key: str) -> None:
-        """Take the finalizer from a pod whose job is gone (syncOrphanPod)."""
+        """Remove the finalizer from a pod whose job is gone (syncOrphanPod)."""
         pod = self._pods.get(key)
         if pod is None or not tracked(pod):
             return
@@ -166,7 +144,7 @@ class JobController(Controller):
             except ApiError as error:
                 if error.reason != "NotFound":
                     raise
-        await all_of(self.rt, self.api, [self._free_request(pod)], lambda index, answer: None)
+        await send_all(self.rt, self.api, [self._free_request(pod)], lambda index, response: None)
 
     def _free_request(self, pod: Obj) -> Request:
         left = [one for one in pod["metadata"].get("finalizers") or () if one != FINALIZER]
@@ -195,79 +173,81 @@ class JobController(Controller):
         satisfied = self._expect.satisfied(key)
         candidates = [*self._pods.by("controller", uid(job)), *self._pods.by("orphan", namespace(job))]
         pods = await claim(self.api, "jobs", job, "pods", candidates, compile_selector(job["spec"].get("selector")))
-        live, up, going = census(pods)
+        live, up, terminating_count = count_pods(pods)
         now = self.rt.wall()
-        at = _Sync(job, pods, self._freed.get(key, {}), live, up, going)
-        at.active = len(live)
+        sync = JobSync(job, pods, self._freed.get(key, {}), live, up, terminating_count)
+        sync.active = len(live)
         uncounted = get(job, "status", "uncountedTerminatedPods", default={})
-        good, bad = self._newly_ended(at, uncounted)
-        at.succeeded = (
+        good, bad = self._newly_ended(sync, uncounted)
+        sync.succeeded = (
             int(get(job, "status", "succeeded", default=0)) + len(good) + len(uncounted.get("succeeded") or ())
         )
-        counted = sum(1 for pod in bad if counts(job, pod))
+        counted = sum(1 for pod in bad if counts_as_failure(job, pod))
         failures = int(get(job, "status", "failed", default=0)) + counted + len(uncounted.get("failed") or ())
         status = dict(job.get("status") or {})
         if not status.get("startTime") and not job["spec"].get("suspend"):
             status["startTime"] = self.ctx.now()
-            job = at.job = {**job, "status": status}
-        at.backoff = self._backoff.get(key, Backoff()).after(
+            job = sync.job = {**job, "status": status}
+        sync.backoff = self._backoff.get(key, Backoff()).after(
             [finish_s(p, now) for p in good], [finish_s(p, now) for p in bad]
         )
-        at.verdict = standing_verdict(job) or verdict(job, [p for p in pods if uid(p) not in at.skip], failures, now)
+        sync.verdict = recorded_verdict(job) or verdict(
+            job, [p for p in pods if uid(p) not in sync.skip], failures, now
+        )
         left = deadline_left_s(job, now)
-        if at.verdict is None and left is not None:
-            self._look_again(key, left)
+        if sync.verdict is None and left is not None:
+            self._sync_at_deadline(key, left)
         if indexed(job):
-            self._judge_indexes(at)
+            self._evaluate_indexes(sync)
         failure: ApiError | None = None
         conditions = list(status.get("conditions") or ())
-        if at.verdict is not None:
-            failure = await self._stop(key, at, satisfied)
+        if sync.verdict is not None:
+            failure = await self._stop(key, sync, satisfied)
         else:
             managed = satisfied and not terminating(job)
             if managed:
-                failure = await self._manage(key, at)
+                failure = await self._manage(key, sync)
             completions = job["spec"].get("completions")
-            enough = at.succeeded > 0 if completions is None else at.succeeded >= int(completions)
-            if enough and at.active == 0:
-                at.verdict = ("SuccessCriteriaMet", "CompletionsReached", "Reached expected number of succeeded pods")
+            enough = sync.succeeded > 0 if completions is None else sync.succeeded >= int(completions)
+            if enough and sync.active == 0:
+                sync.verdict = ("SuccessCriteriaMet", "CompletionsReached", "Reached expected number of succeeded pods")
             elif managed:
                 conditions = self._suspension(job, conditions, status)
         status["conditions"] = conditions
         if not conditions:
             del status["conditions"]
-        await self._account(key, at, status)
+        await self._account(key, sync, status)
         if failure is not None:
             raise failure
 
-    def _look_again(self, key: str, left_s: float) -> None:
-        """Sync when the deadline is over. One that is far away keeps no run alive, as the pods that it is for do not."""
+    def _sync_at_deadline(self, key: str, left_s: float) -> None:
+        """Sync again at the deadline. Like the job's pods, a distant deadline does not keep the run alive."""
         if key in self._deadlines:
             self._deadlines.pop(key).cancel()
-        self._deadlines[key] = self.rt.call_later(left_s, self._queue.add, key, background=left_s > FAR_S)
+        self._deadlines[key] = self.rt.call_later(left_s, self._queue.add, key, background=left_s > DISTANT_DEADLINE_S)
 
-    def _newly_ended(self, at: _Sync, uncounted: Obj) -> tuple[list[Obj], list[Obj]]:
-        known = dict.fromkeys([*(uncounted.get("succeeded") or ()), *(uncounted.get("failed") or ()), *at.skip])
-        fresh = [pod for pod in at.pods if tracked(pod) and uid(pod) not in known]
-        return [pod for pod in fresh if phase(pod) == "Succeeded"], [pod for pod in fresh if pod_failed(at.job, pod)]
+    def _newly_ended(self, sync: JobSync, uncounted: Obj) -> tuple[list[Obj], list[Obj]]:
+        known = dict.fromkeys([*(uncounted.get("succeeded") or ()), *(uncounted.get("failed") or ()), *sync.skip])
+        fresh = [pod for pod in sync.pods if tracked(pod) and uid(pod) not in known]
+        return [pod for pod in fresh if phase(pod) == "Succeeded"], [pod for pod in fresh if pod_failed(sync.job, pod)]
 
-    def _judge_indexes(self, at: _Sync) -> None:
-        job = at.job
-        pods = [pod for pod in at.pods if uid(pod) not in at.skip]
-        at.done = succeeded_indexes(job, pods)
-        at.succeeded = len(at.done)
+    def _evaluate_indexes(self, sync: JobSync) -> None:
+        job = sync.job
+        pods = [pod for pod in sync.pods if uid(pod) not in sync.skip]
+        sync.done = succeeded_indexes(job, pods)
+        sync.succeeded = len(sync.done)
         if per_index(job):
-            at.failed = failed_indexes(job, pods)
-            if at.verdict is None:
-                at.verdict = index_verdict(job, at.done, at.failed)
-            at.held = delayed(job, at.pods, at.failed, at.skip)
-        if at.verdict is None:
-            met = success_policy(job, at.done)
+            sync.failed = failed_indexes(job, pods)
+            if sync.verdict is None:
+                sync.verdict = index_verdict(job, sync.done, sync.failed)
+            sync.held = delayed(job, sync.pods, sync.failed, sync.skip)
+        if sync.verdict is None:
+            met = success_policy(job, sync.done)
             if met is not None:
-                at.verdict = ("SuccessCriteriaMet", "SuccessPolicy", met)
+                sync.verdict = ("SuccessCriteriaMet", "SuccessPolicy", met)
 
     def _suspension(self, job: Obj, conditions: list[Obj], status: Obj) -> list[Obj]:
-        """Note that the job is suspended or resumed; a resumed one starts anew."""
+        """Return the conditions after a suspend or resume. Resuming resets the start time."""
         found = next((one["status"] for one in conditions if one["type"] == "Suspended"), "False")
         if job["spec"].get("suspend") and found != "True":
             self.event(job, "Normal", "Suspended", "Job suspended")
@@ -278,22 +258,27 @@ class JobController(Controller):
             new = {"type": "Suspended", "status": "False", "reason": "JobResumed", "message": "Job resumed"}
             left = deadline_left_s({**job, "status": status}, self.rt.wall())
             if left is not None:
-                self._look_again(key_of(job), left)
+                self._sync_at_deadline(key_of(job), left)
         else:
             return conditions
         return set_condition(conditions, {**new, "lastProbeTime": self.ctx.now()}, self.ctx.now())
 
     # -- pods --------------------------------------------------------------------------------------------------------
 
-    async def _stop(self, key: str, at: _Sync, satisfied: bool) -> ApiError | None:
-        """The job is over: its active pods go."""
-        deleted, failure = await self._delete(key, at, at.live)
-        if deleted != len(at.live) or not satisfied:
-            at.verdict = None
+    async def _stop(self, key: str, sync: JobSync, satisfied: bool) -> ApiError | None:
+        """Delete the active pods of a job that has succeeded or failed."""
+        deleted, failure = await self._delete(key, sync, sync.live)
+        if deleted != len(sync.live) or not satisfied:
+            sync.verdict = None
         return failure
 
-    async def _delete(self, key: str, at: _Sync, pods: list[Obj], free: bool = False) -> tuple[int, ApiError | None]:
-        """Delete pods; ``free`` takes their finalizer first, so that they do not count as failed. Return (how many went, error)."""
+    async def _delete(
+        self, key: str, sync: JobSync, pods: list[Obj], free: bool = False
+    ) -> tuple[int, ApiError | None]:
+        """Delete pods and return (number deleted, first error).
+
+        With ``free``, their finalizer is removed first, so they do not count as failed.
+        """
         if not pods:
             return 0, None
         failures: list[ApiError] = []
@@ -302,11 +287,11 @@ class JobController(Controller):
         self._expect.expect_deletions(key, [uid(pod) for pod in pods])
         gone: list[Obj] = []
 
-        def each(index: int, answer: Answer) -> None:
-            pod, error = pods[index], answer[1]
+        def on_response(index: int, response: Answer) -> None:
+            pod, error = pods[index], response[1]
             if error is None:
                 gone.append(pod)
-                self.event(at.job, "Normal", "SuccessfulDelete", f"Deleted pod: {name(pod)}")
+                self.event(sync.job, "Normal", "SuccessfulDelete", f"Deleted pod: {name(pod)}")
                 return
             self._expect.deletion_seen(key, uid(pod))
             if error.reason != "NotFound":
@@ -323,70 +308,72 @@ class JobController(Controller):
             )
             for pod in pods
         ]
-        await all_of(self.rt, self.api, requests, each)
-        at.active -= len(gone)
-        at.ready -= sum(1 for pod in gone if ready(pod))
-        at.going += len(gone)
+        await send_all(self.rt, self.api, requests, on_response)
+        sync.active -= len(gone)
+        sync.ready -= sum(1 for pod in gone if ready(pod))
+        sync.terminating_count += len(gone)
         return len(gone), failures[0] if failures else None
 
     async def _free(self, key: str, pods: list[Obj]) -> list[Obj]:
-        """Take the pods' finalizer; return those whose finalizer is gone."""
-        marks = self._freed.setdefault(key, {})
-        marks.update({uid(pod): None for pod in pods})
+        """Remove the pods' finalizer, and return the pods for which that succeeded."""
+        pending = self._freed.setdefault(key, {})
+        pending.update({uid(pod): None for pod in pods})
         freed: list[Obj] = []
         failures: list[ApiError] = []
 
-        def each(index: int, answer: Answer) -> None:
-            error = answer[1]
+        def on_response(index: int, response: Answer) -> None:
+            error = response[1]
             if error is None or error.reason == "NotFound":
                 freed.append(pods[index])
             else:
-                marks.pop(uid(pods[index]), None)
+                pending.pop(uid(pods[index]), None)
                 failures.append(error)
 
-        await all_of(self.rt, self.api, [self._free_request(pod) for pod in pods], each)
+        await send_all(self.rt, self.api, [self._free_request(pod) for pod in pods], on_response)
         return freed
 
-    async def _manage(self, key: str, at: _Sync) -> ApiError | None:
-        """Make or delete pods, not both in one sync (manageJob)."""
-        job = at.job
+    async def _manage(self, key: str, sync: JobSync) -> ApiError | None:
+        """Create or delete pods, but never both in one sync (manageJob)."""
+        job = sync.job
         if job["spec"].get("suspend"):
-            return (await self._delete(key, at, at.live, free=True))[1]
-        going = at.going if job["spec"].get("podReplacementPolicy") == "Failed" else 0
-        wanted = wanted_active(job, at.active, at.succeeded)
-        doomed = surplus(at.job, at.live, at.done, max(0, at.active - wanted), self.rt.wall())[:BURST]
-        if doomed:
-            return (await self._delete(key, at, doomed, free=True))[1]
-        missing = min(BURST, wanted - going - at.active)
+            return (await self._delete(key, sync, sync.live, free=True))[1]
+        terminating_count = sync.terminating_count if job["spec"].get("podReplacementPolicy") == "Failed" else 0
+        wanted = wanted_active(job, sync.active, sync.succeeded)
+        to_delete = surplus(sync.job, sync.live, sync.done, max(0, sync.active - wanted), self.rt.wall())[:BURST]
+        if to_delete:
+            return (await self._delete(key, sync, to_delete, free=True))[1]
+        missing = min(BURST, wanted - terminating_count - sync.active)
         if missing <= 0:
             return None
-        wait = 0.0 if per_index(job) else at.backoff.left_s(self.rt.wall())
+        wait = 0.0 if per_index(job) else sync.backoff.left_s(self.rt.wall())
         indexes: list[int] = []
         if wait == 0 and indexed(job):
-            busy = [index_of(job, pod) for pod in at.live] + (
+            busy = [index_of(job, pod) for pod in sync.live] + (
                 [
                     index_of(job, pod)
-                    for pod in at.pods
+                    for pod in sync.pods
                     if terminating(pod) and phase(pod) not in ("Succeeded", "Failed")
                 ]
-                if going
+                if terminating_count
                 else []
             )
-            taken = [*at.done, *at.failed, *(one for one in busy if one is not None)]
+            taken = [*sync.done, *sync.failed, *(one for one in busy if one is not None)]
             indexes = pending_indexes(job, taken, missing)
             if per_index(job) and indexes:
-                waits = {one: index_wait_s(at.held[one], self.rt.wall()) if one in at.held else 0.0 for one in indexes}
+                waits = {
+                    one: index_wait_s(sync.held[one], self.rt.wall()) if one in sync.held else 0.0 for one in indexes
+                }
                 indexes = [one for one, left in waits.items() if left == 0]
                 wait = 0.0 if indexes else min(waits.values())
             missing = len(indexes)
         if wait > 0:
             self._queue.add_after(key, wait)
-            at.active = 0  # as manageJob returns it: with other pods ready, the server refuses that status
+            sync.active = 0  # like manageJob; the server rejects this status if other pods are ready
             return None
-        return await self._create(key, at, missing, indexes)
+        return await self._create(key, sync, missing, indexes)
 
-    async def _create(self, key: str, at: _Sync, count: int, indexes: list[int]) -> ApiError | None:
-        job = at.job
+    async def _create(self, key: str, sync: JobSync, count: int, indexes: list[int]) -> ApiError | None:
+        job = sync.job
         if count <= 0:
             return None
         self._expect.expect_creations(key, count)
@@ -401,7 +388,7 @@ class JobController(Controller):
                 meta["annotations"] = {
                     **(meta.get("annotations") or {}),
                     INDEX: str(index),
-                    **inherited_failures(job, at.held.get(index)),
+                    **inherited_failures(job, sync.held.get(index)),
                 }
                 meta["labels"] = {**(meta.get("labels") or {}), INDEX: str(index)}
                 body["spec"] = {**body["spec"], "hostname": f"{name(job)}-{index}"}
@@ -410,12 +397,12 @@ class JobController(Controller):
             )
         answered = 0
 
-        def each(_: int, answer: Answer) -> None:
+        def on_response(_: int, response: Answer) -> None:
             nonlocal answered
             answered += 1
-            obj, error = answer
+            obj, error = response
             if obj is not None:
-                at.active += 1
+                sync.active += 1
                 self.event(job, "Normal", "SuccessfulCreate", f"Created pod: {name(obj)}")
                 return
             assert error is not None
@@ -423,7 +410,7 @@ class JobController(Controller):
                 self._expect.creation_seen(key)
             self.event(job, "Warning", "FailedCreate", f"Error creating: {error.message}")
 
-        _, failure = await slow_start(self.rt, self.api, requests, each)
+        _, failure = await slow_start(self.rt, self.api, requests, on_response)
         for _ in range(count - answered):
             self._expect.creation_seen(key)
         if failure is not None and "because it is being terminated" in failure.message:
@@ -432,92 +419,42 @@ class JobController(Controller):
 
     # -- accounting --------------------------------------------------------------------------------------------------
 
-    async def _account(self, key: str, at: _Sync, status: Obj) -> None:
-        """Note which pods ended, take their finalizers, move the counters, and finish (trackJobStatusAndRemoveFinalizers)."""
-        job = at.job
+    async def _account(self, key: str, sync: JobSync, status: Obj) -> None:
+        """Record finished pods, remove their finalizers, update the counters and finish the job.
+
+        Follows trackJobStatusAndRemoveFinalizers.
+        """
+        job = sync.job
         old = self._jobs.get(key)
-        over = at.verdict is not None
-        uncounted = status.get("uncountedTerminatedPods") or {}
-        good, bad = list(uncounted.get("succeeded") or ()), list(uncounted.get("failed") or ())
-        to_free: list[Obj] = []
-        present = {uid(pod): None for pod in at.pods if tracked(pod) and uid(pod) not in at.skip}
-        status["succeeded"] = status.get("succeeded", 0) + sum(1 for one in good if one not in present)
-        status["failed"] = status.get("failed", 0) + sum(1 for one in bad if one not in present)
-        good, bad = [one for one in good if one in present], [one for one in bad if one in present]
-        failing = at.verdict is not None and at.verdict[0] == "FailureTarget"
-        new_done: dict[int, None] = {}
-        for pod in at.pods:
-            if uid(pod) not in present:
-                continue
-            failed = pod_failed(job, pod)
-            if not (failed or phase(pod) == "Succeeded" or over or terminating(job)):
-                continue
-            index = index_of(job, pod) if indexed(job) else None
-            if failed and not over and index is not None and index in at.held and uid(at.held[index]) == uid(pod):
-                continue  # kept until it is replaced
-            to_free.append(pod)
-            if phase(pod) == "Succeeded" and uid(pod) not in bad:
-                if indexed(job):
-                    if index is not None:
-                        new_done[index] = None
-                elif uid(pod) not in good:
-                    good.append(uid(pod))
-            elif (
-                (failed or failing)
-                and uid(pod) not in bad
-                and (not indexed(job) or index is not None)
-                and counts(job, pod)
-            ):
-                bad.append(uid(pod))
-        if indexed(job):
-            done = {
-                **parse_indexes(status.get("completedIndexes", ""), int(job["spec"].get("completions") or 0)),
-                **new_done,
-            }
-            status["succeeded"] = len(done)
-            if done:
-                status["completedIndexes"] = show_indexes(done)
-            if per_index(job):
-                status["failedIndexes"] = show_indexes(at.failed)
-        status.update({"active": at.active, "ready": at.ready, "terminating": at.going})
-        status["uncountedTerminatedPods"] = {k: v for k, v in (("succeeded", good), ("failed", bad)) if v}
-        if at.verdict is not None:
-            status["conditions"] = self._with(status, at.verdict)
-        self._backoff[key] = at.backoff
+        to_free = record_finished_pods(sync, status)
+        if sync.verdict is not None:
+            status["conditions"] = self._with_condition(status, sync.verdict)
+        self._backoff[key] = sync.backoff
         job = await self._write(old, job, status)
         if to_free:
             freed = {uid(pod): None for pod in await self._free(key, to_free)}
             status = dict(job["status"])
-            uncounted = status.get("uncountedTerminatedPods") or {}
-            good, bad = uncounted.get("succeeded") or [], uncounted.get("failed") or []
-            if not indexed(job):
-                status["succeeded"] = status.get("succeeded", 0) + sum(1 for one in good if one in freed)
-            status["failed"] = status.get("failed", 0) + sum(1 for one in bad if one in freed)
-            left = {
-                "succeeded": [one for one in good if one not in freed],
-                "failed": [one for one in bad if one not in freed],
-            }
-            status["uncountedTerminatedPods"] = {k: v for k, v in left.items() if v}
+            count_freed_pods(job, status, freed)
         else:
             status = dict(job["status"])
         final = (
-            at.verdict
-            if at.verdict is not None and not status.get("uncountedTerminatedPods") and at.going == 0
+            sync.verdict
+            if sync.verdict is not None and not status.get("uncountedTerminatedPods") and sync.terminating_count == 0
             else None
         )
         if final is not None:
             kind = "Complete" if final[0] == "SuccessCriteriaMet" else "Failed"
-            status["conditions"] = self._with(status, (kind, final[1], final[2]))
+            status["conditions"] = self._with_condition(status, (kind, final[1], final[2]))
             if kind == "Complete":
                 status["completionTime"] = self.ctx.now()
         await self._write(job, job, status)
         if final is not None:
-            done_well = final[0] == "SuccessCriteriaMet"
+            completed = final[0] == "SuccessCriteriaMet"
             self.event(
-                job, *(("Normal", "Completed", "Job completed") if done_well else ("Warning", final[1], final[2]))
+                job, *(("Normal", "Completed", "Job completed") if completed else ("Warning", final[1], final[2]))
             )
 
-    def _with(self, status: Obj, new: Verdict) -> list[Obj]:
+    def _with_condition(self, status: Obj, new: Verdict) -> list[Obj]:
         body = {"type": new[0], "status": "True", "reason": new[1], "message": new[2], "lastProbeTime": self.ctx.now()}
         conditions = list(status.get("conditions") or ())
         if any(one["type"] == new[0] and one["status"] == "True" for one in conditions):

@@ -1,6 +1,6 @@
-"""What a Job's pods mean: failed or not, which indexes are done, how long to wait, whether it has failed or succeeded. Pure.
+"""Pure Job decisions: which pods failed, which indexes are done, the back-off, and the job's outcome.
 
-pkg/controller/job/{job_controller,indexed_job_utils,pod_failure_policy,success_policy,backoff_utils}.go.
+Source: pkg/controller/job/{job_controller,indexed_job_utils,pod_failure_policy,success_policy,backoff_utils}.go.
 """
 
 from __future__ import annotations
@@ -31,33 +31,36 @@ def job_condition(job: Obj, kind: str) -> Obj | None:
 
 
 def finished(job: Obj) -> bool:
-    """Tell whether a job is Complete or Failed."""
+    """Return whether a job is Complete or Failed."""
     return any(job_condition(job, kind) is not None for kind in FINAL)
 
 
 def tracked(pod: Obj) -> bool:
-    """Tell whether the job has yet to account for the pod."""
+    """Return whether the job has yet to account for the pod."""
     return FINALIZER in (pod["metadata"].get("finalizers") or ())
 
 
 def indexed(job: Obj) -> bool:
-    """Tell whether each completion has an index."""
+    """Return whether each completion has an index."""
     return bool(job["spec"].get("completionMode") == "Indexed")
 
 
 def per_index(job: Obj) -> bool:
-    """Tell whether failures are limited index by index."""
+    """Return whether the job has a back-off limit per index."""
     return indexed(job) and job["spec"].get("backoffLimitPerIndex") is not None
 
 
 def index_of(job: Obj, pod: Obj) -> int | None:
-    """Return a pod's completion index if it is one of the job's."""
+    """Return a pod's completion index, or None if it is missing or out of range."""
     text = notes_of(pod).get(INDEX, "")
     return int(text) if text.isdecimal() and int(text) < int(job["spec"].get("completions") or 0) else None
 
 
 def pod_failed(job: Obj, pod: Obj) -> bool:
-    """Tell whether a pod counts as failed: a terminating one too, unless only failed pods are replaced (isPodFailed)."""
+    """Return whether a pod counts as failed (isPodFailed).
+
+    A terminating pod counts too, unless podReplacementPolicy is Failed.
+    """
     if phase(pod) == "Failed":
         return True
     if job["spec"].get("podReplacementPolicy") == "Failed":
@@ -79,11 +82,11 @@ def finish_s(pod: Obj, now_s: float) -> float:
     return now_s
 
 
-# -- indexes -------------------------------------------------------------------------------------------------------------
+# -- indexes -----------------------------------------------------------------------------------------------------------
 
 
 def parse_indexes(text: str, completions: int) -> dict[int, None]:
-    """Return the indexes in ``0,2-4``."""
+    """Parse an index list such as ``0,2-4``."""
     out: dict[int, None] = {}
     for part in filter(None, text.split(",")):
         first, _, last = part.partition("-")
@@ -91,8 +94,8 @@ def parse_indexes(text: str, completions: int) -> dict[int, None]:
     return out
 
 
-def show_indexes(indexes: Iterable[int]) -> str:
-    """Return ``0,2-4``; two neighbours are written one by one."""
+def format_indexes(indexes: Iterable[int]) -> str:
+    """Format indexes like ``0,2-4``. A range needs at least three consecutive indexes."""
     runs: list[list[int]] = []
     for index in sorted(indexes):
         if runs and runs[-1][-1] == index - 1:
@@ -113,7 +116,7 @@ def succeeded_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
 
 
 def failed_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
-    """Return which indexes have failed for good (calculateFailedIndexes)."""
+    """Return the indexes that have failed permanently (calculateFailedIndexes)."""
     done = parse_indexes(get(job, "status", "failedIndexes", default=""), int(job["spec"].get("completions") or 0))
     limit = int(job["spec"]["backoffLimitPerIndex"])
     for pod in pods:
@@ -127,7 +130,10 @@ def failed_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
 
 
 def delayed(job: Obj, pods: Iterable[Obj], failed: dict[int, None], skip: dict[str, None]) -> dict[int, Obj]:
-    """Return index -> the failed pod that keeps its finalizer until it is replaced: it carries the count of failures."""
+    """Return, by index, the failed pods that keep their finalizer until they are replaced.
+
+    Such a pod holds the failure count of its index.
+    """
     out: dict[int, Obj] = {}
     replaced: dict[int, int] = {}
     for pod in pods:
@@ -149,7 +155,7 @@ def delayed(job: Obj, pods: Iterable[Obj], failed: dict[int, None], skip: dict[s
 
 
 def pending_indexes(job: Obj, busy: Iterable[int], count: int) -> list[int]:
-    """Return the first ``count`` indexes that nothing is done for."""
+    """Return the first ``count`` indexes that are not in ``busy``."""
     taken = dict.fromkeys(busy)
     out: list[int] = []
     for index in range(int(job["spec"].get("completions") or 0)):
@@ -160,7 +166,7 @@ def pending_indexes(job: Obj, busy: Iterable[int], count: int) -> list[int]:
     return out
 
 
-# -- policies ------------------------------------------------------------------------------------------------------------
+# -- policies ----------------------------------------------------------------------------------------------------------
 
 
 def policy_match(job: Obj, pod: Obj) -> tuple[str, str] | None:
@@ -184,8 +190,8 @@ def policy_match(job: Obj, pod: Obj) -> tuple[str, str] | None:
     return None
 
 
-def counts(job: Obj, pod: Obj) -> bool:
-    """Tell whether a failed pod counts: all do but those that the policy ignores."""
+def counts_as_failure(job: Obj, pod: Obj) -> bool:
+    """Return whether a failed pod counts as a failure, which it does unless podFailurePolicy ignores it."""
     found = policy_match(job, pod)
     return found is None or found[0] != "Ignore"
 
@@ -204,7 +210,7 @@ def success_policy(job: Obj, done: dict[int, None]) -> str | None:
 
 
 def too_many_restarts(job: Obj, pods: Iterable[Obj]) -> bool:
-    """Tell whether the containers of OnFailure pods were restarted too often (pastBackoffLimitOnFailure)."""
+    """Return whether the containers of OnFailure pods were restarted too often (pastBackoffLimitOnFailure)."""
     if get(job, "spec", "template", "spec", "restartPolicy") != "OnFailure":
         return False
     total = 0
@@ -216,17 +222,17 @@ def too_many_restarts(job: Obj, pods: Iterable[Obj]) -> bool:
     return total > 0 if limit == 0 else total >= limit
 
 
-# -- back-off ------------------------------------------------------------------------------------------------------------
+# -- back-off ----------------------------------------------------------------------------------------------------------
 
 
 class Backoff(NamedTuple):
-    """Failures since the last success, and when the last of them was."""
+    """The number of failures since the last success, and the time of the latest one."""
 
     failures: int = 0
     last_s: float = 0.0
 
     def after(self, succeeded: Iterable[float], failed: Iterable[float]) -> Backoff:
-        """Return the record with more pods ended, at these times (newBackoffRecord)."""
+        """Return the record updated with the finish times of more pods (newBackoffRecord)."""
         ends, bad = list(succeeded), sorted(failed)
         if ends:
             since = max(ends)
@@ -235,33 +241,33 @@ class Backoff(NamedTuple):
         return Backoff(self.failures + len(bad), bad[-1]) if bad else self
 
     def left_s(self, now_s: float) -> float:
-        """Return how long pods may not be made yet."""
+        """Return the seconds until pods may be created again."""
         if self.failures == 0:
             return 0.0
         return max(0.0, self.last_s + min(BACKOFF_S[1], BACKOFF_S[0] * 2.0 ** min(self.failures - 1, 30)) - now_s)
 
 
 def index_wait_s(pod: Obj, now_s: float) -> float:
-    """Return how long the index of a failed pod may not be tried again."""
+    """Return the seconds until a failed pod's index may be retried."""
     failures = int(notes_of(pod).get(FAILURES, "0")) + int(notes_of(pod).get(IGNORED, "0")) + 1
     return Backoff(failures, finish_s(pod, now_s)).left_s(now_s)
 
 
 def inherited_failures(job: Obj, before: Obj | None) -> dict[str, str]:
-    """Return the annotations that count an index's failures for a new pod; ``before`` is the one that it replaces."""
+    """Return the failure-count annotations for a new pod that replaces ``before``."""
     if not per_index(job):
         return {}
     failures = int(notes_of(before).get(FAILURES, "0")) if before is not None else 0
     ignored = int(notes_of(before).get(IGNORED, "0")) if before is not None else 0
-    if before is not None and counts(job, before):
+    if before is not None and counts_as_failure(job, before):
         failures += 1
     elif before is not None:
         ignored += 1
     return {FAILURES: str(failures), **({IGNORED: str(ignored)} if ignored else {})}
 
 
-def standing_verdict(job: Obj) -> Verdict | None:
-    """Return what an earlier sync has decided."""
+def recorded_verdict(job: Obj) -> Verdict | None:
+    """Return the outcome that an earlier sync recorded, if any."""
     for kind in ("SuccessCriteriaMet", "FailureTarget"):
         found = job_condition(job, kind)
         if found is not None:
@@ -270,7 +276,7 @@ def standing_verdict(job: Obj) -> Verdict | None:
 
 
 def deadline_left_s(job: Obj, now_s: float) -> float | None:
-    """Return how long the job may still take; None if it may take for ever."""
+    """Return the seconds until the job's deadline, or None if no deadline applies."""
     limit, start = job["spec"].get("activeDeadlineSeconds"), get(job, "status", "startTime")
     if limit is None or not start or job["spec"].get("suspend"):
         return None
@@ -278,7 +284,7 @@ def deadline_left_s(job: Obj, now_s: float) -> float | None:
 
 
 def verdict(job: Obj, pods: list[Obj], failed: int, now_s: float) -> Verdict | None:
-    """Return why the job has failed, by the order in which syncJob looks; indexes aside."""
+    """Return why the job has failed, checking in syncJob's order. Per-index limits are not checked here."""
     for pod in pods:
         if tracked(pod) and pod_failed(job, pod):
             found = policy_match(job, pod)
@@ -313,33 +319,33 @@ def wanted_active(job: Obj, active_now: int, succeeded: int) -> int:
     return max(0, min(int(completions) - succeeded, parallelism))
 
 
-def census(pods: Iterable[Obj]) -> tuple[list[Obj], int, int]:
+def count_pods(pods: Iterable[Obj]) -> tuple[list[Obj], int, int]:
     """Return (active pods, how many of them are ready, how many pods are terminating)."""
     live: list[Obj] = []
-    going = 0
+    terminating_count = 0
     for pod in pods:
         if active(pod):
             live.append(pod)
         elif terminating(pod) and not ended(pod):
-            going += 1
-    return live, sum(1 for pod in live if ready(pod)), going
+            terminating_count += 1
+    return live, sum(1 for pod in live if ready(pod)), terminating_count
 
 
 def surplus(job: Obj, live: Iterable[Obj], done: dict[int, None], at_least: int, now_s: float) -> list[Obj]:
-    """Return which active pods to delete: of an index all but one first (activePodsForRemoval)."""
+    """Return the active pods to delete, starting with duplicates of an index (activePodsForRemoval)."""
     order = rank(live, [], now_s)
-    doomed: list[Obj] = []
+    to_delete: list[Obj] = []
     if indexed(job):
         seen: dict[int, None] = {}
         for pod in reversed(order):
             index = index_of(job, pod)
             if index is None or index in seen or index in done:
-                doomed.append(pod)
+                to_delete.append(pod)
             else:
                 seen[index] = None
     for pod in order:
-        if len(doomed) >= at_least:
+        if len(to_delete) >= at_least:
             break
-        if pod not in doomed:
-            doomed.append(pod)
-    return doomed
+        if pod not in to_delete:
+            to_delete.append(pod)
+    return to_delete

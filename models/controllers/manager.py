@@ -14,9 +14,9 @@ from kchaos.runtime import Runtime
 
 
 class ControllerManager:
-    """Starts its controllers' informers at once and the controllers when it leads (at once without election).
+    """Starts the informers and controllers when it becomes the leader, or immediately without leader election.
 
-    ``died`` is called when leadership is lost: the real process exits, and its kubelet starts it again.
+    ``died`` is called when leadership is lost. The real process then exits, and its kubelet restarts it.
     """
 
     def __init__(

@@ -1,7 +1,7 @@
-"""Namespaces under deletion: first the pods go, then everything else, then the namespace itself.
+"""The namespace controller, which deletes a namespace's pods, then its other objects, then the namespace.
 
-pkg/controller/namespace/namespace_controller.go, deletion/namespaced_resources_deleter.go (ordered deletion, on since 1.33). Not
-modelled: failing discovery, namespaces that hold custom resources.
+Source: pkg/controller/namespace/namespace_controller.go, deletion/namespaced_resources_deleter.go (ordered deletion,
+enabled since 1.33). Not modelled: discovery failures and namespaces that contain custom resources.
 """
 
 from __future__ import annotations
@@ -25,7 +25,10 @@ KINDS = tuple(
 def conditions(
     old: list[Obj], remaining: dict[str, int], finalizers: dict[str, int], failure: str, now: str
 ) -> list[Obj]:
-    """Return the namespace's conditions after a pass (status_condition_utils.go): ``remaining`` counts by kind, by finalizer."""
+    """Return the namespace's conditions after a deletion pass (status_condition_utils.go).
+
+    ``remaining`` counts the remaining objects by kind, and ``finalizers`` counts them by finalizer.
+    """
     good = {
         "NamespaceDeletionDiscoveryFailure": ("ResourcesDiscovered", "All resources successfully discovered"),
         "NamespaceDeletionGroupVersionParsingFailure": (
@@ -61,7 +64,7 @@ def conditions(
 
 
 class NamespaceController(Controller):
-    """The shell."""
+    """Empties and finalizes terminating namespaces."""
 
     name = "namespace-controller"
 
@@ -71,7 +74,7 @@ class NamespaceController(Controller):
         self._queue = ctx.queue(self.name, self._sync, workers=10)
 
     def start(self) -> None:
-        """Watch namespaces; each change of one under deletion is looked at five seconds later."""
+        """Watch namespaces. A terminating namespace is synced five seconds after each change."""
         self._namespaces.add_handler(self._changed)
         self._queue.start()
 
@@ -95,11 +98,11 @@ class NamespaceController(Controller):
         failure: ApiError | None = None
         estimate = 0
         try:
-            estimate = await self._clear("pods", key, {}, {})
-            left = await self._left("pods", key)
+            estimate = await self._delete_all("pods", key, {}, {})
+            left = await self._remaining("pods", key)
             if not left:
                 for kind in KINDS:
-                    estimate = max(estimate, await self._clear(kind, key, remaining, finalizers))
+                    estimate = max(estimate, await self._delete_all(kind, key, remaining, finalizers))
         except ApiError as error:
             failure = error
             left = []
@@ -112,18 +115,18 @@ class NamespaceController(Controller):
             return
         await self._finalize(key)
 
-    async def _left(self, kind: str, space: str) -> list[Obj]:
+    async def _remaining(self, kind: str, space: str) -> list[Obj]:
         found: list[Obj] = (await self.api.list(kind, space))["items"]
         return found
 
-    async def _clear(self, kind: str, space: str, remaining: dict[str, int], finalizers: dict[str, int]) -> int:
-        """Delete all of one kind; return in how many seconds the rest may be gone, and count the rest."""
+    async def _delete_all(self, kind: str, space: str, remaining: dict[str, int], finalizers: dict[str, int]) -> int:
+        """Delete all objects of a kind, count those that remain, and estimate the seconds until they are gone."""
         estimate = await self._grace(space) if kind == "pods" else 0
         options: Obj = {"propagation_policy": "Background"}
         await self.api.client.request(
             Request("deletecollection", kind, space, options=options, identity=self.api.identity)
         )
-        left = await self._left(kind, space)
+        left = await self._remaining(kind, space)
         if not left:
             return 0
         remaining[f"{kind}."] = len(left)
@@ -137,9 +140,9 @@ class NamespaceController(Controller):
         raise ApiError("InternalError", f"unexpected items still remain in namespace: {space} for gvr: {kind}")
 
     async def _grace(self, space: str) -> int:
-        """Return the longest grace that a pod there still has (estimateGracefulTerminationForPods)."""
+        """Return the longest remaining grace period of the namespace's pods (estimateGracefulTerminationForPods)."""
         longest = 0
-        for pod in await self._left("pods", space):
+        for pod in await self._remaining("pods", space):
             if get(pod, "status", "phase") in ("Succeeded", "Failed"):
                 continue
             grace = int(pod["spec"].get("terminationGracePeriodSeconds", 30))

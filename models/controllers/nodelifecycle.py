@@ -1,8 +1,8 @@
-"""Node lifecycle: notices silent nodes, marks their pods not ready, and taints nodes at the rate that their zone allows.
+"""The node lifecycle controller, which reacts to nodes that stop sending heartbeats.
 
-pkg/controller/nodelifecycle/node_lifecycle_controller.go. All is done in passes, every --node-monitor-period: silence is measured on the
-controller's own clock, from the pass in which it last saw a *change* of a node's Lease or status; a node that is back loses its NoExecute
-taint in the next pass, its NoSchedule taint at once.
+Source: pkg/controller/nodelifecycle/node_lifecycle_controller.go. It runs one pass every --node-monitor-period. Silence
+is measured on the controller's own clock, from the pass in which it last saw a node's Lease or status *change*. A node
+that recovers loses its NoSchedule taint immediately and its NoExecute taint in the next pass.
 """
 
 from __future__ import annotations
@@ -17,19 +17,19 @@ from kchaos.runtime import Timer
 
 LEASES = "kube-node-lease"
 POLL_S = 0.1
-"""How often the zone queues are looked at (nodeEvictionPeriod)."""
+"""How often the zone queues are polled (nodeEvictionPeriod)."""
 TAINT_TRIES = 5
-"""Requests per change of taints before it is given up (updateTaintBackoff: 100 ms apart)."""
+"""Attempts per taint change, 100 ms apart (updateTaintBackoff)."""
 
 
 class _Zone:
-    """One zone's queue of nodes to taint NoExecute, behind a token bucket of one."""
+    """One zone's queue of nodes to taint NoExecute, limited by a token bucket of size one."""
 
     def __init__(self, rate: float, now: float) -> None:
         self.rate = rate
         self.queue: dict[str, None] = {}
         self.tokens_at = now
-        """When the next token is there."""
+        """When the next token is available."""
         self.state = health.ZoneState.NORMAL
 
     def swap(self, rate: float, now: float) -> None:
@@ -42,7 +42,7 @@ class _Zone:
 
 
 class NodeLifecycleController(Controller):
-    """The shell."""
+    """Marks the pods of unhealthy nodes not ready, and taints the nodes at the rate that their zone allows."""
 
     name = "node-controller"
 
@@ -54,25 +54,25 @@ class NodeLifecycleController(Controller):
         self._pods.add_index("node", lambda pod: (pod["spec"]["nodeName"],) if pod["spec"].get("nodeName") else ())
         self._health: dict[str, health.Health] = {}
         self._ready: dict[str, str] = {}
-        """Ready of each node as of the last pass."""
+        """The status of each node's Ready condition in the last pass."""
         self._known: dict[str, Obj] = {}
         self._zones: dict[str, _Zone] = {}
         self._retry: dict[str, None] = {}
         self._all_down = False
         self._queue = ctx.queue("node-taints", self._taint_no_schedule)
         self._bound = ctx.queue("node-pods", self._pod_bound)
-        self._alarm: Timer | None = None
-        self._pumps: dict[str, None] = {}
+        self._keep_alive_timer: Timer | None = None
+        self._scheduled_zones: dict[str, None] = {}
 
     def start(self) -> None:
-        """Follow nodes and leases; look at all nodes every --node-monitor-period."""
+        """Watch nodes and pods, and check all nodes and their leases every --node-monitor-period."""
         self._nodes.add_handler(self._node_changed)
         self._pods.add_handler(self._pod_changed)
         self._queue.start()
         self._bound.start()
         self._tick()
 
-    # -- what is seen ------------------------------------------------------------------------------------------------
+    # -- events ------------------------------------------------------------------------------------------------------
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
         if new is None:
@@ -82,7 +82,7 @@ class NodeLifecycleController(Controller):
             self._keep_alive()
 
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
-        """A pod that is bound to a node that is not ready is marked at once (podUpdated)."""
+        """Mark a pod not ready as soon as it is bound to a node that is not ready (podUpdated)."""
         node = new["spec"].get("nodeName") if new is not None else None
         if (
             node
@@ -101,7 +101,7 @@ class NodeLifecycleController(Controller):
     # -- monitoring --------------------------------------------------------------------------------------------------
 
     def _tick(self) -> None:
-        """One pass (monitorNodeHealth)."""
+        """Run one monitoring pass (monitorNodeHealth)."""
         now, constants = self.rt.now(), self.ctx.constants
         self.rt.call_later(constants.node_monitor_period_s, self._tick, background=True)
         self._register()
@@ -111,7 +111,7 @@ class NodeLifecycleController(Controller):
         down: list[tuple[Obj, str]] = []
         for node in self._nodes.values():
             key, status = name(node), health.ready_status(node)
-            seen = self._health[key] = health.observed(
+            record = self._health[key] = health.observed(
                 self._health.get(key), node, self._leases.get(f"{LEASES}/{key}"), now
             )
             grace = (
@@ -119,9 +119,9 @@ class NodeLifecycleController(Controller):
                 if condition(node, "Ready") is not None
                 else constants.node_startup_grace_s
             )
-            age = now - seen.probe_s
+            age = now - record.probe_s
             if age >= grace - 1e-6:
-                if status != "Unknown" or health.silenced(node, "") is not None:
+                if status != "Unknown" or health.unknown_status(node, "") is not None:
                     silent.append(node)
                 status = "Unknown"
             elif age > 2 * constants.node_lease_renew_s and status != "Unknown":
@@ -134,20 +134,22 @@ class NodeLifecycleController(Controller):
         if silent or down or self._retry:
             self.rt.spawn(self._monitor(silent, down, states), "monitor nodes")
         elif states:
-            self._disruption(states)
-        # a node that is overdue will change the cluster: the run must not be taken for finished
+            self._handle_disruption(states)
+        # An overdue node will change the cluster, so the run must not end yet.
         if overdue:
             self._keep_alive()
 
     def _keep_alive(self) -> None:
-        if self._alarm is None:
-            self._alarm = self.rt.call_later(self.ctx.constants.node_monitor_period_s + 1, self._alarm_over)
+        if self._keep_alive_timer is None:
+            self._keep_alive_timer = self.rt.call_later(
+                self.ctx.constants.node_monitor_period_s + 1, self._keep_alive_expired
+            )
 
-    def _alarm_over(self) -> None:
-        self._alarm = None
+    def _keep_alive_expired(self) -> None:
+        self._keep_alive_timer = None
 
     def _register(self) -> None:
-        """Note nodes that came and went since the last pass (classifyNodes)."""
+        """Record the nodes that were added or removed since the last pass (classifyNodes)."""
         for node in self._nodes.values():
             if name(node) not in self._known:
                 self.event(
@@ -168,16 +170,16 @@ class NodeLifecycleController(Controller):
         changed: dict[str, None] = {}
         failed: dict[str, None] = {}
         for node in silent:
-            body = health.silenced(node, self.ctx.now())
+            body = health.unknown_status(node, self.ctx.now())
             try:
                 if body is not None:
                     await self.api.update("nodes", {**node, "status": body}, "status")
             except ApiError:
-                failed[name(node)] = None  # again in the next pass
+                failed[name(node)] = None  # retried in the next pass
                 continue
             if health.ready_status(node) == "True":
                 changed[name(node)] = None
-        self._disruption(states)
+        self._handle_disruption(states)
         for node, status in down:
             if name(node) not in failed:
                 await self._evict(node, status)
@@ -195,7 +197,7 @@ class NodeLifecycleController(Controller):
             del self._retry[key]
 
     async def _evict(self, node: Obj, status: str) -> None:
-        """Bring the NoExecute taint in line: replace the wrong one at once, queue a new one (processTaintBaseEviction)."""
+        """Replace a wrong NoExecute taint immediately, or queue the node for a new one (processTaintBaseEviction)."""
         zone, swap = self._zone(node), health.no_execute_swap(node, status)
         if status == "True":
             zone.queue.pop(name(node), None)
@@ -204,17 +206,20 @@ class NodeLifecycleController(Controller):
             await self._change_taints(name(node), swap, "NoExecute")
         elif swap.add and not self._all_down:
             zone.queue[name(node)] = None
-            self._pump(health.zone_of(node))
+            self._schedule_taint(health.zone_of(node))
 
     async def _mark_pods(self, node: str) -> bool:
-        """Set all pods of a node not ready, so that they leave the endpoints (MarkPodsNotReady); False: try again."""
-        whole = True
+        """Mark all pods of a node not ready, so that they leave the endpoints (MarkPodsNotReady).
+
+        Return False if a retry is needed.
+        """
+        all_marked = True
         for pod in self._pods.by("node", node):
             try:
                 await self._mark_pod(pod)
             except ApiError:
-                whole = False
-        return whole
+                all_marked = False
+        return all_marked
 
     async def _mark_pod(self, pod: Obj) -> None:
         found = condition(pod, "Ready")
@@ -242,8 +247,11 @@ class NodeLifecycleController(Controller):
             found = self._zones[key] = _Zone(self.ctx.constants.eviction_rate, self.rt.now())
         return found
 
-    def _disruption(self, states: dict[str, list[int]]) -> None:
-        """Set each zone's rate; when every zone is wholly down, evict nothing: it is probably us (handleDisruption)."""
+    def _handle_disruption(self, states: dict[str, list[int]]) -> None:
+        """Set each zone's eviction rate (handleDisruption).
+
+        If all zones are fully down, nothing is evicted, because the controller itself is probably cut off.
+        """
         now = self.rt.now()
         new = {key: health.zone_state(up, down, self.ctx.constants) for key, (up, down) in states.items()}
         for key in new:
@@ -259,45 +267,48 @@ class NodeLifecycleController(Controller):
                     zone.rate = 0.0
             return
         if was_down:
-            self._health = {key: seen._replace(probe_s=now) for key, seen in self._health.items()}
+            self._health = {key: record._replace(probe_s=now) for key, record in self._health.items()}
         for key, state in new.items():
             zone = self._zones[key]
             zone.state = state
             zone.swap(health.eviction_rate(state, sum(states[key]), self.ctx.constants), now)
-            self._pump(key)
+            self._schedule_taint(key)
 
-    def _pump(self, key: str) -> None:
-        """Taint the next node of a zone when its bucket has a token; a foreground timer, for it will change the cluster."""
+    def _schedule_taint(self, key: str) -> None:
+        """Taint the zone's next node when a token is available.
+
+        The timer keeps the run alive, because the taint will change the cluster.
+        """
         zone = self._zones[key]
-        if not zone.queue or zone.rate == 0 or key in self._pumps:
+        if not zone.queue or zone.rate == 0 or key in self._scheduled_zones:
             return
-        self._pumps[key] = None
-        self.rt.call_later(max(POLL_S, zone.tokens_at - self.rt.now()), self._pumped, key)
+        self._scheduled_zones[key] = None
+        self.rt.call_later(max(POLL_S, zone.tokens_at - self.rt.now()), self._taint_next, key)
 
-    def _pumped(self, key: str) -> None:
-        self._pumps.pop(key, None)
+    def _taint_next(self, key: str) -> None:
+        self._scheduled_zones.pop(key, None)
         zone = self._zones[key]
         if not zone.queue or zone.rate == 0:
             return
         if zone.tokens_at > self.rt.now() + 1e-9:
-            self._pump(key)
+            self._schedule_taint(key)
             return
         node = next(iter(zone.queue))
         del zone.queue[node]
         zone.tokens_at = self.rt.now() + 1 / zone.rate
         self.rt.spawn(self._taint_no_execute(node), f"taint {node}")
-        self._pump(key)
+        self._schedule_taint(key)
 
     # -- taints ------------------------------------------------------------------------------------------------------
 
     async def _taint_no_execute(self, key: str) -> None:
-        """Taint a node whose turn it is, unless it is ready again (doNoExecuteTaintingPass)."""
+        """Taint a node from the queue, unless it is ready again (doNoExecuteTaintingPass)."""
         node = self._nodes.get(key)
         if node is None or health.ready_status(node) == "True":
             return
         if not await self._change_taints(key, health.no_execute_swap(node, health.ready_status(node)), "NoExecute"):
             self._zone(node).queue[key] = None
-            self._pump(health.zone_of(node))
+            self._schedule_taint(health.zone_of(node))
 
     async def _taint_no_schedule(self, key: str) -> None:
         node = self._nodes.get(key)
@@ -305,7 +316,7 @@ class NodeLifecycleController(Controller):
             self._queue.add_rate_limited(key)
 
     async def _change_taints(self, key: str, swap: health.Swap, effect: str) -> bool:
-        """Add taints, then remove taints, each in its own request; False: it did not work (SwapNodeControllerTaint)."""
+        """Add and then remove taints, in separate requests. Return whether it worked (SwapNodeControllerTaint)."""
         done = not swap.add or await self._patch_taints(key, swap.add, effect, add=True)
         return done and (not swap.remove or await self._patch_taints(key, swap.remove, effect, add=False))
 

@@ -1,6 +1,7 @@
-"""What the health of nodes and zones means: conditions, taints, eviction rates. Pure.
+"""Pure functions that derive conditions, taints and eviction rates from node and zone health.
 
-pkg/controller/nodelifecycle/node_lifecycle_controller.go: ComputeZoneState, tryUpdateNodeHealth, doNoScheduleTaintingPass.
+Source: pkg/controller/nodelifecycle/node_lifecycle_controller.go (ComputeZoneState, tryUpdateNodeHealth,
+doNoScheduleTaintingPass).
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ _PRESSURE = {
     "PIDPressure": "node.kubernetes.io/pid-pressure",
     "NetworkUnavailable": "node.kubernetes.io/network-unavailable",
 }
-_OURS = {NOT_READY, UNREACHABLE, UNSCHEDULABLE, *_PRESSURE.values()}
+_MANAGED_TAINTS = {NOT_READY, UNREACHABLE, UNSCHEDULABLE, *_PRESSURE.values()}
 
 
 class ZoneState(StrEnum):
@@ -36,7 +37,7 @@ class ZoneState(StrEnum):
 
 
 def zone_state(ready: int, not_ready: int, constants: Constants) -> ZoneState:
-    """Return the state of a zone with that many nodes; two lost nodes never make a partial disruption."""
+    """Return a zone's state from its node counts. A partial disruption needs at least three unready nodes."""
     if ready == 0 and not_ready > 0:
         return ZoneState.FULL
     if not_ready > 2 and not_ready / (ready + not_ready) >= constants.unhealthy_zone_threshold:
@@ -58,12 +59,12 @@ def zone_of(node: Obj) -> str:
 
 
 def ready_status(node: Obj) -> str:
-    """Return True, False or Unknown; Unknown if there is no condition."""
+    """Return the status of the node's Ready condition, or Unknown if it has none."""
     found = condition(node, "Ready")
     return str(found["status"]) if found is not None else "Unknown"
 
 
-def silenced(node: Obj, now: str) -> Obj | None:
+def unknown_status(node: Obj, now: str) -> Obj | None:
     """Return the node's status with all conditions Unknown; None if they are already."""
     conditions = list(get(node, "status", "conditions", default=()))
     out: list[Obj] = []
@@ -96,7 +97,7 @@ def silenced(node: Obj, now: str) -> Obj | None:
 
 
 def no_schedule_taints(node: Obj) -> dict[str, None]:
-    """Return the keys of the NoSchedule taints that the node's conditions and spec ask for."""
+    """Return the keys of the NoSchedule taints that the node's conditions and spec require."""
     keys: dict[str, None] = {}
     for one in get(node, "status", "conditions", default=()):
         if one["type"] == "Ready":
@@ -119,16 +120,18 @@ class Swap(NamedTuple):
 
 
 def no_schedule_swap(node: Obj) -> Swap:
-    """Return which of our NoSchedule taints are missing or too many."""
+    """Return the NoSchedule taints that this controller must add and remove."""
     wanted = no_schedule_taints(node)
     have = {
-        t["key"]: None for t in node["spec"].get("taints") or () if t["effect"] == "NoSchedule" and t["key"] in _OURS
+        t["key"]: None
+        for t in node["spec"].get("taints") or ()
+        if t["effect"] == "NoSchedule" and t["key"] in _MANAGED_TAINTS
     }
     return Swap(tuple(key for key in wanted if key not in have), tuple(key for key in have if key not in wanted))
 
 
 def has_taint(node: Obj, key: str, effect: str) -> bool:
-    """Tell whether the node carries that taint."""
+    """Return whether the node carries that taint."""
     return any(t["key"] == key and t["effect"] == effect for t in node["spec"].get("taints") or ())
 
 
@@ -140,19 +143,19 @@ def no_execute_swap(node: Obj, status: str) -> Swap:
 
 
 def with_taints(node: Obj, keys: Iterable[str], effect: str, now: str) -> list[Obj]:
-    """Return the node's taints and those of ``keys``."""
+    """Return the node's taints with ``keys`` added."""
     added = [{"key": key, "effect": effect, "timeAdded": now} for key in keys if not has_taint(node, key, effect)]
     return [*(node["spec"].get("taints") or ()), *added]
 
 
 def without_taints(node: Obj, keys: Iterable[str], effect: str) -> list[Obj]:
-    """Return the node's taints but those of ``keys``."""
+    """Return the node's taints with ``keys`` removed."""
     gone = dict.fromkeys(keys)
     return [t for t in node["spec"].get("taints") or () if not (t["key"] in gone and t["effect"] == effect)]
 
 
 class Health(NamedTuple):
-    """What the monitor remembers of a node: its heartbeats, and when it last saw them move (nodeHealthData)."""
+    """A node's latest heartbeats, and when the monitor last saw them change (nodeHealthData)."""
 
     heartbeat: str
     renewed: str
@@ -160,7 +163,7 @@ class Health(NamedTuple):
 
 
 def observed(before: Health | None, node: Obj, lease: Obj | None, now_s: float) -> Health:
-    """Return the record after a look: only what *changed* between two looks is a sign of life (tryUpdateNodeHealth)."""
+    """Return the updated record. Only a heartbeat that changed between passes counts (tryUpdateNodeHealth)."""
     found = condition(node, "Ready")
     heartbeat = str((found or {}).get("lastHeartbeatTime") or "") if found is not None else "none"
     renewed = str(get(lease, "spec", "renewTime", default="")) if lease is not None else ""
@@ -171,5 +174,5 @@ def observed(before: Health | None, node: Obj, lease: Obj | None, now_s: float) 
 
 
 def excluded(node: Obj) -> bool:
-    """Tell whether a node does not count when the state of its zone is told (isNodeExcludedFromDisruptionChecks)."""
+    """Return whether a node is ignored when its zone's state is computed (isNodeExcludedFromDisruptionChecks)."""
     return "node.kubernetes.io/exclude-disruption" in (node["metadata"].get("labels") or {})

@@ -1,7 +1,8 @@
-"""Which objects belong to a controller: adopt orphans that match, release what no longer does.
+"""Adopts orphans that match a controller's selector, and releases objects that no longer match.
 
-pkg/controller/controller_ref_manager.go. At most one controller owns an object; an owner under deletion adopts nothing, and before
-the first adoption it is read fresh from the server, so that a stale cache can't adopt for the dead.
+Source: pkg/controller/controller_ref_manager.go. An object has at most one controller. A terminating owner adopts
+nothing. The owner is read from the server before the first adoption, so a stale cache cannot make a deleted owner adopt
+objects.
 """
 
 from __future__ import annotations
@@ -23,47 +24,47 @@ async def claim(
     matches: Callable[[dict[str, str]], bool],
 ) -> list[Obj]:
     """Return the candidates that ``owner`` controls after adopting and releasing. Raises ApiError."""
-    mine: list[Obj] = []
+    owned: list[Obj] = []
     checked = False
-    for one in candidates:
-        ref = controller_of(one)
+    for obj in candidates:
+        ref = controller_of(obj)
         if ref is not None:
             if ref["uid"] != uid(owner):
                 continue
-            if matches(labels(one)):
-                mine.append(one)
+            if matches(labels(obj)):
+                owned.append(obj)
             elif not terminating(owner):
-                await _release(api, owner, resource, one)
+                await _release(api, owner, resource, obj)
             continue
-        if terminating(owner) or terminating(one) or not matches(labels(one)):
+        if terminating(owner) or terminating(obj) or not matches(labels(obj)):
             continue
         if not checked:
             fresh = await api.get(owner_resource, namespace(owner), name(owner))
             if uid(fresh) != uid(owner) or terminating(fresh):
-                return mine
+                return owned
             checked = True
-        adopted = await _adopt(api, owner, resource, one)
+        adopted = await _adopt(api, owner, resource, obj)
         if adopted is not None:
-            mine.append(adopted)
-    return mine
+            owned.append(adopted)
+    return owned
 
 
-async def _adopt(api: Session, owner: Obj, resource: str, one: Obj) -> Obj | None:
-    refs = [*(one["metadata"].get("ownerReferences") or ()), owner_reference(owner)]
-    patch = {"metadata": {"ownerReferences": refs, "uid": uid(one)}}
+async def _adopt(api: Session, owner: Obj, resource: str, obj: Obj) -> Obj | None:
+    refs = [*(obj["metadata"].get("ownerReferences") or ()), owner_reference(owner)]
+    patch = {"metadata": {"ownerReferences": refs, "uid": uid(obj)}}
     try:
-        return await api.patch(resource, namespace(one), name(one), patch, patch_type="merge")
+        return await api.patch(resource, namespace(obj), name(obj), patch, patch_type="merge")
     except ApiError as error:
         if error.reason == "NotFound":
             return None
         raise
 
 
-async def _release(api: Session, owner: Obj, resource: str, one: Obj) -> None:
-    refs = [ref for ref in one["metadata"].get("ownerReferences") or () if ref["uid"] != uid(owner)]
-    patch = {"metadata": {"ownerReferences": refs or None, "uid": uid(one)}}
+async def _release(api: Session, owner: Obj, resource: str, obj: Obj) -> None:
+    refs = [ref for ref in obj["metadata"].get("ownerReferences") or () if ref["uid"] != uid(owner)]
+    patch = {"metadata": {"ownerReferences": refs or None, "uid": uid(obj)}}
     try:
-        await api.patch(resource, namespace(one), name(one), patch, patch_type="merge")
+        await api.patch(resource, namespace(obj), name(obj), patch, patch_type="merge")
     except ApiError as error:
         if error.reason not in ("NotFound", "Invalid"):
             raise

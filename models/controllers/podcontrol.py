@@ -1,6 +1,6 @@
-"""Making and deleting pods in bulk as controllers do: slow start, parallel requests, events.
+"""Helpers that create and delete pods in bulk, with slow start and parallel requests.
 
-pkg/controller/controller_utils.go (SlowStartInitialBatchSize) and replica_set.go (slowStartBatch).
+Source: pkg/controller/controller_utils.go (SlowStartInitialBatchSize) and replica_set.go (slowStartBatch).
 """
 
 from __future__ import annotations
@@ -14,59 +14,61 @@ from kchaos.models.client.client import Session
 from kchaos.runtime import Runtime
 
 BURST = 500
-"""At most this many creations or deletions a sync (replica_set.go: BurstReplicas)."""
+"""The maximum number of creations or deletions per sync (replica_set.go: BurstReplicas)."""
 
 Answer = tuple[Obj | None, ApiError | None]
 
 
-async def all_of(rt: Runtime, api: Session, requests: Sequence[Request], each: Callable[[int, Answer], None]) -> None:
-    """Send ``requests`` at once, call ``each(index, answer)`` as answers come, return when all are there."""
+async def send_all(
+    rt: Runtime, api: Session, requests: Sequence[Request], on_response: Callable[[int, Answer], None]
+) -> None:
+    """Send ``requests`` in parallel, call ``on_response(index, response)`` for each, and wait for all of them."""
     if not requests:
         return
     gate = rt.gate()
     left = len(requests)
 
-    def answered(index: int) -> Callable[[Obj | None, ApiError | None], None]:
-        def answer(obj: Obj | None, error: ApiError | None) -> None:
+    def callback(index: int) -> Callable[[Obj | None, ApiError | None], None]:
+        def response(obj: Obj | None, error: ApiError | None) -> None:
             nonlocal left
-            each(index, (obj, error))
+            on_response(index, (obj, error))
             left -= 1
             if left == 0:
                 gate.open()
 
-        return answer
+        return response
 
     for index, request in enumerate(requests):
-        api.client.call(request, answered(index))
+        api.client.call(request, callback(index))
     await gate.wait()
 
 
 async def slow_start(
-    rt: Runtime, api: Session, requests: Sequence[Request], each: Callable[[int, Answer], None]
+    rt: Runtime, api: Session, requests: Sequence[Request], on_response: Callable[[int, Answer], None]
 ) -> tuple[int, ApiError | None]:
-    """Send in batches of 1, 2, 4 … and stop after the batch in which one failed; return (how many succeeded, first error)."""
+    """Send requests in batches of 1, 2, 4 … until one fails. Return (number of successes, first error)."""
     done, size, at = 0, 1, 0
-    first: list[ApiError] = []
-    while at < len(requests) and not first:
+    failures: list[ApiError] = []
+    while at < len(requests) and not failures:
         batch = requests[at : at + size]
         before = at
 
-        def answered(index: int, answer: Answer, before: int = before) -> None:
+        def callback(index: int, response: Answer, before: int = before) -> None:
             nonlocal done
-            if answer[1] is None:
+            if response[1] is None:
                 done += 1
             else:
-                first.append(answer[1])
-            each(before + index, answer)
+                failures.append(response[1])
+            on_response(before + index, response)
 
-        await all_of(rt, api, batch, answered)
+        await send_all(rt, api, batch, callback)
         at += len(batch)
         size *= 2
-    return done, first[0] if first else None
+    return done, failures[0] if failures else None
 
 
 def pod_from_template(template: Obj, owner_ref: Obj, prefix: str) -> Obj:
-    """Return a new pod of a template, owned by ``owner_ref``; its spec is the template's own, shared."""
+    """Return a new pod owned by ``owner_ref``. It shares its spec object with the template."""
     meta = template.get("metadata") or {}
     out: Obj = {"generateName": prefix, "ownerReferences": [owner_ref]}
     for key in ("labels", "annotations", "finalizers"):

@@ -1,7 +1,7 @@
-"""Pod garbage collection: pods of vanished nodes, of nodes out of service, and pods that were deleted before they got a node.
+"""The pod garbage collector.
 
-pkg/controller/podgc/gc_controller.go: a pass every 20 s; a vanished node is in quarantine for 40 s before its pods go. Not modelled:
-the limit of 12,500 ended pods.
+Source: pkg/controller/podgc/gc_controller.go. It runs every 20 s. A missing node is quarantined for 40 s before its
+pods are deleted. Not modelled: the limit of 12,500 terminated pods.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 
 
 class PodGarbageCollector(Controller):
-    """The shell."""
+    """Removes pods on missing nodes, and terminating pods that are unscheduled or on out-of-service nodes."""
 
     name = "pod-garbage-collector"
 
@@ -27,25 +27,25 @@ class PodGarbageCollector(Controller):
         self._busy = False
 
     def start(self) -> None:
-        """Look at once, and then every 20 s."""
+        """Run a pass now and then every 20 s."""
         self._nodes.add_handler(self._node_changed)
         self._tick()
 
     def _node_changed(self, old: Obj | None, new: Obj | None) -> None:
-        """What the next pass will act upon must keep the run alive until then."""
+        """Keep the run alive until the next pass if that pass will have work to do."""
         taints = get(new, "spec", "taints", default=()) if new is not None else ()
         if (new is None and old is not None and self._pods.by("node", name(old))) or any(
             t["key"] == OUT_OF_SERVICE for t in taints
         ):
-            self.rt.call_later(self.ctx.constants.pod_gc_period_s + 1, _nothing)
+            self.rt.call_later(self.ctx.constants.pod_gc_period_s + 1, _keep_alive)
 
     def _tick(self) -> None:
         self.rt.call_later(self.ctx.constants.pod_gc_period_s, self._tick, background=True)
         if not self._busy:
-            doomed = self._doomed()
-            if doomed:
+            to_delete = self._doomed()
+            if to_delete:
                 self._busy = True
-                self.rt.spawn(self._collect(doomed), "collect pods")
+                self.rt.spawn(self._collect(to_delete), "collect pods")
 
     def _doomed(self) -> list[tuple[Obj, str]]:
         now = self.rt.now()
@@ -63,20 +63,20 @@ class PodGarbageCollector(Controller):
                 if now >= self._missing.get(node_name, now + 1) + self.ctx.constants.pod_gc_quarantine_s - 1e-9:
                     out.append((pod, "PodGC: node no longer exists"))
             elif terminating(pod) and not is_true(node, "Ready"):
-                doomed = any(t["key"] == OUT_OF_SERVICE for t in node["spec"].get("taints") or ())
-                if doomed:
+                out_of_service = any(t["key"] == OUT_OF_SERVICE for t in node["spec"].get("taints") or ())
+                if out_of_service:
                     out.append((pod, ""))
         for node_name in unknown:
             if node_name not in self._missing:
                 self._missing[node_name] = now
                 wait = self.ctx.constants.pod_gc_quarantine_s + self.ctx.constants.pod_gc_period_s
-                self.rt.call_later(wait + 1, _nothing)
+                self.rt.call_later(wait + 1, _keep_alive)
         for node_name in [one for one in self._missing if one not in unknown]:
             del self._missing[node_name]
         return out
 
-    async def _collect(self, doomed: list[tuple[Obj, str]]) -> None:
-        for pod, why in doomed:
+    async def _collect(self, to_delete: list[tuple[Obj, str]]) -> None:
+        for pod, why in to_delete:
             try:
                 await self._delete(pod, why)
             except ApiError as error:
@@ -102,5 +102,5 @@ class PodGarbageCollector(Controller):
         await self.api.delete("pods", namespace(pod), name(pod), uid=uid(pod), grace_period_seconds=0)
 
 
-def _nothing() -> None:
+def _keep_alive() -> None:
     """Keep a run alive until a pass that will do something."""

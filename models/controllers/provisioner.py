@@ -1,7 +1,8 @@
-"""The external provisioner of every storage class: makes a disk for a claim, and deletes it when the claim is gone.
+"""The external provisioner, shared by all storage classes.
 
-Source: sigs.k8s.io/sig-storage-lib-external-provisioner/controller/controller.go and kubernetes-csi/external-provisioner. Each
-provisioner name but kubernetes.io/no-provisioner is taken to work. How long a disk takes to make is an assumption (``PROVISION_S``).
+Source: sigs.k8s.io/sig-storage-lib-external-provisioner/controller/controller.go and
+kubernetes-csi/external-provisioner. Every provisioner except kubernetes.io/no-provisioner is assumed to work. The time
+to create a disk (``PROVISION_S``) is an assumption.
 """
 
 from __future__ import annotations
@@ -23,11 +24,11 @@ from kchaos.models.controllers.volumes_decide import (
 )
 
 PROVISION_S = 2.0
-"""How long a cloud's disk takes to be made or deleted."""
+"""How long a cloud takes to create or delete a disk."""
 
 
 class Provisioner(Controller):
-    """The shell."""
+    """Creates a disk for a PVC, and deletes it when the PVC is gone."""
 
     name = "csi-provisioner"
 
@@ -37,13 +38,13 @@ class Provisioner(Controller):
         self._volumes = ctx.informer("persistentvolumes")
         self._classes = ctx.informer("storageclasses")
         self._nodes = ctx.informer("nodes")
-        self._queue = ctx.queue(self.name, self._make, workers=100)
+        self._queue = ctx.queue(self.name, self._provision, workers=100)
         self._deletions = ctx.queue(self.name, self._delete, workers=100)
 
     def start(self) -> None:
-        """Watch claims handed over to a provisioner, and volumes released."""
+        """Watch for PVCs assigned to a provisioner and for released volumes."""
         self._claims.add_handler(
-            lambda old, new: self._queue.add(key_of(new)) if new is not None and self._wanted(new) else None
+            lambda old, new: self._queue.add(key_of(new)) if new is not None and self._should_provision(new) else None
         )
         self._volumes.add_handler(
             lambda old, new: self._deletions.add(name(new)) if new is not None and self._released(new) else None
@@ -51,8 +52,8 @@ class Provisioner(Controller):
         self._queue.start()
         self._deletions.start()
 
-    def _wanted(self, claim: Obj) -> bool:
-        """Tell whether a disk is to be made now (shouldProvision)."""
+    def _should_provision(self, claim: Obj) -> bool:
+        """Return whether a disk should be created now (shouldProvision)."""
         provisioner = notes_of(claim).get(STORAGE_PROVISIONER)
         if not provisioner or provisioner == NO_PROVISIONER or claim["spec"].get("volumeName") or terminating(claim):
             return False
@@ -67,9 +68,9 @@ class Provisioner(Controller):
             return False
         return bool(volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete") and not terminating(volume)
 
-    async def _make(self, key: str) -> None:
+    async def _provision(self, key: str) -> None:
         claim = self._claims.get(key)
-        if claim is None or not self._wanted(claim):
+        if claim is None or not self._should_provision(claim):
             return
         storage_class = self._classes.get(class_of(claim))
         assert storage_class is not None
@@ -79,28 +80,28 @@ class Provisioner(Controller):
         if SELECTED_NODE in notes_of(claim) and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer":
             node = self._nodes.get(notes_of(claim)[SELECTED_NODE])
             if node is None:
-                await self._give_back(
+                await self._reschedule(
                     claim, f'failed to get target node: nodes "{notes_of(claim)[SELECTED_NODE]}" not found'
                 )
                 return
         zones = sorted({zone for zone in (labels(one).get(ZONE) for one in self._nodes.values()) if zone})
         topology = topology_of(claim, storage_class, node, zones)
         if topology is False:
-            await self._give_back(
+            await self._reschedule(
                 claim, f'failed to provision volume with StorageClass "{name(storage_class)}": topology not allowed'
             )
             return
         assert topology is None or isinstance(topology, tuple)
         try:
-            made = await self.api.create("persistentvolumes", "", provisioned(claim, storage_class, topology))
+            created = await self.api.create("persistentvolumes", "", provisioned(claim, storage_class, topology))
         except ApiError as error:
             if error.reason != "AlreadyExists":
                 raise
             return
-        self.event(claim, "Normal", "ProvisioningSucceeded", f"Successfully provisioned volume {name(made)}")
+        self.event(claim, "Normal", "ProvisioningSucceeded", f"Successfully provisioned volume {name(created)}")
 
-    async def _give_back(self, claim: Obj, why: str) -> None:
-        """Take the chosen node away, so that the scheduler chooses anew (rescheduleProvisioning)."""
+    async def _reschedule(self, claim: Obj, why: str) -> None:
+        """Clear the selected node, so that the scheduler chooses again (rescheduleProvisioning)."""
         self.event(claim, "Warning", "ProvisioningFailed", why)
         await self.api.update("persistentvolumeclaims", drop(claim, "metadata", "annotations", SELECTED_NODE))
 

@@ -1,8 +1,10 @@
-"""Binding of claims and volumes: pre-bound, static match, waiting for the first consumer, handing over to a provisioner; reclaiming.
+"""The PersistentVolume controller, which binds PVCs to volumes and reclaims released volumes.
 
-pkg/controller/volume/persistentvolume/pv_controller.go (syncClaim, syncVolume). Claims that nothing happens to are looked at again
-every 15 s (--pvclaimbinder-sync-period): that is how a pending claim finds a volume that is created after it. Not modelled: expansion,
-the Recycle policy, VolumeAttributesClass changes.
+It covers pre-bound volumes, static matching, WaitForFirstConsumer and external provisioning. Source:
+pkg/controller/volume/persistentvolume/pv_controller.go (syncClaim, syncVolume). Unbound PVCs are synced again every 15
+s (--pvclaimbinder-sync-period), which is how a pending PVC finds a volume that is created later.
+
+Not modelled: expansion, the Recycle policy, VolumeAttributesClass changes.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ DEFAULT_PROVISIONER = "kchaos.io/zonal-disk"
 
 
 def default_storage_class() -> Obj:
-    """Return the default class of a cluster whose manifests bring none: zonal disks, made where the pod is placed."""
+    """Return the default StorageClass for manifests that have none. It creates disks in the pod's zone."""
     return {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
@@ -49,14 +51,14 @@ def default_storage_class() -> Obj:
 
 
 def waits_for_consumer(claim: Obj, storage_class: Obj | None) -> bool:
-    """Tell whether a claim is not to be bound before a pod that uses it is placed (IsDelayBindingMode, shouldDelayBinding)."""
+    """Return whether binding must wait until a pod is scheduled (IsDelayBindingMode, shouldDelayBinding)."""
     if SELECTED_NODE in notes_of(claim):
         return False
     return storage_class is not None and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer"
 
 
 class PersistentVolumeBinder(Controller):
-    """The shell. Both queues have one worker each: two claims can't take the same volume."""
+    """Binds PVCs to volumes. Each queue has one worker, so two PVCs cannot take the same volume."""
 
     name = "persistent-volume-binder"
 
@@ -112,7 +114,7 @@ class PersistentVolumeBinder(Controller):
             self._resync()
 
     def _resync(self) -> None:
-        """Look at unbound claims at the next tick of the resync period; nothing is due while there are none."""
+        """Queue the unbound PVCs for the next resync tick. No timer is set if there are none."""
         period = self.ctx.constants.pv_binder_sync_s
         wait = period - (self.rt.now() - self._started_s) % period
         for claim in self._claims.by("unbound", ""):
@@ -120,11 +122,11 @@ class PersistentVolumeBinder(Controller):
 
     def _volume(self, key: str) -> Obj | None:
         """Return a volume as last written by us or last seen, whichever is newer."""
-        seen, mine = self._volumes.get(key), self._written.get(key)
-        if seen is not None and mine is not None and uid(seen) == uid(mine):
-            newer = int(mine["metadata"]["resourceVersion"]) > int(seen["metadata"]["resourceVersion"])
-            return mine if newer else seen
-        return seen
+        cached, written = self._volumes.get(key), self._written.get(key)
+        if cached is not None and written is not None and uid(cached) == uid(written):
+            newer = int(written["metadata"]["resourceVersion"]) > int(cached["metadata"]["resourceVersion"])
+            return written if newer else cached
+        return cached
 
     async def _write(self, volume: Obj, subresource: str = "") -> Obj:
         fresh = await self.api.update("persistentvolumes", volume, subresource)
@@ -160,7 +162,7 @@ class PersistentVolumeBinder(Controller):
             await self._bind(volume, claim)
             return
         if delayed:
-            self._say_waiting(claim)
+            self._report_waiting(claim)
         elif kind:
             await self._provision(claim, kind, storage_class)
         else:
@@ -171,7 +173,7 @@ class PersistentVolumeBinder(Controller):
                 "no persistent volumes available for this claim and no storage class is set",
             )
 
-    def _say_waiting(self, claim: Obj) -> None:
+    def _report_waiting(self, claim: Obj) -> None:
         waiting = [name(pod) for pod in self._pods.by("claims", key_of(claim)) if not pod["spec"].get("nodeName")]
         if waiting:
             self.event(claim, "Normal", "WaitForPodScheduled", f"waiting for pod {waiting[0]} to be scheduled")
@@ -191,16 +193,17 @@ class PersistentVolumeBinder(Controller):
             return
         notes = notes_of(claim)
         if notes.get(STORAGE_PROVISIONER) != provisioner:
-            marks = {**notes, STORAGE_PROVISIONER: provisioner, BETA_STORAGE_PROVISIONER: provisioner}
-            await self.api.update("persistentvolumeclaims", put(claim, marks, "metadata", "annotations"))
+            annotated = {**notes, STORAGE_PROVISIONER: provisioner, BETA_STORAGE_PROVISIONER: provisioner}
+            await self.api.update("persistentvolumeclaims", put(claim, annotated, "metadata", "annotations"))
         text = (
-            f"Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by the system "
-            "administrator. If volume creation is delayed, please verify that the provisioner is running and correctly registered."
+            f"Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by "
+            "the system administrator. If volume creation is delayed, please verify that the provisioner is "
+            "running and correctly registered."
         )
         self.event(claim, "Normal", "ExternalProvisioning", text)
 
     async def _sync_named(self, claim: Obj) -> None:
-        """The claim asks for one volume by name."""
+        """Sync a PVC that requests a volume by name."""
         volume = self._volume(claim["spec"]["volumeName"])
         if volume is None:
             return
@@ -224,15 +227,15 @@ class PersistentVolumeBinder(Controller):
         volume = self._volume(wanted) if wanted else None
         if volume is None:
             lost = "its PersistentVolume" if wanted else "reference to PersistentVolume"
-            await self._lose(claim, "ClaimLost", f"Bound claim has lost {lost}. Data on the volume is lost!")
+            await self._mark_lost(claim, "ClaimLost", f"Bound claim has lost {lost}. Data on the volume is lost!")
         elif not volume["spec"].get("claimRef") or reserved_for(volume, claim):
             await self._bind(volume, claim)
         else:
-            await self._lose(
+            await self._mark_lost(
                 claim, "ClaimMisbound", "Two claims are bound to the same volume, this one is bound incorrectly"
             )
 
-    async def _lose(self, claim: Obj, reason: str, message: str) -> None:
+    async def _mark_lost(self, claim: Obj, reason: str, message: str) -> None:
         if get(claim, "status", "phase") == "Lost":
             return
         status = {key: value for key, value in claim["status"].items() if key not in ("accessModes", "capacity")}
@@ -240,11 +243,11 @@ class PersistentVolumeBinder(Controller):
         self.event(claim, "Warning", reason, message)
 
     async def _bind(self, volume: Obj, claim: Obj) -> None:
-        """Point both at each other, the volume first; each write that is already done is skipped."""
+        """Bind a volume and a PVC to each other, the volume first. Writes that change nothing are skipped."""
         reserved = bound_volume(volume, claim)
         if reserved is not volume:
             volume = await self._write(reserved)
-        volume = await self._phase(volume, "Bound")
+        volume = await self._set_phase(volume, "Bound")
         bound = bound_claim(claim, volume)
         if bound is not claim:
             claim = await self.api.update("persistentvolumeclaims", bound)
@@ -260,27 +263,27 @@ class PersistentVolumeBinder(Controller):
             return
         ref = volume["spec"].get("claimRef")
         if not ref or not ref.get("uid"):
-            await self._phase(volume, "Available")
+            await self._set_phase(volume, "Available")
             return
         claim = self._claims.get(claim_key(volume))
         if claim is None or uid(claim) != ref["uid"]:
-            claim = await self._claim_now(volume, ref["uid"])
+            claim = await self._fetch_claim(volume, ref["uid"])
         if claim is None:
             if get(volume, "status", "phase") not in ("Released", "Failed"):
-                volume = await self._phase(volume, "Released")
+                volume = await self._set_phase(volume, "Released")
             await self._reclaim(volume)
         elif not claim["spec"].get("volumeName"):
             self._claim_queue.add(key_of(claim))
         elif claim["spec"]["volumeName"] == name(volume):
-            await self._phase(volume, "Bound")
+            await self._set_phase(volume, "Bound")
         elif PROVISIONED_BY in notes_of(volume) and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
-            await self._reclaim(await self._phase(volume, "Released"))
+            await self._reclaim(await self._set_phase(volume, "Released"))
         elif BOUND_BY_CONTROLLER in notes_of(volume):
             free = drop(drop(volume, "spec", "claimRef"), "metadata", "annotations", BOUND_BY_CONTROLLER)
-            await self._phase(await self._write(free), "Available")
+            await self._set_phase(await self._write(free), "Available")
 
-    async def _claim_now(self, volume: Obj, wanted: str) -> Obj | None:
-        """Read a claim that the cache does not know as the server has it: it may be new."""
+    async def _fetch_claim(self, volume: Obj, wanted: str) -> Obj | None:
+        """Read a volume's PVC from the API server, because it may be too new for the cache."""
         ref = volume["spec"]["claimRef"]
         try:
             found = await self.api.get("persistentvolumeclaims", ref.get("namespace", ""), ref["name"])
@@ -290,24 +293,24 @@ class PersistentVolumeBinder(Controller):
             return None
         return found if uid(found) == wanted else None
 
-    async def _phase(self, volume: Obj, phase: str) -> Obj:
+    async def _set_phase(self, volume: Obj, phase: str) -> Obj:
         if get(volume, "status", "phase") == phase:
             return volume
         status: Obj = {**(volume.get("status") or {}), "phase": phase, "lastPhaseTransitionTime": self.ctx.now()}
         return await self._write({**volume, "status": status}, "status")
 
     async def _reclaim(self, volume: Obj) -> None:
-        """Delete keeps nothing, Retain everything; what no provisioner made can't be deleted (reclaimVolume)."""
+        """Apply the reclaim policy. A volume that no provisioner created cannot be deleted (reclaimVolume)."""
         if volume["spec"].get("persistentVolumeReclaimPolicy") != "Delete" or terminating(volume):
             return
         if PROVISIONED_BY in notes_of(volume):
             return  # its provisioner deletes it
         if get(volume, "status", "phase") != "Failed":
-            await self._phase(volume, "Failed")
+            await self._set_phase(volume, "Failed")
             why = "error getting deleter volume plugin for volume: no deletable volume plugin matched"
             self.event(volume, "Warning", "VolumeFailedDelete", why)
 
 
 def has_default(classes: list[Obj]) -> bool:
-    """Tell whether one of ``classes`` is marked as the default."""
+    """Return whether one of ``classes`` is marked as the default."""
     return newest_default_class(classes) is not None

@@ -1,7 +1,8 @@
-"""ReplicaSet and ReplicationController: keep exactly spec.replicas pods that are neither ended nor terminating.
+"""The ReplicaSet and ReplicationController controllers.
 
-pkg/controller/replicaset/replica_set.go. Creation in slow-start batches, at most 500 a sync; expectations keep a stale cache from
-acting twice; a ReplicationController is the same with a plain map as selector.
+Source: pkg/controller/replicaset/replica_set.go. Pods are created in slow-start batches, at most 500 per sync.
+Expectations prevent duplicate actions on a stale cache. A ReplicationController differs only in having a plain map as
+its selector.
 """
 
 from __future__ import annotations
@@ -29,15 +30,18 @@ from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.ownership import claim
-from kchaos.models.controllers.podcontrol import BURST, Answer, all_of, pod_from_template, slow_start
+from kchaos.models.controllers.podcontrol import BURST, Answer, pod_from_template, send_all, slow_start
 from kchaos.models.controllers.replicaset_victims import rank
 
 Counts = tuple[int, int]
-"""Of active pods: how many have all labels of the template, how many are ready."""
+"""The number of active pods that have all the template's labels, and the number that are ready."""
 
 
-class Fact(NamedTuple):
-    """What is known of one pod object: it needs no claiming, is active, has the template's labels, is ready."""
+class PodFacts(NamedTuple):
+    """Cached facts about one pod object.
+
+    ``settled`` means that it need not be adopted or released. ``labelled`` means that it has the template's labels.
+    """
 
     pod: Obj
     settled: bool
@@ -47,7 +51,7 @@ class Fact(NamedTuple):
 
 
 class ReplicaSetController(Controller):
-    """The shell of both kinds."""
+    """Keeps exactly spec.replicas pods that have not ended and are not terminating."""
 
     name = "replicaset-controller"
     kind = "ReplicaSet"
@@ -62,7 +66,7 @@ class ReplicaSetController(Controller):
             "orphan", lambda pod: (pod["metadata"].get("namespace", ""),) if controller_of(pod) is None else ()
         )
         self._expect = Expectations(ctx.rt)
-        self._facts: dict[str, tuple[Obj | None, dict[int, Fact]]] = {}
+        self._facts: dict[str, tuple[Obj | None, dict[int, PodFacts]]] = {}
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
@@ -72,7 +76,7 @@ class ReplicaSetController(Controller):
         self._queue.start()
 
     def selector(self, owner: Obj) -> Predicate:
-        """Return which pods an owner selects."""
+        """Return the owner's pod selector as a predicate."""
         return compile_selector(owner["spec"].get("selector"))
 
     # -- events ------------------------------------------------------------------------------------------------------
@@ -130,50 +134,50 @@ class ReplicaSetController(Controller):
         ready_to_act = self._expect.satisfied(key)
         candidates = [*self._pods.by("controller", uid(owner)), *self._pods.by("orphan", namespace(owner))]
         fits = self.selector(owner)
-        mine, counts = self._own(key, owner, candidates, fits)
-        if mine is None:
+        owned_pods, counts = self._owned_pods(key, owner, candidates, fits)
+        if owned_pods is None:
             live = [pod for pod in candidates if active(pod)]
-            mine = await claim(self.api, self.resource, owner, "pods", live, fits)
+            owned_pods = await claim(self.api, self.resource, owner, "pods", live, fits)
         failure: ApiError | None = None
         if ready_to_act and not terminating(owner):
-            failure = await self._manage(key, owner, mine)
-        await self._write_status(key, mine, failure, counts)
+            failure = await self._manage(key, owner, owned_pods)
+        await self._write_status(key, owned_pods, failure, counts)
         if failure is not None:
             raise failure
 
-    def _own(
+    def _owned_pods(
         self, key: str, owner: Obj, candidates: list[Obj], fits: Predicate
     ) -> tuple[list[Obj] | None, Counts | None]:
-        """Return the active pods if all are surely the owner's, and their counts; (None, None) if some must be claimed or released.
+        """Return the owner's active pods and their counts, or (None, None) if any must be adopted or released.
 
-        What is known of an unchanged object is kept (by identity: objects are immutable), so that ten thousand pods cost little.
+        Objects are immutable, so facts are cached by object identity. This keeps a sync of ten thousand pods cheap.
         """
         spec, known = self._facts.get(key, (None, {}))
         if spec is not owner["spec"] or len(known) > 2 * len(candidates) + 100:
             known = {}
             self._facts[key] = (owner["spec"], known)
-        look = known.get
+        lookup = known.get
         template = owner["spec"]["template"].get("metadata", {}).get("labels") or {}
-        for pod in [pod for pod in candidates if look(id(pod)) is None]:
+        for pod in [pod for pod in candidates if lookup(id(pod)) is None]:
             up = active(pod)
             ours = controller_of(pod) is not None and fits(labels(pod))
             labelled = up and all(labels(pod).get(k) == v for k, v in template.items())
-            known[id(pod)] = Fact(pod, not up or ours, up, labelled, up and ready(pod))
+            known[id(pod)] = PodFacts(pod, not up or ours, up, labelled, up and ready(pod))
         facts = [known[id(pod)] for pod in candidates]
         if not facts:
             return [], (0, 0)
         pods, settled, live, labels_right, ready_now = zip(*facts, strict=True)
         if False in settled:
             return None, None
-        mine = list(pods) if False not in live else [pod for pod, up in zip(pods, live, strict=True) if up]
-        return mine, (sum(labels_right), sum(ready_now))
+        owned_pods = list(pods) if False not in live else [pod for pod, up in zip(pods, live, strict=True) if up]
+        return owned_pods, (sum(labels_right), sum(ready_now))
 
-    async def _manage(self, key: str, owner: Obj, mine: list[Obj]) -> ApiError | None:
-        missing = owner["spec"].get("replicas", 1) - len(mine)
+    async def _manage(self, key: str, owner: Obj, owned_pods: list[Obj]) -> ApiError | None:
+        missing = owner["spec"].get("replicas", 1) - len(owned_pods)
         if missing > 0:
             return await self._create(key, owner, min(missing, BURST))
         if missing < 0:
-            return await self._delete(key, owner, mine, min(-missing, BURST))
+            return await self._delete(key, owner, owned_pods, min(-missing, BURST))
         return None
 
     async def _create(self, key: str, owner: Obj, count: int) -> ApiError | None:
@@ -182,10 +186,10 @@ class ReplicaSetController(Controller):
         request = Request("create", "pods", namespace(owner), body=pod, identity=self.api.identity)
         answered = 0
 
-        def each(_: int, answer: Answer) -> None:
+        def on_response(_: int, response: Answer) -> None:
             nonlocal answered
             answered += 1
-            obj, error = answer
+            obj, error = response
             if obj is not None:
                 self.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name(obj)}")
             else:
@@ -194,15 +198,19 @@ class ReplicaSetController(Controller):
                     self._expect.creation_seen(key)
                 self.event(owner, "Warning", "FailedCreate", f"Error creating: {error.message}")
 
-        _, error = await slow_start(self.rt, self.api, [request] * count, each)
+        _, error = await slow_start(self.rt, self.api, [request] * count, on_response)
         for _ in range(count - answered):
             self._expect.creation_seen(key)
         if error is not None and error.reason == "Forbidden" and "because it is being terminated" in error.message:
             return None
         return error
 
-    async def _delete(self, key: str, owner: Obj, mine: list[Obj], count: int) -> ApiError | None:
-        victims = rank(mine, self._related(owner), self.rt.wall())[:count] if count < len(mine) else list(mine)
+    async def _delete(self, key: str, owner: Obj, owned_pods: list[Obj], count: int) -> ApiError | None:
+        victims = (
+            rank(owned_pods, self._related(owner), self.rt.wall())[:count]
+            if count < len(owned_pods)
+            else list(owned_pods)
+        )
         self._expect.expect_deletions(key, [uid(pod) for pod in victims])
         requests = [
             Request(
@@ -217,8 +225,8 @@ class ReplicaSetController(Controller):
         ]
         failures: list[ApiError] = []
 
-        def each(index: int, answer: Answer) -> None:
-            pod, error = victims[index], answer[1]
+        def on_response(index: int, response: Answer) -> None:
+            pod, error = victims[index], response[1]
             if error is None:
                 self.event(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {name(pod)}")
                 return
@@ -227,22 +235,24 @@ class ReplicaSetController(Controller):
                 self.event(owner, "Warning", "FailedDelete", f"Error deleting: {error.message}")
                 failures.append(error)
 
-        await all_of(self.rt, self.api, requests, each)
+        await send_all(self.rt, self.api, requests, on_response)
         return failures[0] if failures else None
 
     def _related(self, owner: Obj) -> list[Obj]:
-        """Return the active pods of all sets that share ``owner``'s controller: for ranking by doubling-up on nodes."""
-        above = controller_of(owner)
-        sets = self._sets.by("controller", above["uid"]) if above is not None else [owner]
+        """Return the active pods of all sets with the same controller as ``owner``, to count pods per node."""
+        parent_ref = controller_of(owner)
+        sets = self._sets.by("controller", parent_ref["uid"]) if parent_ref is not None else [owner]
         return [pod for one in sets for pod in self._pods.by("controller", uid(one)) if active(pod)]
 
     # -- status ------------------------------------------------------------------------------------------------------
 
-    async def _write_status(self, key: str, mine: list[Obj], failure: ApiError | None, counts: Counts | None) -> None:
+    async def _write_status(
+        self, key: str, owned_pods: list[Obj], failure: ApiError | None, counts: Counts | None
+    ) -> None:
         owner = self._sets.get(key)
         if owner is None:
             return
-        status = decide_status(owner, mine, failure, self.rt.wall(), self.ctx.now(), counts)
+        status = decide_status(owner, owned_pods, failure, self.rt.wall(), self.ctx.now(), counts)
         old = owner.get("status") or {}
         if status == old:
             return
@@ -265,29 +275,29 @@ class ReplicaSetController(Controller):
 
 
 def decide_status(
-    owner: Obj, mine: list[Obj], failure: ApiError | None, wall_s: float, now: str, counted: Counts | None = None
+    owner: Obj, owned_pods: list[Obj], failure: ApiError | None, wall_s: float, now: str, counted: Counts | None = None
 ) -> Obj:
-    """Return the status of a set whose active pods are ``mine`` (replica_set_utils.go: calculateStatus)."""
+    """Return the status of a set with the given active pods (replica_set_utils.go: calculateStatus)."""
     template = owner["spec"]["template"].get("metadata", {}).get("labels") or {}
     wait = owner["spec"].get("minReadySeconds", 0)
     old = owner.get("status") or {}
     if counted is None:
         counted = (
-            sum(all(labels(pod).get(k) == v for k, v in template.items()) for pod in mine),
-            sum(ready(pod) for pod in mine),
+            sum(all(labels(pod).get(k) == v for k, v in template.items()) for pod in owned_pods),
+            sum(ready(pod) for pod in owned_pods),
         )
     labelled, up = counted
     counts = {
-        "replicas": len(mine),
+        "replicas": len(owned_pods),
         "fullyLabeledReplicas": labelled,
         "readyReplicas": up,
-        "availableReplicas": sum(1 for pod in mine if available(pod, wait, wall_s)) if wait else up,
+        "availableReplicas": sum(1 for pod in owned_pods if available(pod, wait, wall_s)) if wait else up,
     }
     status: Obj = {**counts, "observedGeneration": owner["metadata"].get("generation", 1)}
     conditions = list(old.get("conditions") or ())
     failed = [one for one in conditions if one["type"] == "ReplicaFailure"]
     if failure is not None and not failed:
-        reason = "FailedDelete" if len(mine) > owner["spec"].get("replicas", 1) else "FailedCreate"
+        reason = "FailedDelete" if len(owned_pods) > owner["spec"].get("replicas", 1) else "FailedCreate"
         new = {"type": "ReplicaFailure", "status": "True", "reason": reason, "message": failure.message}
         conditions = set_condition(conditions, new, now)
     elif failure is None and failed:
@@ -298,12 +308,12 @@ def decide_status(
 
 
 class ReplicationControllerController(ReplicaSetController):
-    """ReplicationControllers."""
+    """The ReplicaSet controller applied to ReplicationControllers."""
 
     name = "replication-controller"
     kind = "ReplicationController"
     resource = "replicationcontrollers"
 
     def selector(self, owner: Obj) -> Predicate:
-        """Return which pods an owner selects: a plain map."""
+        """Return the owner's pod selector, a plain map, as a predicate."""
         return from_map(owner["spec"].get("selector") or {})

@@ -1,6 +1,6 @@
-"""Which pods go first when a ReplicaSet scales down (property 20): one pure ranking.
+"""Ranks pods for deletion when a ReplicaSet scales down (property 20).
 
-pkg/controller/controller_utils.go: ActivePodsWithRanks.Less, with LogarithmicScaleDown (KEP-2185) on.
+Source: pkg/controller/controller_utils.go (ActivePodsWithRanks.Less), with LogarithmicScaleDown (KEP-2185) enabled.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ def _cost(pod: Obj) -> int:
 
 
 def rank(pods: Iterable[Obj], related: Iterable[Obj], now_s: float) -> list[Obj]:
-    """Return ``pods`` with the first victims first; ``related`` are all active pods of the same owner's sets, for doubling-up."""
+    """Return ``pods`` in deletion order.
+
+    ``related`` holds the active pods of all sets of the same owner, and is used to count pods per node.
+    """
     per_node: dict[str, int] = {}
     for pod in related:
         node = pod["spec"].get("nodeName", "")
@@ -41,7 +44,7 @@ def rank(pods: Iterable[Obj], related: Iterable[Obj], now_s: float) -> list[Obj]
         return parse(stamp) if stamp else None
 
     def older(a: float | None, b: float | None) -> int:
-        """Compare two times by logarithmic age: younger goes first, an unknown time before all."""
+        """Compare two times by logarithmic age. An unknown time sorts first, then the more recent one."""
         if a == b:
             return 0
         if a is None or b is None:
@@ -68,12 +71,12 @@ def rank(pods: Iterable[Obj], related: Iterable[Obj], now_s: float) -> list[Obj]
             order = older(since(a), since(b))
             if order:
                 return order
-        again = (restarts(a), restarts(b))
-        if again[0] != again[1]:
-            return again[1] - again[0]
-        made = older(parse(a["metadata"]["creationTimestamp"]), parse(b["metadata"]["creationTimestamp"]))
-        if made:
-            return made
+        restart_counts = (restarts(a), restarts(b))
+        if restart_counts[0] != restart_counts[1]:
+            return restart_counts[1] - restart_counts[0]
+        by_creation = older(parse(a["metadata"]["creationTimestamp"]), parse(b["metadata"]["creationTimestamp"]))
+        if by_creation:
+            return by_creation
         return -1 if uid(a) < uid(b) else 1
 
     return sorted(pods, key=cmp_to_key(less))

@@ -1,6 +1,7 @@
-"""Resource quotas: what a namespace uses is counted anew when something goes that was charged, or when the quota changes.
+"""The ResourceQuota controller.
 
-pkg/controller/resourcequota/resource_quota_controller.go (syncResourceQuota, replenishQuota), pkg/quota/v1/evaluator/core.
+Source: pkg/controller/resourcequota/resource_quota_controller.go (syncResourceQuota, replenishQuota),
+pkg/quota/v1/evaluator/core.
 """
 
 from __future__ import annotations
@@ -33,13 +34,13 @@ def kind_of(hard: str) -> str:
 
 
 def expired(pod: Obj, wall_s: float) -> bool:
-    """Tell whether a pod should be gone but is not, as on a lost node: it is not charged (QuotaV1Pod)."""
+    """Return whether a pod is stuck terminating, as on a lost node, and so is no longer charged (QuotaV1Pod)."""
     grace = pod["metadata"].get("deletionGracePeriodSeconds")
     return terminating(pod) and grace is not None and wall_s > parse(pod["metadata"]["deletionTimestamp"]) + grace
 
 
 def count(quota: Obj, objects: Iterable[tuple[str, Obj]], wall_s: float) -> dict[str, str]:
-    """Return what ``objects`` (kind, object) of the quota's namespace use of each resource that it limits."""
+    """Return the usage of each resource that the quota limits. ``objects`` holds the namespace's (kind, object)."""
     hard = quota["spec"].get("hard") or {}
     total = dict.fromkeys(hard, 0)
     for kind, obj in objects:
@@ -54,7 +55,7 @@ def count(quota: Obj, objects: Iterable[tuple[str, Obj]], wall_s: float) -> dict
 
 
 class ResourceQuotaController(Controller):
-    """The shell."""
+    """Recounts a namespace's usage when a charged object is removed or the quota changes."""
 
     name = "resourcequota-controller"
 
@@ -96,7 +97,7 @@ class ResourceQuotaController(Controller):
 
     @staticmethod
     def _frees(kind: str, old: Obj, new: Obj) -> bool:
-        """Tell whether an update changes what is charged (quota_monitor.go: UpdateFilter)."""
+        """Return whether an update changes what is charged (quota_monitor.go: UpdateFilter)."""
         if kind == "pods":
             return counts_for_quota(old) and not counts_for_quota(new)
         if kind in ("services", "persistentvolumeclaims"):

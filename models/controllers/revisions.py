@@ -1,4 +1,7 @@
-"""ControllerRevisions: the past templates of a StatefulSet or DaemonSet (pkg/controller/history/controller_history.go)."""
+"""ControllerRevisions, which store the past templates of a StatefulSet or DaemonSet.
+
+Source: pkg/controller/history/controller_history.go.
+"""
 
 from __future__ import annotations
 
@@ -13,24 +16,24 @@ from kchaos.models.controllers.base import Context
 from kchaos.models.controllers.ownership import claim
 
 LABEL = "controller-revision-hash"
-"""On pods: which revision they are."""
+"""The label that holds a pod's revision."""
 
 
 def informer(ctx: Context) -> Informer:
-    """Return the informer of revisions, by owner and, without one, by namespace."""
+    """Return the informer of revisions, indexed by owner. Orphans are indexed by namespace."""
     found = ctx.owned("controllerrevisions")
     found.add_index("orphan", lambda one: (namespace(one),) if controller_of(one) is None else ())
     return found
 
 
 async def owned(api: Session, owner: Obj, resource: str, revisions: Informer) -> list[Obj]:
-    """Return the owner's revisions, after adopting those that an orphaning delete has left behind (adoptOrphanRevisions)."""
-    mine = revisions.by("controller", uid(owner))
+    """Return the owner's revisions after adopting matching orphans (adoptOrphanRevisions)."""
+    controlled = revisions.by("controller", uid(owner))
     fits = compile_selector(owner["spec"].get("selector"))
     orphans = [one for one in revisions.by("orphan", namespace(owner)) if fits(labels(one))]
     if not orphans:
-        return mine
-    return [*mine, *await claim(api, resource, owner, "controllerrevisions", orphans, fits)]
+        return controlled
+    return [*controlled, *await claim(api, resource, owner, "controllerrevisions", orphans, fits)]
 
 
 def ordered(revisions: list[Obj]) -> list[Obj]:
@@ -39,17 +42,17 @@ def ordered(revisions: list[Obj]) -> list[Obj]:
 
 
 def new_revision(owner: Obj, number: int, collisions: int) -> Obj:
-    """Return the revision that the owner's present template makes."""
+    """Return a revision for the owner's current template."""
     data = revision_data(owner)
     digest = revision_hash(data, collisions)
-    marks = {
+    revision_labels = {
         **((owner["spec"]["template"].get("metadata") or {}).get("labels") or {}),
         "controller.kubernetes.io/hash": digest,
     }
     meta: Obj = {
         "name": f"{name(owner)[:223]}-{digest}",
         "namespace": namespace(owner),
-        "labels": marks,
+        "labels": revision_labels,
         "ownerReferences": [owner_reference(owner)],
     }
     if notes_of(owner):
@@ -60,9 +63,9 @@ def new_revision(owner: Obj, number: int, collisions: int) -> Obj:
 async def current_and_update(
     api: Session, owner: Obj, resource: str, revisions: list[Obj], current_name: str
 ) -> tuple[Obj, Obj, int]:
-    """Return (current revision, update revision, collision count), creating or re-using the update revision.
+    """Return (current revision, update revision, collision count), creating the update revision if needed.
 
-    A template that was there before re-uses its old revision under the next number: that is what a rollback is.
+    In a rollback, the template's old revision is reused with the next revision number.
     """
     collisions = int((owner.get("status") or {}).get("collisionCount") or 0)
     past = ordered(revisions)
@@ -93,8 +96,8 @@ async def current_and_update(
 
 async def truncate(api: Session, revisions: list[Obj], live: set[str], limit: int) -> None:
     """Delete the oldest revisions that nothing uses, beyond ``limit``."""
-    dead = [one for one in ordered(revisions) if name(one) not in live]
-    for one in dead[: max(0, len(dead) - limit)]:
+    unused = [one for one in ordered(revisions) if name(one) not in live]
+    for one in unused[: max(0, len(unused) - limit)]:
         try:
             await api.delete("controllerrevisions", namespace(one), name(one))
         except ApiError as error:

@@ -1,6 +1,7 @@
-"""What every namespace has: the ServiceAccount ``default`` and the ConfigMap ``kube-root-ca.crt``.
+"""Controllers that give every namespace the ServiceAccount ``default`` and the ConfigMap ``kube-root-ca.crt``.
 
-pkg/controller/serviceaccount/serviceaccounts_controller.go, pkg/controller/certificates/rootcacertpublisher/publisher.go.
+Source: pkg/controller/serviceaccount/serviceaccounts_controller.go,
+pkg/controller/certificates/rootcacertpublisher/publisher.go.
 """
 
 from __future__ import annotations
@@ -13,16 +14,17 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.base import Context, Controller
 
 ROOT_CA = "kube-root-ca.crt"
-_NOTE = (
-    "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP "
-    "or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters."
+_DESCRIPTION = (
+    "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the "
+    "internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of "
+    "Kubernetes clusters."
 )
-_NOTES = {"kubernetes.io/description": _NOTE}
+_ANNOTATIONS = {"kubernetes.io/description": _DESCRIPTION}
 _DATA = {"ca.crt": "-----BEGIN CERTIFICATE-----\nsimulated\n-----END CERTIFICATE-----\n"}
 
 
 class _PerNamespace(Controller, ABC):
-    """One object of a fixed name in each namespace; keys are namespaces."""
+    """Maintains one object with a fixed name in each namespace. Queue keys are namespaces."""
 
     resource = ""
     wanted = ""
@@ -60,11 +62,11 @@ class _PerNamespace(Controller, ABC):
 
     @abstractmethod
     async def _sync(self, key: str) -> None:
-        """Make the object of one namespace what it should be."""
+        """Create or repair the object in one namespace."""
 
 
 class ServiceAccountController(_PerNamespace):
-    """Makes the ServiceAccount ``default``."""
+    """Creates the ServiceAccount ``default``."""
 
     name = "service-account-controller"
     resource = "serviceaccounts"
@@ -79,7 +81,7 @@ class ServiceAccountController(_PerNamespace):
 
 
 class RootCaPublisher(_PerNamespace):
-    """Makes the ConfigMap with the cluster's certificate, and puts it right when somebody changes it."""
+    """Creates the ConfigMap with the cluster's certificate, and restores it if it is changed."""
 
     name = "root-ca-cert-publisher"
     resource = "configmaps"
@@ -90,8 +92,8 @@ class RootCaPublisher(_PerNamespace):
             return
         found = self._objects.get(f"{key}/{self.wanted}")
         if found is None:
-            meta = {"name": self.wanted, "namespace": key, "annotations": dict(_NOTES)}
+            meta = {"name": self.wanted, "namespace": key, "annotations": dict(_ANNOTATIONS)}
             await self._create(key, {"kind": "ConfigMap", "metadata": meta, "data": dict(_DATA)})
         elif found.get("data") != _DATA or not notes_of(found).get("kubernetes.io/description"):
-            meta = {**found["metadata"], "annotations": {**notes_of(found), **_NOTES}}
+            meta = {**found["metadata"], "annotations": {**notes_of(found), **_ANNOTATIONS}}
             await self.api.update(self.resource, {**found, "metadata": meta, "data": dict(_DATA)})

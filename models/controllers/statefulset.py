@@ -1,6 +1,6 @@
-"""StatefulSet: the shell around the decision.
+"""The StatefulSet controller. Its decisions are in ``statefulset_decide``.
 
-pkg/controller/statefulset/{stateful_set,stateful_set_control,stateful_pod_control}.go.
+Source: pkg/controller/statefulset/{stateful_set,stateful_set_control,stateful_pod_control}.go.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from kchaos.models.controllers.statefulset_pod import (
 
 
 class StatefulSetController(Controller):
-    """The shell."""
+    """Creates, repairs and deletes the pods of StatefulSets, and maintains their PVCs."""
 
     name = "statefulset-controller"
 
@@ -35,7 +35,7 @@ class StatefulSetController(Controller):
         self._pods.add_index("orphan", lambda pod: (namespace(pod),) if controller_of(pod) is None else ())
         self._claims = ctx.informer("persistentvolumeclaims")
         self._revisions = history.informer(ctx)
-        self._patient = int(ctx.constants.version.partition(".")[2]) >= 34
+        self._waits_for_min_ready = int(ctx.constants.version.partition(".")[2]) >= 34
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
@@ -79,7 +79,9 @@ class StatefulSetController(Controller):
             current, update, collisions = await history.current_and_update(
                 self.api, owner, "statefulsets", revisions, before
             )
-        decision = decide(owner, pods, name(current), name(update), collisions, self.rt.wall(), self._patient)
+        decision = decide(
+            owner, pods, name(current), name(update), collisions, self.rt.wall(), self._waits_for_min_ready
+        )
         failure: ApiError | None = None
         for action in decision.actions:
             try:
@@ -118,14 +120,14 @@ class StatefulSetController(Controller):
         who = f"Pod {name(pod)} in StatefulSet {name(owner)}"
         try:
             await self._ensure_claims(owner, pod)
-            made = await self.api.create("pods", namespace(owner), pod)
+            created = await self.api.create("pods", namespace(owner), pod)
         except ApiError as error:
             if error.reason == "AlreadyExists":
                 raise
             self.event(owner, "Warning", "FailedCreate", f"create {who} failed error: {error.message}")
             raise
         self.event(owner, "Normal", "SuccessfulCreate", f"create {who} successful")
-        await self._retain(owner, made, condemned=False)
+        await self._retain(owner, created, condemned=False)
 
     async def _ensure_claims(self, owner: Obj, pod: Obj) -> None:
         for body in new_claims(owner, name(pod)):
@@ -163,7 +165,7 @@ class StatefulSetController(Controller):
             await self._retain(owner, pod, condemned=False)
 
     async def _retain(self, owner: Obj, pod: Obj, condemned: bool) -> None:
-        """Bring the claims' owner references in line with the retention policy."""
+        """Update the owner references of a pod's PVCs to match the retention policy."""
         for body in new_claims(owner, name(pod)):
             found = self._claims.get(key_of(body))
             if found is None:

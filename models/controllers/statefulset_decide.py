@@ -1,7 +1,8 @@
-"""What a StatefulSet does next: one pure decision over its pods.
+"""Pure StatefulSet decisions: which pods to create, repair or delete next.
 
-pkg/controller/statefulset/stateful_set_control.go (updateStatefulSet, processReplica, processCondemned) of 1.34. Ordinals are served in
-order and, under OrderedReady, only when all below are running, ready and available; nothing is replaced before it is really gone.
+Source: pkg/controller/statefulset/stateful_set_control.go of 1.34 (updateStatefulSet, processReplica,
+processCondemned). Ordinals are processed in order. With OrderedReady, each waits until all lower ones are running,
+ready and available. A pod is never replaced before it is gone.
 """
 
 from __future__ import annotations
@@ -14,14 +15,14 @@ from kchaos.models.controllers.revisions import LABEL
 
 
 class Create(NamedTuple):
-    """Make the pod of an ordinal from the current or the update revision."""
+    """Create the pod of an ordinal from the current or the update revision."""
 
     ordinal: int
     from_update: bool
 
 
 class Delete(NamedTuple):
-    """Delete a pod: it has ended, is to be updated, or is beyond the replicas."""
+    """Delete a pod that has ended, is outdated, or is removed by a scale-down."""
 
     pod: Obj
 
@@ -33,7 +34,7 @@ class Repair(NamedTuple):
 
 
 class Retain(NamedTuple):
-    """Bring the claims of a pod beyond the replicas in line with the retention policy, before it goes."""
+    """Apply the retention policy to a pod's PVCs before a scale-down deletes the pod."""
 
     pod: Obj
 
@@ -76,7 +77,7 @@ class _Set(NamedTuple):
     condemned: list[Obj]
     first_unhealthy: str
     patient: bool = True
-    """An update of a Parallel set waits for minReadySeconds of each pod, as since 1.34 (kubernetes#119234)."""
+    """Whether updating a Parallel set waits for each pod's minReadySeconds. True since 1.34 (kubernetes#119234)."""
 
 
 def _sorted_out(owner: Obj, pods: list[Obj], wall_s: float) -> _Set:
@@ -109,20 +110,20 @@ def decide(
     status = complete(owner, status)
     if terminating(owner):
         return Decision([], status)
-    actions, go_on = _serve(state)
-    if go_on:
+    actions, proceed = _serve(state)
+    if proceed:
         actions += [Retain(pod) for pod in state.condemned] if owner["spec"].get("volumeClaimTemplates") else []
-        more, go_on = _condemn(state)
+        more, proceed = _condemn(state)
         actions += more
-    if go_on:
+    if proceed:
         actions += _roll(state, update)
     return Decision(actions, status)
 
 
 def _serve(state: _Set) -> tuple[list[Action], bool]:
-    """Process each living replica in order; False: no further step this time.
+    """Process the desired replicas in order. Return the actions, and whether this sync may continue.
 
-    Only under OrderedReady does one that is not well hold up all the rest (runForAll): a Parallel set scales down and rolls meanwhile.
+    An unhealthy pod blocks the rest only with OrderedReady (runForAll). A Parallel set still scales down and updates.
     """
     actions: list[Action] = []
     for index, pod in enumerate(state.replicas):
@@ -148,7 +149,7 @@ def _serve(state: _Set) -> tuple[list[Action], bool]:
 
 
 def _from_update(state: _Set, index: int) -> bool:
-    """Tell whether a new pod of that index gets the update revision (isCurrentRevisionNeeded)."""
+    """Return whether a new pod of that index gets the update revision (isCurrentRevisionNeeded)."""
     strategy = state.owner["spec"].get("updateStrategy") or {}
     if strategy.get("type", "RollingUpdate") != "RollingUpdate":
         return True
@@ -159,7 +160,7 @@ def _from_update(state: _Set, index: int) -> bool:
 
 
 def _condemn(state: _Set) -> tuple[list[Action], bool]:
-    """Take pods beyond the replicas away, the largest ordinal first; one at a time under OrderedReady."""
+    """Delete surplus pods, highest ordinal first. With OrderedReady, delete one at a time."""
     actions: list[Action] = []
     for pod in state.condemned:
         if terminating(pod):
@@ -176,14 +177,14 @@ def _condemn(state: _Set) -> tuple[list[Action], bool]:
 
 
 def _roll(state: _Set, update: str) -> list[Action]:
-    """Take down the largest ordinal that is not of the update revision, if all above it are healthy and available."""
+    """Delete the outdated pod with the highest ordinal, if all pods above it are healthy and available."""
     strategy = state.owner["spec"].get("updateStrategy") or {}
     if strategy.get("type", "RollingUpdate") == "OnDelete":
         return []
     floor = int(get(strategy, "rollingUpdate", "partition", default=0) or 0)
     for index in range(len(state.replicas) - 1, floor - 1, -1):
         pod = state.replicas[index]
-        if pod is None:  # made a moment ago, of the update revision
+        if pod is None:  # just created from the update revision
             return []
         if labels(pod).get(LABEL) != update and not terminating(pod):
             return [Delete(pod)]

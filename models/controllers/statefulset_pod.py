@@ -1,4 +1,4 @@
-"""The pod and the claims of one ordinal (pkg/controller/statefulset/stateful_set_utils.go). Pure."""
+"""Builds the pod and PVCs of one StatefulSet ordinal (pkg/controller/statefulset/stateful_set_utils.go)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def new_pod(owner: Obj, revision: Obj, ordinal: int) -> Obj:
     template = revision["data"]["spec"]["template"]
     pod_name = f"{name(owner)}-{ordinal}"
     meta = template.get("metadata") or {}
-    marks = {**(meta.get("labels") or {}), LABEL: name(revision), POD_INDEX: str(ordinal), POD_NAME: pod_name}
+    new_labels = {**(meta.get("labels") or {}), LABEL: name(revision), POD_INDEX: str(ordinal), POD_NAME: pod_name}
     claims = claim_names(owner, pod_name)
     volumes = [{"name": volume, "persistentVolumeClaim": {"claimName": claim}} for volume, claim in claims.items()]
     volumes += [one for one in template["spec"].get("volumes") or () if one["name"] not in claims]
@@ -36,7 +36,7 @@ def new_pod(owner: Obj, revision: Obj, ordinal: int) -> Obj:
         "name": pod_name,
         "generateName": f"{name(owner)}-",
         "namespace": namespace(owner),
-        "labels": marks,
+        "labels": new_labels,
         "ownerReferences": [owner_reference(owner)],
     }
     for key in ("annotations", "finalizers"):
@@ -51,8 +51,8 @@ def new_claims(owner: Obj, pod_name: str) -> list[Obj]:
     out = []
     for template in owner["spec"].get("volumeClaimTemplates") or ():
         meta = template["metadata"]
-        marks = {**(meta.get("labels") or {}), **selector}
-        body: Obj = {"name": f"{meta['name']}-{pod_name}", "namespace": namespace(owner), "labels": marks}
+        new_labels = {**(meta.get("labels") or {}), **selector}
+        body: Obj = {"name": f"{meta['name']}-{pod_name}", "namespace": namespace(owner), "labels": new_labels}
         if meta.get("annotations"):
             body["annotations"] = meta["annotations"]
         out.append({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": body, "spec": template["spec"]})
@@ -60,7 +60,7 @@ def new_claims(owner: Obj, pod_name: str) -> list[Obj]:
 
 
 def identity_matches(owner: Obj, pod: Obj) -> bool:
-    """Tell whether a pod carries its identity labels and claims."""
+    """Return whether a pod carries its identity labels and claims."""
     claims = {
         v["name"]: v["persistentVolumeClaim"]["claimName"]
         for v in pod["spec"].get("volumes") or ()
@@ -72,12 +72,12 @@ def identity_matches(owner: Obj, pod: Obj) -> bool:
 
 def with_identity(owner: Obj, pod: Obj) -> Obj:
     """Return the pod with its identity labels."""
-    marks = {**labels(pod), POD_NAME: name(pod), POD_INDEX: name(pod).rpartition("-")[2]}
-    return {**pod, "metadata": {**pod["metadata"], "labels": marks}}
+    new_labels = {**labels(pod), POD_NAME: name(pod), POD_INDEX: name(pod).rpartition("-")[2]}
+    return {**pod, "metadata": {**pod["metadata"], "labels": new_labels}}
 
 
 def retained_refs(owner: Obj, pod: Obj | None, claim: Obj, condemned: bool) -> list[Obj]:
-    """Return the owner references that the retention policy asks of a claim (KEP-1847): the set's, the pod's, or none."""
+    """Return a PVC's owner references under the retention policy: the set, the pod or neither (KEP-1847)."""
     policy = owner["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     ours = {uid(owner), *((uid(pod),) if pod is not None else ())}
     refs = [

@@ -1,6 +1,6 @@
-"""Taint eviction: deletes pods from nodes whose NoExecute taints they do not tolerate, or no longer.
+"""Deletes pods that do not tolerate their node's NoExecute taints, or whose toleration has expired.
 
-pkg/controller/tainteviction/taint_eviction.go.
+Source: pkg/controller/tainteviction/taint_eviction.go.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from kchaos.runtime import Timer
 
 
 def tolerates(toleration: Obj, taint: Obj) -> bool:
-    """Tell whether a toleration covers a taint (k8s.io/api/core/v1/toleration.go)."""
+    """Return whether a toleration covers a taint (k8s.io/api/core/v1/toleration.go)."""
     if toleration.get("effect") and toleration["effect"] != taint["effect"]:
         return False
     if toleration.get("key") and toleration["key"] != taint["key"]:
@@ -25,7 +25,7 @@ def tolerates(toleration: Obj, taint: Obj) -> bool:
 
 
 def stay_s(pod: Obj, taints: list[Obj]) -> float | None:
-    """Return how long a pod may stay on a node with these NoExecute taints; None for ever, -1 not at all."""
+    """Return the seconds for which a pod tolerates these NoExecute taints: None for forever, -1 for not at all."""
     used: list[Obj] = []
     for taint in taints:
         fitting = [one for one in pod["spec"].get("tolerations") or () if tolerates(one, taint)]
@@ -37,7 +37,7 @@ def stay_s(pod: Obj, taints: list[Obj]) -> float | None:
 
 
 class TaintEvictionController(Controller):
-    """The shell: one timer per pod that must go."""
+    """Evicts pods from tainted nodes, with one timer per pod."""
 
     name = "node-controller"  # it runs under that service account
 
@@ -48,7 +48,7 @@ class TaintEvictionController(Controller):
         self._pods.add_index("node", lambda pod: (pod["spec"]["nodeName"],) if pod["spec"].get("nodeName") else ())
         self._due: dict[str, Timer] = {}
         self._gone: dict[str, None] = {}
-        """Pods whose eviction has been asked for."""
+        """Pods whose eviction has been requested."""
 
     def start(self) -> None:
         """Watch nodes' taints and pods' placement."""
@@ -101,7 +101,7 @@ class TaintEvictionController(Controller):
                 self._evict(pod)
             return
         if uid(pod) in self._due or uid(pod) in self._gone:
-            return  # an eviction once begun is never brought forward by another taint (processPodOnNode)
+            return  # another taint never moves a scheduled eviction earlier (processPodOnNode)
         self._due[uid(pod)] = self.rt.call_later(wait, self._evict, pod)
 
     def _cancel(self, pod: Obj) -> None:
@@ -142,6 +142,6 @@ class TaintEvictionController(Controller):
                 if error.reason in ("NotFound", "Conflict"):
                     return
                 await self.rt.sleep(0.01 * 2**attempt)
-        # the server could not be reached five times in a row: the next change of the node or pod brings it up again
+        # Five attempts in a row failed, so try again later.
         self._gone.pop(uid(pod), None)
         self._due[uid(pod)] = self.rt.call_later(10.0, self._evict, pod)

@@ -1,6 +1,6 @@
-"""Finished jobs go when their time is over: ttlSecondsAfterFinished.
+"""The TTL-after-finished controller.
 
-pkg/controller/ttlafterfinished/ttlafterfinished_controller.go.
+Source: pkg/controller/ttlafterfinished/ttlafterfinished_controller.go.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from kchaos.models.controllers.job_decide import finished, job_condition
 
 
 class TtlAfterFinished(Controller):
-    """The shell."""
+    """Deletes finished Jobs after ttlSecondsAfterFinished."""
 
     name = "ttl-after-finished-controller"
 
@@ -46,7 +46,7 @@ class TtlAfterFinished(Controller):
             return
         left = due - self.rt.wall()
         if left > 1e-9:
-            self.rt.call_later(left, self._queue.add, key, background=True)  # nobody waits for it
+            self.rt.call_later(left, self._queue.add, key, background=True)  # does not keep the run alive
             return
         try:
             await self.api.delete("jobs", namespace(job), name(job), uid=uid(job), propagation_policy="Foreground")

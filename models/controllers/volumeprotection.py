@@ -1,7 +1,7 @@
-"""Claims and volumes in use are kept; claims of generic ephemeral volumes are made.
+"""Controllers that protect PVCs and volumes in use, and create the PVCs of generic ephemeral volumes.
 
-pkg/controller/volume/pvcprotection/pvc_protection_controller.go, pkg/controller/volume/pvprotection/pv_protection_controller.go,
-pkg/controller/volume/ephemeral/controller.go.
+Source, in pkg/controller/volume: pvcprotection/pvc_protection_controller.go, pvprotection/pv_protection_controller.go,
+ephemeral/controller.go.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def without_finalizer(obj: Obj, finalizer: str) -> Obj:
 
 
 class ClaimProtection(Controller):
-    """A claim under deletion stays while a pod that has a node uses it."""
+    """Keeps a terminating PVC while a scheduled pod uses it."""
 
     name = "pvc-protection-controller"
 
@@ -66,7 +66,7 @@ class ClaimProtection(Controller):
 
 
 class VolumeProtection(Controller):
-    """A volume under deletion stays while it is bound."""
+    """Keeps a terminating volume while it is bound."""
 
     name = "pv-protection-controller"
 
@@ -95,7 +95,7 @@ class VolumeProtection(Controller):
 
 
 class EphemeralVolumes(Controller):
-    """Makes the claims of generic ephemeral volumes."""
+    """Creates the PVCs of generic ephemeral volumes."""
 
     name = "ephemeral-volume-controller"
 
@@ -106,7 +106,7 @@ class EphemeralVolumes(Controller):
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
-        """Watch pods that have such volumes."""
+        """Watch pods that have ephemeral volumes."""
         self._pods.add_handler(self._pod_changed)
         self._queue.start()
 

@@ -1,6 +1,7 @@
-"""Which volume a claim gets, who uses a claim, and whether a volume is attached: the pure part of the storage controllers.
+"""Pure storage decisions: which volume a PVC gets, which PVCs a pod uses, and whether a volume is attached.
 
-pkg/controller/volume/persistentvolume/index.go, k8s.io/component-helpers/storage/volume/{pv_helpers.go,helpers.go}.
+Source: pkg/controller/volume/persistentvolume/index.go,
+k8s.io/component-helpers/storage/volume/{pv_helpers,helpers}.go.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ BETA_CLASS = "volume.beta.kubernetes.io/storage-class"
 ZONE = "topology.kubernetes.io/zone"
 HOSTNAME = "kubernetes.io/hostname"
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
-_MANY = ("ReadWriteMany", "ReadOnlyMany")
+_MULTI_NODE_MODES = ("ReadWriteMany", "ReadOnlyMany")
 
 
 def class_of(obj: Obj) -> str:
@@ -34,7 +35,7 @@ def class_of(obj: Obj) -> str:
 
 
 def claims_of(pod: Obj) -> list[str]:
-    """Return the keys of the claims that a pod mounts; those of ephemeral volumes are named after pod and volume."""
+    """Return the keys of the PVCs that a pod mounts. An ephemeral volume's PVC is named after the pod and volume."""
     space = namespace(pod)
     out = []
     for volume in pod["spec"].get("volumes") or ():
@@ -52,7 +53,7 @@ def claim_key(volume: Obj) -> str:
 
 
 def reserved_for(volume: Obj, claim: Obj) -> bool:
-    """Tell whether a volume's claimRef names this claim (IsVolumeBoundToClaim): by uid, if it says one."""
+    """Return whether a volume's claimRef names this PVC, including its uid if set (IsVolumeBoundToClaim)."""
     ref = volume["spec"].get("claimRef")
     if not ref or ref.get("name") != name(claim) or ref.get("namespace", "") != namespace(claim):
         return False
@@ -65,7 +66,7 @@ def size_of(volume: Obj) -> str:
 
 
 def asked(claim: Obj) -> str:
-    """Return the size that a claim asks for."""
+    """Return the size that a PVC requests."""
     return str(get(claim, "spec", "resources", "requests", "storage", default="0"))
 
 
@@ -74,9 +75,10 @@ def _mode(obj: Obj) -> str:
 
 
 def best_match(claim: Obj, volumes: Iterable[Obj], delayed: bool) -> Obj | None:
-    """Return the volume to bind ``claim`` to: one reserved for it, else the smallest that fits among those with the fewest access modes.
+    """Return the volume to bind ``claim`` to, or None.
 
-    ``delayed``: the claim waits for a pod, only a reserved volume will do.
+    A volume reserved for it wins. Other matches are ranked by fewest access modes, then by smallest size. With
+    ``delayed``, the PVC waits for a pod, so only a reserved volume matches.
     """
     wanted = set(claim["spec"].get("accessModes") or ())
     size, kind = asked(claim), class_of(claim)
@@ -107,7 +109,7 @@ def best_match(claim: Obj, volumes: Iterable[Obj], delayed: bool) -> Obj | None:
 
 
 def unfit(volume: Obj, claim: Obj) -> str:
-    """Return why a volume can't be that of a claim which names it, empty if it can (checkVolumeSatisfyClaim)."""
+    """Return why a volume does not satisfy the PVC that names it, or an empty string (checkVolumeSatisfyClaim)."""
     if compare(size_of(volume), asked(claim)) < 0:
         return "requested PV is too small"
     if class_of(volume) != class_of(claim):
@@ -127,7 +129,7 @@ def _smaller(one: Obj, other: Obj) -> bool:
 
 
 def bound_volume(volume: Obj, claim: Obj) -> Obj:
-    """Return ``volume`` reserved for ``claim``; itself if it is already (GetBindVolumeToClaim)."""
+    """Return ``volume`` reserved for ``claim``, or the same object if it already is (GetBindVolumeToClaim)."""
     ref = volume["spec"].get("claimRef")
     if ref and ref.get("uid") == uid(claim) and reserved_for(volume, claim):
         return volume
@@ -146,7 +148,7 @@ def bound_volume(volume: Obj, claim: Obj) -> Obj:
 
 
 def bound_claim(claim: Obj, volume: Obj) -> Obj:
-    """Return ``claim`` naming ``volume``; itself if it does already."""
+    """Return ``claim`` bound to ``volume``, or the same object if it already is."""
     notes = dict(notes_of(claim))
     out = claim
     if claim["spec"].get("volumeName") != name(volume):
@@ -164,12 +166,12 @@ def bound_status(claim: Obj, volume: Obj) -> Obj:
     return status
 
 
-# -- provisioning --------------------------------------------------------------------------------------------------------
+# -- provisioning ------------------------------------------------------------------------------------------------------
 
 
 def many_nodes(obj: Obj) -> bool:
-    """Tell whether a claim or volume is for several nodes at once."""
-    return any(mode in _MANY for mode in obj["spec"].get("accessModes") or ())
+    """Return whether the access modes of a PVC or volume allow several nodes."""
+    return any(mode in _MULTI_NODE_MODES for mode in obj["spec"].get("accessModes") or ())
 
 
 def allowed_zones(storage_class: Obj) -> list[str] | None:
@@ -186,7 +188,7 @@ def allowed_zones(storage_class: Obj) -> list[str] | None:
 
 
 def choose_zone(claim_name: str, zones: list[str]) -> str:
-    """Return a zone for a claim whose pod is not known: claims of a StatefulSet go round the zones (ChooseZoneForVolume)."""
+    """Return a zone for a PVC without a known pod, round-robin for a StatefulSet's PVCs (ChooseZoneForVolume)."""
     stem, _, ordinal = claim_name.rpartition("-")
     ordered = sorted(zones)
     if stem and ordinal.isdecimal():
@@ -195,14 +197,15 @@ def choose_zone(claim_name: str, zones: list[str]) -> str:
 
 
 def topology_of(claim: Obj, storage_class: Obj, node: Obj | None, zones: list[str]) -> tuple[str, str] | bool | None:
-    """Return (label, value) that nodes must have to reach the new volume, None if any can, False if the node may not be served.
+    """Return the (label, value) that a node needs to reach the new volume.
 
-    ``node`` is the one that the scheduler chose, None if the class binds at once; ``zones`` those of the cluster.
+    Return None if every node can reach it, and False if the class does not allow ``node``. ``node`` is the scheduler's
+    choice, or None with immediate binding. ``zones`` are the cluster's zones.
     """
-    sort = sort_given(storage_class)
-    if sort in (Sort.SHARED, Sort.NETWORK) or many_nodes(claim):
+    storage_type = sort_given(storage_class)
+    if storage_type in (Sort.SHARED, Sort.NETWORK) or many_nodes(claim):
         return None
-    if sort is Sort.NODE:
+    if storage_type is Sort.NODE:
         return (HOSTNAME, labels(node).get(HOSTNAME, name(node))) if node is not None else None
     allowed = allowed_zones(storage_class)
     if node is not None:
@@ -215,7 +218,7 @@ def topology_of(claim: Obj, storage_class: Obj, node: Obj | None, zones: list[st
 
 
 def provisioned(claim: Obj, storage_class: Obj, topology: tuple[str, str] | None) -> Obj:
-    """Return the volume that a provisioner makes for ``claim``."""
+    """Return the volume that a provisioner creates for ``claim``."""
     volume = f"pvc-{uid(claim)}"
     provisioner = storage_class["provisioner"]
     ref = {
@@ -263,7 +266,7 @@ def ephemeral_claim(pod: Obj, volume: Obj) -> Obj:
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": out, "spec": template["spec"]}
 
 
-# -- attachment ----------------------------------------------------------------------------------------------------------
+# -- attachment --------------------------------------------------------------------------------------------------------
 
 
 _IN_TREE = {
@@ -283,7 +286,7 @@ def driver_of(volume: Obj) -> str:
 
 
 def needs_attachment(volume: Obj) -> bool:
-    """Tell whether a volume is a disk that must be attached to a node: of a CSI driver, and not a network file system."""
+    """Return whether a volume must be attached to a node: it is a CSI disk, not a network file system."""
     driver = driver_of(volume)
     if not driver or sort_of(driver) in (Sort.SHARED, Sort.NODE):
         return False
@@ -291,7 +294,7 @@ def needs_attachment(volume: Obj) -> bool:
 
 
 def exclusive(volume: Obj) -> bool:
-    """Tell whether a volume may be attached to one node only (isMultiAttachForbidden)."""
+    """Return whether a volume may be attached to one node only (isMultiAttachForbidden)."""
     modes = volume["spec"].get("accessModes") or ()
     return bool(modes) and not many_nodes(volume)
 
@@ -303,7 +306,7 @@ def attachment_name(volume: str, node: str) -> str:
 
 
 def attached(attachments: Informer, volume: Obj, node: str) -> bool:
-    """Tell whether a pod on ``node`` may mount ``volume``: it is attached there, or needs no attachment."""
+    """Return whether a pod on ``node`` may mount ``volume``: it is attached there, or needs no attachment."""
     if not needs_attachment(volume):
         return True
     found = attachments.get(attachment_name(name(volume), node))

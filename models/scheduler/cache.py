@@ -1,4 +1,4 @@
-"""The scheduler's picture of the cluster: nodes, what is placed on them, and the log of changes (pkg/scheduler/backend/cache)."""
+"""The scheduler's view of the cluster: nodes, their pods, and a change log (pkg/scheduler/backend/cache)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Cache:
         self._log: list[int] = []
         self._stale = True
         self.version = 0
-        """Changes with the nodes and with what is placed."""
+        """Incremented whenever a node or a placed pod changes."""
         self._tables: dict[bytes, NodeTable] = {}
         self._domains: dict[tuple[bytes, bool, tuple[tuple[str, bool, bool], ...]], tuple[NodeTable, int, Domains]] = {}
         self._groups: dict[tuple[str, bytes], tuple[int, list[Group]]] = {}
@@ -59,7 +59,7 @@ class Cache:
         self._services.clear()
 
     def set_node(self, node: Obj) -> None:
-        """Take over a new or changed node."""
+        """Add or update a node."""
         info = self.nodes.get(name(node))
         if info is None:
             info = self.nodes[name(node)] = NodeInfo(name(node))
@@ -86,7 +86,7 @@ class Cache:
             self._stale = True
 
     def info(self, pod: Obj) -> PodInfo:
-        """Return what is known of a pod, worked out again if it has changed."""
+        """Return a pod's cached PodInfo, recomputing it if the pod has changed."""
         key = pod["metadata"]["uid"]
         found = self._infos.get(key)
         if found is None or found.pod is not pod:
@@ -98,12 +98,12 @@ class Cache:
         return found
 
     def place(self, pod: Obj, node: str) -> None:
-        """Count a pod on a node; without effect if it is there as it is."""
+        """Record a pod on a node. Does nothing if it is already recorded there and unchanged."""
         key = pod["metadata"]["uid"]
-        there = self.placed.get(key)
+        placement = self.placed.get(key)
         info = self.info(pod)
-        if there is not None:
-            if there[1].name == node and there[0] is info:
+        if placement is not None:
+            if placement[1].name == node and placement[0] is info:
                 return
             self._take_off(key)
         target = self.nodes.get(node)
@@ -121,11 +121,11 @@ class Cache:
         self._infos.pop(key, None)
 
     def _take_off(self, key: str) -> None:
-        there = self.placed.pop(key, None)
-        if there is None:
+        placement = self.placed.pop(key, None)
+        if placement is None:
             return
-        rank = list(there[1].pods).index(key)
-        info, node = there
+        rank = list(placement[1].pods).index(key)
+        info, node = placement
         self.version += 1
         self.apply(info, node, -1)
         node.close_gap(rank)
@@ -135,7 +135,7 @@ class Cache:
             self.nodes.pop(node.name, None)
 
     def apply(self, info: PodInfo, node: NodeInfo, sign: int) -> None:
-        """Count a pod in or out without a trace: what is tried must be undone."""
+        """Add or remove a pod without logging the change. The caller must undo trial changes."""
         node.add(info, sign)
         if sign > 0:
             self.matches.add(info, node.name)
@@ -186,18 +186,18 @@ class Cache:
         return found[2]
 
     def groups(self, info: PodInfo) -> list[Group]:
-        """Return the affinity terms of placed pods that mean this pod."""
+        """Return the affinity terms of placed pods that match this pod."""
         if not self.matches.groups:
             return []
         found = self._groups.get(info.label_key)
         if found is None or found[0] != self.matches.version:
             if len(self._groups) > 5000:
                 self._groups.clear()
-            found = self._groups[info.label_key] = (self.matches.version, self.matches.groups_meaning(info))
+            found = self._groups[info.label_key] = (self.matches.version, self.matches.groups_matching(info))
         return found[1]
 
     def default_selectors(self, info: PodInfo) -> list[Obj | None]:
-        """Return the selectors of the services and the controller of a pod (plugins/helper/spread.go: DefaultSelector)."""
+        """Return the selectors of a pod's Services and controller (plugins/helper/spread.go: DefaultSelector)."""
         found = self._services.get(info.label_key)
         if found is None:
             if len(self._services) > 5000:
@@ -223,7 +223,7 @@ class Cache:
 
 
 def _same(one: PodInfo, other: PodInfo) -> bool:
-    """Tell whether a changed pod is still the same as far as counting goes."""
+    """Return whether two versions of a pod are equivalent for scheduling."""
     return (
         one.shape.key == other.shape.key
         and one.label_key == other.label_key

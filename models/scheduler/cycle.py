@@ -1,4 +1,4 @@
-"""One attempt to place one pod: which nodes it fits on and which of them is best (pkg/scheduler/schedule_one.go)."""
+"""One scheduling cycle, which filters and scores the nodes for one pod (pkg/scheduler/schedule_one.go)."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from kchaos.models.scheduler.podinfo import PodInfo
 from kchaos.models.scheduler.spread import HardSpread, constraints_of, default_constraints, soft_scores
 from kchaos.models.scheduler.volumefilters import Assumed, VolumeCheck
 
-ALL_BELOW = 100
-"""Smaller clusters are searched whole (minFeasibleNodesToFind)."""
+MIN_FEASIBLE_NODES = 100
+"""In clusters smaller than this, every node is checked (minFeasibleNodesToFind)."""
 
 
-def enough(nodes: int) -> int:
-    """Return after how many fitting nodes the search ends (numFeasibleNodesToFind with percentageOfNodesToScore 0)."""
-    if nodes < ALL_BELOW:
+def nodes_to_find(nodes: int) -> int:
+    """Return how many feasible nodes end the search (numFeasibleNodesToFind with percentageOfNodesToScore 0)."""
+    if nodes < MIN_FEASIBLE_NODES:
         return nodes
-    return max(ALL_BELOW, nodes * max(5, 50 - nodes // 125) // 100)
+    return max(MIN_FEASIBLE_NODES, nodes * max(5, 50 - nodes // 125) // 100)
 
 
 class Cycle:
@@ -34,7 +34,7 @@ class Cycle:
         self._assumed = (volumes, claims)
         self.names = named_nodes(info.shape)
         self.problem = "pod affinity terms conflict" if self.names is not None and not self.names else ""
-        """Why no node needs to be looked at (a PreFilter that fails)."""
+        """Why a PreFilter failed, in which case no node needs to be checked."""
         self.volumes: VolumeCheck | None = None
         self._table: NodeTable | None = None
         self._spread: HardSpread | None = None
@@ -51,7 +51,7 @@ class Cycle:
         return self._table
 
     def prepare(self) -> None:
-        """Work out what depends on placed pods; again when some were put on or off a node for a trial."""
+        """Compute the state that depends on placed pods. Call it again after adding or removing pods for a trial."""
         cache, info = self._cache, self.info
         if info.claims:
             self.volumes = VolumeCheck(info, cache.informers, *self._assumed, cache.claim_users)
@@ -68,11 +68,11 @@ class Cycle:
 
     @property
     def depends_on_others(self) -> bool:
-        """Tell whether more than the node itself decides."""
+        """Return whether any filter depends on more than the node itself."""
         return self.volumes is not None or self._spread is not None or self._affinity is not None
 
     def refused_by_others(self, node: NodeInfo) -> Refusal | None:
-        """Return the refusal by volumes, spread constraints and other pods' and own affinity."""
+        """Return why volumes, spread constraints or inter-pod affinity reject a node, or None."""
         refusal: Refusal | None = None
         if self.volumes is not None:
             refusal = self.volumes.refused(node)
@@ -83,12 +83,12 @@ class Cycle:
         return refusal
 
     def refused(self, node: NodeInfo) -> Refusal | None:
-        """Return the refusal of a node by any filter, from the node as it is now."""
+        """Return why any filter rejects the node in its current state, or None."""
         tests = self.table.tests
         return tests.refused_by_node(node) or tests.refused_by_use(node) or self.refused_by_others(node)
 
     def refused_with(self, node: NodeInfo, nominated: Iterable[PodInfo]) -> Refusal | None:
-        """Return the refusal of a node with and without the pods nominated to it (RunFilterPluginsWithNominatedPods)."""
+        """Return why a node is rejected with or without its nominated pods (RunFilterPluginsWithNominatedPods)."""
         added = [one for one in nominated if one.uid not in self._cache.placed]
         if added:
             for one in added:
@@ -105,7 +105,7 @@ class Cycle:
     # -- scores --------------------------------------------------------------------------------------------------------
 
     def scores(self, chosen: list[int]) -> list[int]:
-        """Return the weighted sum of all scores of the nodes in ``chosen`` that can differ."""
+        """Return the weighted score of each node in ``chosen``, omitting parts that are equal for all nodes."""
         cache, info, table = self._cache, self.info, self.table
         base = table.base
         total = [base[i] for i in chosen]

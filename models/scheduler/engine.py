@@ -1,4 +1,4 @@
-"""Placement: the default profile of kube-scheduler 1.34, one decision at a time (pkg/scheduler/schedule_one.go: schedulePod)."""
+"""Pod placement with the default profile of kube-scheduler 1.34 (pkg/scheduler/schedule_one.go: schedulePod)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.client.informer import Informers
 from kchaos.models.controllers.volumes_decide import SELECTED_NODE
 from kchaos.models.scheduler.cache import Cache
-from kchaos.models.scheduler.cycle import Cycle, enough
+from kchaos.models.scheduler.cycle import Cycle, nodes_to_find
 from kchaos.models.scheduler.nodefilters import Refusal
 from kchaos.models.scheduler.nodeinfo import scheduling_change
 from kchaos.models.scheduler.podinfo import PodInfo
@@ -25,11 +25,15 @@ NO_NODES = "no nodes available to schedule pods"
 PINNED = Refusal(("node(s) didn't satisfy plugin(s) [NodeAffinity]",), True)
 
 
-Alike = tuple[bytes, tuple[str, bytes], bytes, int, str | None]
+EquivalenceKey = tuple[bytes, tuple[str, bytes], bytes, int, str | None]
 
 
 class Decision(NamedTuple):
-    """A node and the writes that bind the pod's claims there; or why there is none, and whom to evict from ``nominated``."""
+    """The result of scheduling one pod.
+
+    On success it holds the node and the writes that bind the pod's PVCs. Otherwise it holds the reason, and any victims
+    to evict from the ``nominated`` node.
+    """
 
     node: str | None
     reason: str = ""
@@ -40,7 +44,7 @@ class Decision(NamedTuple):
 
 
 class Engine:
-    """What is placed where, and where the next pod goes. All randomness comes from ``rng``."""
+    """Tracks placed pods and chooses nodes for new ones. All randomness comes from ``rng``."""
 
     def __init__(self, informers: Informers, rng: random.Random) -> None:
         self.informers = informers
@@ -56,12 +60,12 @@ class Engine:
         self._claims: Assumed = {}
         self._last: Cycle | None = None
         self._changes = 0
-        self._hopeless: tuple[tuple[int, int, int], dict[Alike, Decision]] = ((-1, -1, -1), {})
+        self._unschedulable_cache: tuple[tuple[int, int, int], dict[EquivalenceKey, Decision]] = ((-1, -1, -1), {})
 
     # -- what happens in the cluster -----------------------------------------------------------------------------------
 
     def changed(self, resource: str, old: Obj | None, new: Obj | None) -> bool:
-        """Take over a change of an object that is not a pod; tell whether it may let a waiting pod fit."""
+        """Apply a change to an object other than a pod. Return whether it may make a pending pod schedulable."""
         if resource == "nodes":
             if new is None:
                 if old is not None:
@@ -86,7 +90,7 @@ class Engine:
         self._nominated.pop(uid(pod), None)
 
     def assume(self, pod: Obj, node: str) -> None:
-        """Count a pod on the node just decided on."""
+        """Record a pod on the chosen node before it is bound."""
         info = self.cache.info(pod)
         if self._last is not None and self._last.info is info and self._last.volumes is not None:
             self._last.volumes.assume(info, node)
@@ -94,7 +98,7 @@ class Engine:
         self._nominated.pop(info.uid, None)
 
     def forget(self, pod: Obj) -> None:
-        """Take back an assumption: the pod could not be bound."""
+        """Undo :meth:`assume` for a pod that could not be bound."""
         self.remove_pod(pod)
 
     def remove_pod(self, pod: Obj) -> None:
@@ -103,31 +107,31 @@ class Engine:
         self.cache.remove(key)
         self._nominated.pop(key, None)
         for table in (self._volumes, self._claims):
-            for thing in [thing for thing, (_, owner) in table.items() if owner == key]:
-                del table[thing]
+            for assumed in [assumed for assumed, (_, owner) in table.items() if owner == key]:
+                del table[assumed]
 
     # -- one decision --------------------------------------------------------------------------------------------------
 
     def decide(self, pod: Obj) -> Decision:
-        """Return where a pod goes, or why nowhere. Nothing is counted until :meth:`assume`."""
+        """Choose a node for a pod, or explain why none fits. The choice is not recorded until :meth:`assume`."""
         cache = self.cache
         info = cache.info(pod)
         cache.refresh()
-        self._settle()
+        self._drop_assumptions()
         if not cache.order:
             return Decision(None, "Unschedulable", NO_NODES)
         if info.claims or self._nominated or get(pod, "status", "nominatedNodeName"):
             return self._decide(info)
-        # the next of many pods that fit nowhere gets the answer of the one before, as long as nothing happens
+        # Equivalent unschedulable pods share one decision until the cluster changes.
         state = (cache.version, cache.matches.version, self._changes)
-        if self._hopeless[0] != state:
-            self._hopeless = (state, {})
-        alike = _alike(info)
-        found = self._hopeless[1].get(alike)
+        if self._unschedulable_cache[0] != state:
+            self._unschedulable_cache = (state, {})
+        equivalence = _equivalence_key(info)
+        found = self._unschedulable_cache[1].get(equivalence)
         if found is None:
             found = self._decide(info)
             if found.node is None and found.nominated is None:
-                self._hopeless[1][alike] = found
+                self._unschedulable_cache[1][equivalence] = found
         return found
 
     def _decide(self, info: PodInfo) -> Decision:
@@ -147,7 +151,7 @@ class Engine:
         return self._refused(cycle, refusals)
 
     def _nominated_to(self, cycle: Cycle) -> dict[str, list[PodInfo]]:
-        """Return the pods, by node, that wait for room there and are at least as important as this one."""
+        """Return, by node, the other nominated pods whose priority is at least this pod's."""
         out: dict[str, list[PodInfo]] = {}
         pods = self.informers.of("pods")
         for key, (node, info) in list(self._nominated.items()):
@@ -158,22 +162,22 @@ class Engine:
                 out.setdefault(node, []).append(info)
         return out
 
-    def _own_nomination(self, info: PodInfo) -> str | None:
+    def _nominated_node(self, info: PodInfo) -> str | None:
         if info.uid in self._nominated:
             return self._nominated[info.uid][0]
-        told = get(info.pod, "status", "nominatedNodeName")
-        return str(told) if told else None
+        node_name = get(info.pod, "status", "nominatedNodeName")
+        return str(node_name) if node_name else None
 
     def _nominated_first(self, cycle: Cycle) -> list[int]:
         """Return the pod's nominated node if it fits there now (evaluateNominatedNode)."""
-        wanted = self._own_nomination(cycle.info)
+        wanted = self._nominated_node(cycle.info)
         node = self.cache.nodes.get(wanted) if wanted else None
         if node is None or node.node is None or (cycle.names is not None and node.name not in cycle.names):
             return []
         return [node.index] if cycle.refused_with(node, self._nominated_to(cycle).get(node.name, ())) is None else []
 
     def _fitting(self, cycle: Cycle, refusals: dict[str, Refusal]) -> list[int]:
-        """Return enough nodes that fit, from where the last search ended (findNodesThatPassFilters)."""
+        """Return enough feasible nodes, starting where the last search ended (findNodesThatPassFilters)."""
         cache = self.cache
         nominated = self._nominated_to(cycle) if self._nominated else {}
         total = len(cache.order)
@@ -189,7 +193,7 @@ class Engine:
                 else:
                     refusals[node.name] = refusal
             return chosen
-        wanted, start = enough(total), self._start % total
+        wanted, start = nodes_to_find(total), self._start % total
         table = cycle.table
         order = [*range(start, total), *range(start)]
         if not cycle.depends_on_others and not nominated:
@@ -220,7 +224,7 @@ class Engine:
         return chosen
 
     def _best(self, cycle: Cycle, chosen: list[int]) -> str:
-        """Return the node with the highest score, any of them if there are several (selectHost)."""
+        """Return the node with the highest score, breaking ties at random (selectHost)."""
         order = self.cache.order
         if len(chosen) == 1:
             return order[chosen[0]].name
@@ -229,32 +233,36 @@ class Engine:
         ties = [i for i, score in zip(chosen, scores, strict=True) if score == high]
         return order[ties[0] if len(ties) == 1 else ties[self._rng.randrange(len(ties))]].name
 
-    # -- nowhere -------------------------------------------------------------------------------------------------------
+    # -- unschedulable -------------------------------------------------------------------------------------------------
 
     def _refused(self, cycle: Cycle, refusals: Mapping[str, Refusal]) -> Decision:
-        """Return why a pod fits nowhere, and whom to evict for it (RunPostFilterPlugins)."""
+        """Return why a pod cannot be scheduled, and which pods to preempt for it (RunPostFilterPlugins)."""
         cache, info = self.cache, cycle.info
         total = len(cache.order)
-        text = report(total, refusals.values(), PINNED.reasons[0])
-        own = self._own_nomination(info)
-        reason = not_eligible(info, cache.nodes.get(own) if own else None, refusals.get(own) if own else None)
+        text = fit_error_message(total, refusals.values(), PINNED.reasons[0])
+        nomination = self._nominated_node(info)
+        reason = not_eligible(
+            info, cache.nodes.get(nomination) if nomination else None, refusals.get(nomination) if nomination else None
+        )
         if reason:
             return Decision(None, "Unschedulable", f"{text} no new claims to deallocate, preemption: {reason}")
         nominated = self._nominated_to(cycle)
-        budgets = list(self.informers.of("poddisruptionbudgets").items.values())
-        best, answers = search(cycle, cache, refusals, budgets, lambda node: nominated.get(node, []), self._rng)
+        pdbs = list(self.informers.of("poddisruptionbudgets").items.values())
+        best, preemption_refusals = search(
+            cycle, cache, refusals, pdbs, lambda node: nominated.get(node, []), self._rng
+        )
         if best is None:
             self._nominated.pop(info.uid, None)
-            hopeless = report(total, answers.values(), NOT_HELPFUL)
-            return Decision(None, "Unschedulable", f"{text} no new claims to deallocate, preemption: {hopeless}")
+            preemption_text = fit_error_message(total, preemption_refusals.values(), NOT_HELPFUL)
+            return Decision(None, "Unschedulable", f"{text} no new claims to deallocate, preemption: {preemption_text}")
         for key, (node, other) in list(self._nominated.items()):
             if node == best.node.name and other.priority < info.priority:
                 del self._nominated[key]
         self._nominated[info.uid] = (best.node.name, info)
         return Decision(None, "Unschedulable", text, best.node.name, tuple(one.pod for one in best.victims))
 
-    def _settle(self) -> None:
-        """Drop assumptions about volumes that the API has taken over."""
+    def _drop_assumptions(self) -> None:
+        """Drop the volume assumptions that the API objects now reflect."""
         if not self._volumes and not self._claims:
             return
         volumes, claims = self.informers.of("persistentvolumes"), self.informers.of("persistentvolumeclaims")
@@ -268,8 +276,8 @@ class Engine:
                 del self._claims[key]
 
 
-def _alike(info: PodInfo) -> Alike:
-    """Return what two pods must have in common to fit the same nodes and be refused in the same words."""
+def _equivalence_key(info: PodInfo) -> EquivalenceKey:
+    """Return a key that is equal for pods that fit the same nodes and get the same failure message."""
     return (
         info.shape.key,
         info.label_key,
@@ -279,8 +287,11 @@ def _alike(info: PodInfo) -> Alike:
     )
 
 
-def report(total: int, refusals: Iterable[Refusal], absent: str) -> str:
-    """Return the words of a FitError: reasons with their counts, sorted as text; ``absent`` is that of nodes without a refusal."""
+def fit_error_message(total: int, refusals: Iterable[Refusal], absent: str) -> str:
+    """Return a FitError message: the reasons with their counts, sorted as strings.
+
+    ``absent`` is the reason for nodes that have no refusal.
+    """
     counts: dict[str, int] = {}
     seen = 0
     for one in refusals:

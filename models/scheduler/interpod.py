@@ -1,4 +1,4 @@
-"""InterPodAffinity: which nodes other pods allow or make better (plugins/interpodaffinity/{filtering,scoring}.go)."""
+"""The InterPodAffinity filter and score (plugins/interpodaffinity/{filtering,scoring}.go)."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Counts = dict[str, int]
 
 
 class AffinityFilter:
-    """The filter of one decision: ``terms`` are the pod's own, ``groups`` those of placed pods that mean it."""
+    """The affinity filter for one pod. ``terms`` are its own, and ``groups`` are placed pods' terms that match it."""
 
     def __init__(self, info: PodInfo, terms: Terms, groups: list[Group], matches: Matches) -> None:
         keys = [key for kind, key, _ in terms if kind == REQUIRED_AFFINITY]
@@ -33,53 +33,57 @@ class AffinityFilter:
         self._existing: list[tuple[str, Counts]] = []
         self._first = False
         if keys:
-            counter = matches.meant(keys)
+            counter = matches.matching_terms(keys)
             self._wanted = [(topology, counter.by_value(topology)) for topology in (term(key).topology for key in keys)]
-            # the first of a group of pods that want each other may go anywhere
+            # The first of a group of pods with affinity to each other may go anywhere.
             self._first = not any(counts for _, counts in self._wanted) and matches.self_match(keys, info)
         for kind, key, _ in terms:
             if kind == REQUIRED_ANTI:
                 topology = term(key).topology
-                self._unwanted.append((topology, matches.meant([key]).by_value(topology)))
+                self._unwanted.append((topology, matches.matching_terms([key]).by_value(topology)))
         for group in groups:
             if group.kind == REQUIRED_ANTI:
                 self._existing.append((group.term.topology, group.by_value(group.term.topology)))
 
     @property
     def idle(self) -> bool:
-        """Tell whether no node can be refused."""
+        """Return whether no node can be refused."""
         return not self._wanted and not self._unwanted and not self._existing
 
     def refused(self, node: NodeInfo) -> Refusal | None:
-        """Return the refusal of one node."""
-        tags = node.labels
-        there = True
+        """Return why this filter rejects a node, or None."""
+        node_labels = node.labels
+        satisfied = True
         for topology, counts in self._wanted:
-            value = tags.get(topology)
+            value = node_labels.get(topology)
             if value is None:
                 return NO_AFFINITY
-            there = there and counts.get(value, 0) > 0
-        if not there and not self._first:
+            satisfied = satisfied and counts.get(value, 0) > 0
+        if not satisfied and not self._first:
             return NO_AFFINITY
         for topology, counts in self._unwanted:
-            value = tags.get(topology)
+            value = node_labels.get(topology)
             if value is not None and counts.get(value, 0) > 0:
                 return ANTI_AFFINITY
         for topology, counts in self._existing:
-            value = tags.get(topology)
+            value = node_labels.get(topology)
             if value is not None and counts.get(value, 0) > 0:
                 return EXISTING_ANTI
         return None
 
 
 def affinity_scores(terms: Terms, groups: list[Group], matches: Matches, chosen: list[NodeInfo]) -> list[int] | None:
-    """Return the normalised score, 0 to 100, of each node in ``chosen``; None if no term says anything."""
+    """Return the normalised score, 0 to 100, of each node in ``chosen``, or None if all are equal."""
     parts: list[tuple[str, Counts, int]] = []
     for kind, key, weight in terms:
         if kind in (PREFERRED_AFFINITY, PREFERRED_ANTI):
             topology = term(key).topology
             parts.append(
-                (topology, matches.meant([key]).by_value(topology), weight if kind == PREFERRED_AFFINITY else -weight)
+                (
+                    topology,
+                    matches.matching_terms([key]).by_value(topology),
+                    weight if kind == PREFERRED_AFFINITY else -weight,
+                )
             )
     for group in groups:
         if group.kind != REQUIRED_ANTI:

@@ -1,6 +1,6 @@
-"""Which placed pods match which selectors, counted per node as pods come and go.
+"""Incremental per-node counts of the placed pods that match each selector.
 
-This takes the place of upstream's walk over all pods of all nodes in every cycle (podtopologyspread: countPodsMatchSelector,
+This replaces upstream's walk over all pods of all nodes in every cycle (podtopologyspread: countPodsMatchSelector,
 interpodaffinity: getIncomingAffinityAntiAffinityCounts and getExistingAntiAffinityCounts); the counts are the same.
 """
 
@@ -24,7 +24,7 @@ REQUIRED_AFFINITY, PREFERRED_AFFINITY, REQUIRED_ANTI, PREFERRED_ANTI = range(4)
 
 
 def merged_selector(selector: Obj | None, tags: Mapping[str, str], same: list[str], other: list[str]) -> Obj | None:
-    """Return a selector with matchLabelKeys and mismatchLabelKeys worked in, as the API server does when a pod is created."""
+    """Merge matchLabelKeys and mismatchLabelKeys into a selector, as the API server does when a pod is created."""
     extra = [{"key": k, "operator": "In", "values": [tags[k]]} for k in same if k in tags]
     extra += [{"key": k, "operator": "NotIn", "values": [tags[k]]} for k in other if k in tags]
     if not extra or selector is None:
@@ -32,7 +32,7 @@ def merged_selector(selector: Obj | None, tags: Mapping[str, str], same: list[st
     return {**selector, "matchExpressions": [*(selector.get("matchExpressions") or ()), *extra]}
 
 
-class Places:
+class NodeLabels:
     """The labels of the nodes; ``version`` changes with them."""
 
     def __init__(self, nodes: Mapping[str, NodeInfo]) -> None:
@@ -46,7 +46,7 @@ class Places:
 
 
 class Term:
-    """A pod affinity term, with the namespaces that it means resolved (framework.AffinityTerm)."""
+    """A pod affinity term with its namespaces resolved (framework.AffinityTerm)."""
 
     __slots__ = ("_namespaces", "_selector", "_spaces", "key", "topology")
 
@@ -58,16 +58,16 @@ class Term:
         self._spaces: Predicate | None = compile_selector(spaces) if spaces is not None else None
         self._selector = compile_selector(selector)
 
-    def matches(self, space: str, tags: Mapping[str, str], of: NamespaceLabels) -> bool:
-        """Tell whether a pod with these labels in that namespace is meant."""
-        if space not in self._namespaces and (self._spaces is None or not self._spaces(of(space))):
+    def matches(self, space: str, tags: Mapping[str, str], labels_of: NamespaceLabels) -> bool:
+        """Return whether the term matches a pod with this namespace and these labels."""
+        if space not in self._namespaces and (self._spaces is None or not self._spaces(labels_of(space))):
             return False
         return self._selector(tags)
 
 
 @lru_cache(maxsize=8192)
 def term(key: bytes) -> Term:
-    """Return the term written as ``key``."""
+    """Return the term that ``key`` encodes."""
     return Term(key)
 
 
@@ -106,17 +106,17 @@ def terms_of(info: PodInfo) -> list[tuple[int, bytes, int]]:
 
 
 class Tally:
-    """A number of pods, by node and, once asked for, by the value of a label of the nodes."""
+    """Pod counts by node and, on demand, by the value of a node label."""
 
     __slots__ = ("_by_value", "_places", "by_node")
 
-    def __init__(self, places: Places) -> None:
+    def __init__(self, places: NodeLabels) -> None:
         self._places = places
         self.by_node: dict[str, int] = {}
         self._by_value: dict[str, tuple[int, dict[str, int]]] = {}
 
     def add(self, node: str, sign: int) -> None:
-        """Count one pod in or out."""
+        """Add (``sign`` 1) or remove (-1) one pod."""
         _step(self.by_node, node, sign)
         for topology, (version, counts) in self._by_value.items():
             if version == self._places.version:
@@ -125,7 +125,7 @@ class Tally:
                     _step(counts, value, sign)
 
     def by_value(self, topology: str) -> dict[str, int]:
-        """Return the pods by the value of a label; only values with pods are listed."""
+        """Return the pod counts by the value of a node label. Values without pods are omitted."""
         found = self._by_value.get(topology)
         if found is None or found[0] != self._places.version:
             counts: dict[str, int] = {}
@@ -146,22 +146,22 @@ def _step(counts: dict[str, int], key: str, sign: int) -> None:
 
 
 class Counter(Tally):
-    """Pods that match. ``alive``: terminating ones do not count."""
+    """Counts the pods that match ``test``. With ``alive``, terminating pods are ignored."""
 
     __slots__ = ("alive", "test")
 
-    def __init__(self, places: Places, test: Callable[[str, Mapping[str, str]], bool], alive: bool) -> None:
+    def __init__(self, places: NodeLabels, test: Callable[[str, Mapping[str, str]], bool], alive: bool) -> None:
         super().__init__(places)
         self.test = test
         self.alive = alive
 
 
 class Group(Tally):
-    """The same affinity term on placed pods: how many of them."""
+    """Counts the placed pods that have the same affinity term."""
 
     __slots__ = ("kind", "term", "weight")
 
-    def __init__(self, places: Places, kind: int, key: bytes, weight: int) -> None:
+    def __init__(self, places: NodeLabels, kind: int, key: bytes, weight: int) -> None:
         super().__init__(places)
         self.kind = kind
         self.term = term(key)
@@ -172,8 +172,8 @@ class Matches:
     """All counters and groups of one scheduler."""
 
     def __init__(self, namespace_labels: NamespaceLabels, nodes: Mapping[str, NodeInfo]) -> None:
-        self._of = namespace_labels
-        self.places = Places(nodes)
+        self._namespace_labels = namespace_labels
+        self.places = NodeLabels(nodes)
         self._placed: dict[str, tuple[PodInfo, str]] = {}
         self._counters: dict[bytes, Counter] = {}
         self._memo: dict[tuple[str, bytes], list[Counter]] = {}
@@ -182,7 +182,7 @@ class Matches:
         """Changes when groups come or go, or namespaces change their labels."""
 
     def forget_namespaces(self) -> None:
-        """Start over: labels of namespaces have changed."""
+        """Reset the counters after namespace labels have changed."""
         self._counters.clear()
         self._memo.clear()
         self.version += 1
@@ -190,12 +190,12 @@ class Matches:
     # -- placed pods ---------------------------------------------------------------------------------------------------
 
     def add(self, info: PodInfo, node: str) -> None:
-        """Count a pod in."""
+        """Add a placed pod to the counts."""
         self._placed[info.uid] = (info, node)
         self._count(info, node, 1)
 
     def remove(self, info: PodInfo, node: str) -> None:
-        """Count a pod out."""
+        """Remove a placed pod from the counts."""
         del self._placed[info.uid]
         self._count(info, node, -1)
 
@@ -236,15 +236,15 @@ class Matches:
                     del self._counters[old]
                 self._memo.clear()
             found = self._counters[key] = Counter(self.places, make(), alive)
-            answers: dict[tuple[str, bytes], bool] = {}
+            results: dict[tuple[str, bytes], bool] = {}
             for info, node in self._placed.values():
-                hit = answers.get(info.label_key)
+                hit = results.get(info.label_key)
                 if hit is None:
-                    hit = answers[info.label_key] = found.test(info.namespace, info.labels)
+                    hit = results[info.label_key] = found.test(info.namespace, info.labels)
                 if hit and not (alive and info.terminating):
                     found.add(node, 1)
             for (space, encoded), counters in self._memo.items():
-                hit = answers.get((space, encoded))
+                hit = results.get((space, encoded))
                 if hit is None:
                     hit = found.test(space, msgspec.json.decode(encoded))
                 if hit:
@@ -260,19 +260,19 @@ class Matches:
 
         return self._counter(encode(["live", space, selectors]), make, True).by_node
 
-    def meant(self, keys: list[bytes]) -> Counter:
-        """Return the pods that match all of these terms."""
+    def matching_terms(self, keys: list[bytes]) -> Counter:
+        """Return the counter of the pods that match all of these terms."""
 
         def make() -> Callable[[str, Mapping[str, str]], bool]:
             all_terms = [term(key) for key in keys]
-            return lambda where, tags: all(one.matches(where, tags, self._of) for one in all_terms)
+            return lambda where, tags: all(one.matches(where, tags, self._namespace_labels) for one in all_terms)
 
         return self._counter(b"terms" + b"\n".join(keys), make, False)
 
     def self_match(self, keys: list[bytes], info: PodInfo) -> bool:
-        """Tell whether the pod matches all of these terms itself."""
-        return all(term(key).matches(info.namespace, info.labels, self._of) for key in keys)
+        """Return whether the pod matches all of these terms itself."""
+        return all(term(key).matches(info.namespace, info.labels, self._namespace_labels) for key in keys)
 
-    def groups_meaning(self, info: PodInfo) -> list[Group]:
-        """Return the groups of placed pods whose term means this pod."""
-        return [g for g in self.groups.values() if g.term.matches(info.namespace, info.labels, self._of)]
+    def groups_matching(self, info: PodInfo) -> list[Group]:
+        """Return the groups of placed pods whose term matches this pod."""
+        return [g for g in self.groups.values() if g.term.matches(info.namespace, info.labels, self._namespace_labels)]

@@ -1,7 +1,8 @@
 """Filters and raw scores that look at one node only.
 
-pkg/scheduler/framework/plugins/{nodeunschedulable,nodename,tainttoleration,nodeaffinity,nodeports,noderesources}. A filter returns None
-if the pod fits, else the reasons and whether evicting pods could help.
+Source:
+pkg/scheduler/framework/plugins/{nodeunschedulable,nodename,tainttoleration,nodeaffinity,nodeports,noderesources}. A
+filter returns None if the pod fits, else the reasons and whether evicting pods could help.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from kchaos.models.scheduler.podinfo import Shape
 
 
 class Refusal(NamedTuple):
-    """Why a node is out; ``final``: no eviction can change that (UnschedulableAndUnresolvable)."""
+    """Why a node was rejected. ``final`` means that preemption cannot help (UnschedulableAndUnresolvable)."""
 
     reasons: tuple[str, ...]
     final: bool
@@ -40,11 +41,11 @@ NodeTest = Callable[[Mapping[str, str], str], bool]
 """Called with a node's labels and its name."""
 
 
-# -- taints --------------------------------------------------------------------------------------------------------------
+# -- taints ------------------------------------------------------------------------------------------------------------
 
 
 def tolerates(tolerations: Iterable[Obj], taint: Obj) -> bool:
-    """Tell whether a taint is tolerated (component-helpers/scheduling/corev1: ToleratesTaint)."""
+    """Return whether a taint is tolerated (component-helpers/scheduling/corev1: ToleratesTaint)."""
     for one in tolerations:
         if one.get("effect") and one["effect"] != taint["effect"]:
             continue
@@ -59,7 +60,7 @@ def tolerates(tolerations: Iterable[Obj], taint: Obj) -> bool:
 
 
 def taints_tolerated(shape: Shape, node: NodeInfo) -> bool:
-    """Tell whether all taints that keep pods away are tolerated (TaintToleration Filter)."""
+    """Return whether all NoSchedule and NoExecute taints are tolerated (TaintToleration Filter)."""
     return all(
         tolerates(shape.tolerations, taint) for taint in node.taints if taint["effect"] in ("NoSchedule", "NoExecute")
     )
@@ -73,20 +74,20 @@ def soft_taints(shape: Shape, node: NodeInfo) -> int:
     return sum(1 for taint in node.taints if taint["effect"] == "PreferNoSchedule" and not tolerates(fitting, taint))
 
 
-# -- node affinity -------------------------------------------------------------------------------------------------------
+# -- node affinity -----------------------------------------------------------------------------------------------------
 
 
 def _term(term: Obj) -> NodeTest:
-    """Return one nodeSelectorTerm; one without any requirement matches no node."""
+    """Compile one nodeSelectorTerm. An empty term matches no node."""
     tests = [
         requirement(e["key"], e["operator"], tuple(e.get("values") or ())) for e in term.get("matchExpressions") or ()
     ]
     fields = [requirement(e["key"], e["operator"], tuple(e.get("values") or ())) for e in term.get("matchFields") or ()]
     if not tests and not fields:
-        return lambda tags, node: False
+        return lambda node_labels, node: False
 
-    def matches(tags: Mapping[str, str], node: str) -> bool:
-        return all(test(tags) for test in tests) and all(test({"metadata.name": node}) for test in fields)
+    def matches(node_labels: Mapping[str, str], node: str) -> bool:
+        return all(test(node_labels) for test in tests) and all(test({"metadata.name": node}) for test in fields)
 
     return matches
 
@@ -96,7 +97,7 @@ def _compiled(text: bytes) -> NodeTest:
     terms = [_term(term) for term in msgspec.json.decode(text)]
     if len(terms) == 1:
         return terms[0]
-    return lambda tags, node: any(term(tags, node) for term in terms)
+    return lambda node_labels, node: any(term(node_labels, node) for term in terms)
 
 
 def node_terms(terms: list[Obj]) -> NodeTest:
@@ -105,7 +106,7 @@ def node_terms(terms: list[Obj]) -> NodeTest:
 
 
 def required_affinity(shape: Shape) -> NodeTest | None:
-    """Return the predicate of nodeSelector and required node affinity, None if the pod has neither (GetRequiredNodeAffinity)."""
+    """Compile nodeSelector and required node affinity, or return None without either (GetRequiredNodeAffinity)."""
     selector = shape.required["nodeSelector"]
     required = shape.required["required"]
     test = node_terms(required.get("nodeSelectorTerms") or []) if required else None
@@ -113,8 +114,8 @@ def required_affinity(shape: Shape) -> NodeTest | None:
         return test
     pairs = tuple(selector.items())
 
-    def matches(tags: Mapping[str, str], node: str) -> bool:
-        return all(tags.get(k) == v for k, v in pairs) and (test is None or test(tags, node))
+    def matches(node_labels: Mapping[str, str], node: str) -> bool:
+        return all(node_labels.get(k) == v for k, v in pairs) and (test is None or test(node_labels, node))
 
     return matches
 
@@ -145,15 +146,18 @@ def preferred_affinity(shape: Shape) -> list[tuple[int, NodeTest]]:
         if not one.get("weight"):
             continue
         empty = not term.get("matchExpressions") and not term.get("matchFields")
-        out.append((int(one["weight"]), (lambda tags, node: True) if empty else _term(term)))
+        out.append((int(one["weight"]), (lambda node_labels, node: True) if empty else _term(term)))
     return out
 
 
-# -- resources -----------------------------------------------------------------------------------------------------------
+# -- resources ---------------------------------------------------------------------------------------------------------
 
 
 def refused_resources(shape: Shape, node: NodeInfo) -> Refusal | None:
-    """Return which resources are missing; final if more is asked than the node has at all (noderesources/fit.go: fitsRequest)."""
+    """Return a refusal that lists the insufficient resources, or None (noderesources/fit.go: fitsRequest).
+
+    It is final if a request exceeds the node's whole allocatable amount.
+    """
     reasons: list[str] = []
     final = False
     if len(node.pods) + 1 > node.max_pods:
@@ -161,29 +165,32 @@ def refused_resources(shape: Shape, node: NodeInfo) -> Refusal | None:
     requested, allocatable = node.requested, node.allocatable
     for key, amount in shape.requests.items():
         if amount > 0:
-            there = allocatable.get(key, 0)
-            if amount > there - requested.get(key, 0):
+            capacity = allocatable.get(key, 0)
+            if amount > capacity - requested.get(key, 0):
                 reasons.append(f"Insufficient {key}")
-                final = final or amount > there
+                final = final or amount > capacity
     return Refusal(tuple(reasons), final) if reasons else None
 
 
 def resource_score(shape: Shape, node: NodeInfo) -> int:
-    """Return LeastAllocated plus BalancedAllocation, each 0 to 100 (noderesources/{least_allocated,balanced_allocation}.go)."""
+    """Return the sum of the LeastAllocated and BalancedAllocation scores, each 0 to 100.
+
+    Source: noderesources/{least_allocated,balanced_allocation}.go.
+    """
     cpu, memory = node.allocatable.get("cpu", 0), node.allocatable.get("memory", 0)
     least = parts = 0
-    for asked, there in ((node.cpu + shape.cpu, cpu), (node.memory + shape.memory, memory)):
-        if there:
+    for demand, capacity in ((node.cpu + shape.cpu, cpu), (node.memory + shape.memory, memory)):
+        if capacity:
             parts += 1
-            least += (there - asked) * 100 // there if asked <= there else 0
+            least += (capacity - demand) * 100 // capacity if demand <= capacity else 0
     if parts:
         least //= parts
-    own_cpu, own_memory = shape.requests.get("cpu", 0), shape.requests.get("memory", 0)
-    if not own_cpu and not own_memory:
+    pod_cpu, pod_memory = shape.requests.get("cpu", 0), shape.requests.get("memory", 0)
+    if not pod_cpu and not pod_memory:
         return least
     deviation = 0.0
     if cpu and memory:
-        one = min(1.0, (node.requested.get("cpu", 0) + own_cpu) / cpu)
-        other = min(1.0, (node.requested.get("memory", 0) + own_memory) / memory)
+        one = min(1.0, (node.requested.get("cpu", 0) + pod_cpu) / cpu)
+        other = min(1.0, (node.requested.get("memory", 0) + pod_memory) / memory)
         deviation = abs((one - other) / 2)
     return least + int((1 - deviation) * 100)

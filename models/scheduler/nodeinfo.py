@@ -1,4 +1,4 @@
-"""One node as the scheduler sees it, kept up to date pod by pod (pkg/scheduler/framework/types.go: NodeInfo), and the order of nodes."""
+"""The scheduler's per-node state (pkg/scheduler/framework/types.go: NodeInfo), and the search order of nodes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ REGION = "topology.kubernetes.io/region"
 
 
 class NodeInfo:
-    """A node, what its pods request, and which host ports they hold. ``node`` is None while only its pods are known."""
+    """A node with its pods' requests and host ports. ``node`` is None while only its pods are known."""
 
     __slots__ = (
         "allocatable",
@@ -45,7 +45,7 @@ class NodeInfo:
         self.ports: dict[tuple[str, int], dict[str, int]] = {}
 
     def set_node(self, node: Obj | None) -> None:
-        """Take over the node object."""
+        """Set the Node object."""
         self.node = node
         if node is None:
             return
@@ -55,7 +55,7 @@ class NodeInfo:
         self.max_pods = self.allocatable.get("pods", 0)
 
     def add(self, info: PodInfo, sign: int = 1) -> None:
-        """Count a pod in (``sign`` 1) or out (-1)."""
+        """Add (``sign`` 1) or remove (-1) a pod."""
         shape = info.shape
         if sign > 0:
             self.pods[info.uid] = info
@@ -74,14 +74,17 @@ class NodeInfo:
                 del self.ports[protocol, port]
 
     def close_gap(self, rank: int) -> None:
-        """Move the last pod to where one was taken off, as upstream does: the order decides among equal victims (removeFromSlice)."""
+        """Move the last pod into a removed pod's position, like upstream's removeFromSlice.
+
+        This order breaks ties between preemption victims.
+        """
         keys = list(self.pods)
         if rank < len(keys):
             keys.insert(rank, keys.pop())
             self.pods = {key: self.pods[key] for key in keys}
 
     def port_conflict(self, ports: Iterable[Port]) -> bool:
-        """Tell whether one of ``ports`` is taken; 0.0.0.0 conflicts with every address (HostPortInfo.CheckConflict)."""
+        """Return whether any port is taken. 0.0.0.0 conflicts with every address (HostPortInfo.CheckConflict)."""
         for ip, protocol, port in ports:
             held = self.ports.get((protocol, port))
             if held and (ip == "0.0.0.0" or ip in held or "0.0.0.0" in held):
@@ -98,7 +101,7 @@ def zone_key(node: Obj) -> str:
 
 
 def interleaved(nodes: Iterable[NodeInfo]) -> list[NodeInfo]:
-    """Return the nodes in the order in which they are tried: one of each zone in turn (pkg/scheduler/backend/cache/node_tree.go)."""
+    """Return the nodes in search order, round-robin across zones (pkg/scheduler/backend/cache/node_tree.go)."""
     zones: dict[str, list[NodeInfo]] = {}
     for info in nodes:
         assert info.node is not None
@@ -111,7 +114,7 @@ def interleaved(nodes: Iterable[NodeInfo]) -> list[NodeInfo]:
 
 
 def scheduling_change(old: Obj | None, new: Obj | None) -> bool:
-    """Tell whether a change of a node can matter to where pods go: not its heartbeats."""
+    """Return whether a node change can affect scheduling. Heartbeats cannot."""
     if old is None or new is None:
         return True
     if old["spec"] != new["spec"] or labels(old) != labels(new) or name(old) != name(new):

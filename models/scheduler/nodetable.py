@@ -1,4 +1,4 @@
-"""What nodes are to pods of one shape: whether they fit and how they score, re-evaluated only for nodes that changed."""
+"""Cached filter results and scores for pods of one shape, recomputed only for nodes that changed."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class ShapeTests:
         self.preferred = preferred_affinity(shape)
 
     def affine(self, node: NodeInfo) -> bool:
-        """Tell whether selector and required affinity match."""
+        """Return whether selector and required affinity match."""
         return self.affinity is None or self.affinity(node.labels, node.name)
 
     def refused_by_node(self, node: NodeInfo) -> Refusal | None:
-        """Return the refusal by what the node object says, whatever runs there."""
+        """Return why the Node object itself rules out the pod, regardless of other pods, or None."""
         assert node.node is not None
         if node.node["spec"].get("unschedulable") and not self._cordon:
             return UNSCHEDULABLE
@@ -48,7 +48,7 @@ class ShapeTests:
         return None
 
     def refused_by_use(self, node: NodeInfo) -> Refusal | None:
-        """Return the refusal by what runs on the node."""
+        """Return why the node's free ports or resources rule out the pod, or None."""
         if self.shape.ports and node.port_conflict(self.shape.ports):
             return NO_PORTS
         return refused_resources(self.shape, node)
@@ -59,7 +59,7 @@ class ShapeTests:
 
 
 class NodeTable:
-    """One row a node, in the order of ``nodes``: refusal or None, resource score, raw taint and affinity scores."""
+    """One row per node in ``nodes``: refusal or None, resource score, and raw taint and affinity scores."""
 
     __slots__ = (
         "_by_node",
@@ -79,7 +79,7 @@ class NodeTable:
         self.tests = ShapeTests(shape)
         self.nodes = nodes
         self.position = position
-        """How far the log of changes has been followed."""
+        """The number of change log entries already processed."""
         self.object_version = 0
         size = len(nodes)
         self._by_node: list[Refusal | None] = [None] * size
@@ -111,7 +111,7 @@ class NodeTable:
         self.refused[i] = refusal
 
     def follow(self, log: list[int]) -> None:
-        """Re-evaluate the nodes in ``log`` beyond the last position; ``~i`` stands for a change of the node object itself."""
+        """Re-evaluate the nodes in new ``log`` entries. An entry ``~i`` means that the Node object itself changed."""
         if self.position == len(log):
             return
         done: dict[int, None] = {}

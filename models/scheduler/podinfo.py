@@ -1,6 +1,6 @@
-"""What the scheduler needs to know of a pod, worked out once.
+"""The precomputed scheduling data of a pod.
 
-pkg/scheduler/framework/types.go: PodInfo, k8s.io/component-helpers/resource.
+Source: pkg/scheduler/framework/types.go: PodInfo, k8s.io/component-helpers/resource.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ Port = tuple[str, str, int]
 
 DEFAULT_CPU = 100
 DEFAULT_MEMORY = 200 * 1024 * 1024
-"""What a container without a request counts as when nodes are compared (pkg/scheduler/util/pod_resources.go)."""
-LATE = "9999"
+"""The request assumed for scoring when a container has none (pkg/scheduler/util/pod_resources.go)."""
+NOT_STARTED = "9999"
 """Start time of a pod that has not started: later than all others."""
 
 
@@ -32,7 +32,7 @@ def amounts(listed: Obj | None) -> Resources:
 
 
 def requests_of(spec: Obj, defaults: Resources) -> Resources:
-    """Return what a pod requests; ``defaults`` stand for what a container does not say (resource/helpers.go: PodRequests)."""
+    """Return a pod's total requests, using ``defaults`` for unset ones (resource/helpers.go: PodRequests)."""
     total: Resources = {}
     for container in spec["containers"]:
         for k, v in {**defaults, **amounts((container.get("resources") or {}).get("requests"))}.items():
@@ -40,15 +40,15 @@ def requests_of(spec: Obj, defaults: Resources) -> Resources:
     sidecars: Resources = {}
     peak: Resources = {}
     for container in spec.get("initContainers") or ():
-        asked = {**defaults, **amounts((container.get("resources") or {}).get("requests"))}
+        requested = {**defaults, **amounts((container.get("resources") or {}).get("requests"))}
         if container.get("restartPolicy") == "Always":
-            for k, v in asked.items():
+            for k, v in requested.items():
                 total[k] = total.get(k, 0) + v
                 sidecars[k] = sidecars.get(k, 0) + v
-            asked = sidecars
+            requested = sidecars
         else:
-            asked = {k: asked.get(k, 0) + sidecars.get(k, 0) for k in {**asked, **sidecars}}
-        for k, v in asked.items():
+            requested = {k: requested.get(k, 0) + sidecars.get(k, 0) for k in {**requested, **sidecars}}
+        for k, v in requested.items():
             peak[k] = max(peak.get(k, 0), v)
     for k, v in peak.items():
         total[k] = max(total.get(k, 0), v)
@@ -72,7 +72,7 @@ def host_ports(spec: Obj) -> tuple[Port, ...]:
 
 
 class Shape(NamedTuple):
-    """What pods of the same template share; ``key`` tells the templates apart as far as a single node is concerned."""
+    """The data that pods of one template share. Pods with equal ``key`` are equivalent for per-node filters."""
 
     key: bytes
     requests: Resources
@@ -86,7 +86,7 @@ class Shape(NamedTuple):
 
 
 class PodInfo:
-    """One pod: its shape, and what tells it from others of its template."""
+    """A pod's shape, and the scheduling data that is specific to this pod."""
 
     __slots__ = (
         "affinity",
@@ -114,7 +114,7 @@ class PodInfo:
         self.priority = int(spec.get("priority") or 0)
         self.shape = shape
         self.terminating = terminating(pod)
-        self.started = str(get(pod, "status", "startTime", default=LATE))
+        self.started = str(get(pod, "status", "startTime", default=NOT_STARTED))
         affinity = spec.get("affinity") or {}
         self.affinity: Obj = {k: affinity[k] for k in ("podAffinity", "podAntiAffinity") if affinity.get(k)}
         self.spread: list[Obj] = spec.get("topologySpreadConstraints") or []

@@ -1,4 +1,4 @@
-"""Whom to evict so that a pod fits (pkg/scheduler/framework/preemption, plugins/defaultpreemption)."""
+"""Chooses the pods to evict so that another fits (pkg/scheduler/framework/preemption, plugins/defaultpreemption)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from kchaos.models.scheduler.cache import Cache
 from kchaos.models.scheduler.cycle import Cycle
 from kchaos.models.scheduler.nodefilters import Refusal
 from kchaos.models.scheduler.nodeinfo import NodeInfo
-from kchaos.models.scheduler.podinfo import LATE, PodInfo
+from kchaos.models.scheduler.podinfo import NOT_STARTED, PodInfo
 
 NOT_HELPFUL = "Preemption is not helpful for scheduling"
 NO_VICTIMS = Refusal(("No preemption victims found for incoming pod",), True)
@@ -24,7 +24,7 @@ Nominated = Callable[[str], list[PodInfo]]
 
 
 class Candidate(NamedTuple):
-    """A node, the pods to evict there (most important first), and how many disruption budgets that breaks."""
+    """A node, the pods to evict from it (most important first), and the number of PDB violations."""
 
     node: NodeInfo
     victims: list[PodInfo]
@@ -46,18 +46,20 @@ def not_eligible(info: PodInfo, nominated: NodeInfo | None, refusal: Refusal | N
 
 
 def by_importance(pods: list[PodInfo]) -> list[PodInfo]:
-    """Return the more important pods first: by priority, then by age (pkg/scheduler/util: MoreImportantPod).
+    """Sort pods by importance: by priority, then by age (pkg/scheduler/util: MoreImportantPod).
 
-    A pod that has not started counts as started now, asked anew at each comparison, so that such pods end up in reverse order.
+    Upstream treats a pod that has not started as starting now, and reads the clock at each comparison. Such pods
+    therefore end up in reverse order.
     """
     ranked = sorted(
-        enumerate(pods), key=lambda at: (-at[1].priority, at[1].started, -at[0] if at[1].started == LATE else at[0])
+        enumerate(pods),
+        key=lambda at: (-at[1].priority, at[1].started, -at[0] if at[1].started == NOT_STARTED else at[0]),
     )
     return [one for _, one in ranked]
 
 
-def split_by_budget(pods: Iterable[PodInfo], budgets: Iterable[Obj]) -> tuple[list[PodInfo], list[PodInfo]]:
-    """Return the pods whose eviction breaks a budget and the others, in order (filterPodsWithPDBViolation)."""
+def split_by_pdb(pods: Iterable[PodInfo], budgets: Iterable[Obj]) -> tuple[list[PodInfo], list[PodInfo]]:
+    """Split pods, in order, into those whose eviction violates a PDB and the rest (filterPodsWithPDBViolation)."""
     left = [(one, compile_selector(one["spec"].get("selector"))) for one in budgets]
     allowed = [int(get(one, "status", "disruptionsAllowed", default=0)) for one, _ in left]
     breaking: list[PodInfo] = []
@@ -81,20 +83,20 @@ def split_by_budget(pods: Iterable[PodInfo], budgets: Iterable[Obj]) -> tuple[li
 def victims_on(
     cycle: Cycle, cache: Cache, node: NodeInfo, budgets: list[Obj], nominated: Nominated
 ) -> Candidate | Refusal:
-    """Return the fewest and least important pods to evict from a node, or why none will do (SelectVictimsOnNode)."""
+    """Return the fewest and least important pods to evict from a node, or a refusal (SelectVictimsOnNode)."""
     info = cycle.info
     lower = [one for one in node.pods.values() if one.priority < info.priority]
     if not lower:
         return NO_VICTIMS
-    off: dict[str, PodInfo] = {}
+    removed: dict[str, PodInfo] = {}
 
     def take(one: PodInfo) -> None:
         cache.apply(one, node, -1)
-        off[one.uid] = one
+        removed[one.uid] = one
 
     def put_back(one: PodInfo) -> None:
         cache.apply(one, node, 1)
-        del off[one.uid]
+        del removed[one.uid]
 
     def fits() -> Refusal | None:
         cycle.prepare()
@@ -108,7 +110,7 @@ def victims_on(
         if refusal is not None:
             return refusal
         lower = by_importance(lower)
-        breaking, others = split_by_budget(lower, budgets)
+        breaking, others = split_by_pdb(lower, budgets)
         victims: list[PodInfo] = []
         violations = 0
         for group in (breaking, others):
@@ -120,14 +122,14 @@ def victims_on(
                     violations += group is breaking
         return Candidate(node, by_importance(victims) if violations else victims, violations)
     finally:
-        for one in list(off.values()):
+        for one in list(removed.values()):
             put_back(one)
         node.pods = {key: node.pods[key] for key in order}
         cycle.prepare()
 
 
 def pick(candidates: list[Candidate], rng: random.Random) -> Candidate:
-    """Return the candidate that hurts least (pickOneNodeForPreemption); among equals any."""
+    """Return the least disruptive candidate, breaking ties at random (pickOneNodeForPreemption)."""
     rules: tuple[Callable[[Candidate], int], ...] = (
         lambda c: c.violations,
         lambda c: c.victims[0].priority,
@@ -159,23 +161,23 @@ def search(
     nominated: Nominated,
     rng: random.Random,
 ) -> tuple[Candidate | None, dict[str, Refusal]]:
-    """Return the best candidate among the nodes where evicting could help, and why the others are none."""
+    """Return the best candidate among nodes where preemption could help, and why others were rejected."""
     possible = [node for node in cache.order if node.name in refusals and not refusals[node.name].final]
-    answers: dict[str, Refusal] = {}
+    rejected: dict[str, Refusal] = {}
     if not possible:
-        return None, answers
+        return None, rejected
     wanted = min(len(possible), max(MIN_CANDIDATES, len(possible) * MIN_PERCENTAGE // 100))
     offset = rng.randrange(len(possible))
     found: list[Candidate] = []
     harmless = False
     for i in range(len(possible)):
         node = possible[(offset + i) % len(possible)]
-        answer = victims_on(cycle, cache, node, budgets, nominated)
-        if isinstance(answer, Refusal):
-            answers[node.name] = answer
-        elif answer.victims:
-            found.append(answer)
-            harmless = harmless or not answer.violations
+        result = victims_on(cycle, cache, node, budgets, nominated)
+        if isinstance(result, Refusal):
+            rejected[node.name] = result
+        elif result.victims:
+            found.append(result)
+            harmless = harmless or not result.violations
             if harmless and len(found) >= wanted:
                 break
-    return (pick(found, rng) if found else None), answers
+    return (pick(found, rng) if found else None), rejected

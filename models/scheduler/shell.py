@@ -1,8 +1,11 @@
-"""kube-scheduler: the queue of pods without a node, one decision at a time, and the binding that follows it.
+"""The kube-scheduler process, which queues pending pods, schedules them one at a time and binds them.
 
-pkg/scheduler/{schedule_one.go,backend/queue}. Pods wait by priority, then age; one that does not fit waits until an event may help, at
-the latest five minutes. An idle scheduler does not let it wait out its back-off (SchedulerPopFromBackoffQ), and decisions take no virtual
-time here, so back-off (1 s doubling to 10 s) is left for pods that could not be bound. A decision is assumed at once and bound concurrently.
+Source: pkg/scheduler/{schedule_one.go,backend/queue}. The queue is ordered by priority, then age. An unschedulable pod
+waits for an event that may help, for at most five minutes.
+
+An idle scheduler skips a pod's back-off (SchedulerPopFromBackoffQ), and decisions take no virtual time. So the back-off
+(1 s doubling to 10 s) only applies after errors such as a failed binding. A pod is assumed on its node immediately and
+bound concurrently.
 """
 
 from __future__ import annotations
@@ -27,16 +30,16 @@ from kchaos.runtime import Runtime
 
 BACKOFF_S = (1.0, 10.0)
 FLUSH_S = 300.0
-"""An unschedulable pod is tried again after this long, whatever happens (DefaultPodMaxInUnschedulablePodsDuration)."""
+"""An unschedulable pod is always retried after this long (DefaultPodMaxInUnschedulablePodsDuration)."""
 VOLUME_WAIT_S = 600.0
 """How long binding waits for claims to be provisioned (--bindTimeoutSeconds of the VolumeBinding plug-in)."""
 VOLUME_POLL_S = 1.0
-"""It looks at the claims this often, first after one interval (volumebinding/binder.go: BindPodVolumes)."""
+"""How often binding polls the PVCs, starting after one interval (volumebinding/binder.go: BindPodVolumes)."""
 IDENTITY = component("kube-scheduler")
 
 
 class Scheduler:
-    """The shell: informers, queue, binding. ``died`` is called when leadership is lost."""
+    """Connects the engine to informers, the queue and the API. ``died`` is called when leadership is lost."""
 
     def __init__(
         self,
@@ -64,14 +67,14 @@ class Scheduler:
         self._attempts: dict[str, int] = {}
         """Errors in a row, by pod."""
         self._preempting: dict[str, bool] = {}
-        """Pods that evict others right now: they are not tried meanwhile; True if something happened since."""
+        """Pods that are not retried while they preempt others. The value is True if a retry is due afterwards."""
         self._assumed: dict[str, str] = {}
         self._running = False
         self._due = False
 
     @property
     def leading(self) -> bool:
-        """Tell whether this scheduler is the active one."""
+        """Return whether this scheduler is the active one."""
         return self._running
 
     def start(self) -> None:
@@ -107,9 +110,11 @@ class Scheduler:
             if not helps:
                 return
             if resource == "nodes":
-                self._move()
+                self._requeue_all()
             else:
-                self._move_claimants(key_of(new) if new is not None and resource == "persistentvolumeclaims" else None)
+                self._requeue_pvc_users(
+                    key_of(new) if new is not None and resource == "persistentvolumeclaims" else None
+                )
 
         return changed
 
@@ -122,7 +127,7 @@ class Scheduler:
             if (old is not None and old["spec"].get("nodeName")) or key in self._assumed:
                 self._assumed.pop(key, None)
                 self.engine.remove_pod(pod)
-                self._move()
+                self._requeue_all()
             return
         if new["spec"].get("nodeName"):
             self._drop(key)
@@ -133,7 +138,7 @@ class Scheduler:
                 or old["spec"].get("nodeName") is None
                 or get(old, "metadata", "labels") != get(new, "metadata", "labels")
             ):
-                self._move_affine()
+                self._requeue_affine()
             return
         if terminating(new):
             self._drop(key)
@@ -175,23 +180,23 @@ class Scheduler:
             self._due = True
             self.rt.call_soon(self._run)
 
-    def _move(self) -> None:
-        """An event may help: pods that did not fit go back to the queue, each after its back-off."""
+    def _requeue_all(self) -> None:
+        """Requeue all unschedulable pods after an event that may help them."""
         if not self._unschedulable:
             return
         for key in list(self._unschedulable):
             self._requeue(key, None)
 
-    def _move_claimants(self, claim: str | None) -> None:
-        """A change of storage can only help pods with claims; that of a claim those that use it."""
+    def _requeue_pvc_users(self, claim: str | None) -> None:
+        """Requeue the unschedulable pods that use ``claim``, or any PVC if it is None."""
         for key in list(self._unschedulable):
             pod = self._pod_by_uid(key)
             used = claims_of(pod) if pod is not None else []
             if used and (claim is None or claim in used):
                 self._requeue(key, pod)
 
-    def _move_affine(self) -> None:
-        """A new pod on a node can only help pods that want to be near others."""
+    def _requeue_affine(self) -> None:
+        """Requeue the pods that a newly placed pod may help: those with pod affinity or spread constraints."""
         if not self._unschedulable:
             return
         for key in list(self._unschedulable):
@@ -202,20 +207,20 @@ class Scheduler:
                 self._requeue(key, pod)
 
     def _requeue(self, key: str, pod: Obj | None) -> None:
-        """Try a pod again as soon as the scheduler is idle, and its evictions are under way."""
+        """Retry a pod as soon as the scheduler is idle and has sent the pod's preemption requests."""
         if key in self._preempting:
             self._preempting[key] = True
             return
         self._unschedulable.pop(key, None)
-        self._again(key)
+        self._retry(key)
 
     def _back_off(self, key: str) -> None:
         """Try a pod again after its back-off (podErrorBackoffQ)."""
         self._unschedulable.pop(key, None)
         wait = min(BACKOFF_S[1], BACKOFF_S[0] * 2 ** (self._attempts.get(key, 1) - 1))
-        self.rt.call_later(wait, self._again, key)
+        self.rt.call_later(wait, self._retry, key)
 
-    def _again(self, key: str) -> None:
+    def _retry(self, key: str) -> None:
         pod = self._pod_by_uid(key)
         if pod is not None and key not in self._assumed:
             self._push(pod)
@@ -280,7 +285,7 @@ class Scheduler:
                 self._events("kube-scheduler", pod, "Normal", "Scheduled", text)
                 return
             if error.reason in ("Timeout", "ConnectionLost"):
-                # the bind may have been carried out: the informer will tell; only if it does not is the pod tried again
+                # The binding may have succeeded. Retry the pod only if the informer does not confirm it.
                 self.rt.call_later(1.0, self._unassume, pod)
                 return
             self._unassume(pod)
@@ -297,7 +302,7 @@ class Scheduler:
             self._back_off(key)
 
     async def _bind_with_volumes(self, pod: Obj, node: str, actions: tuple[VolumeAction, ...]) -> None:
-        """Ask for the pod's claims to be bound, wait until they are, then bind the pod (VolumeBinding PreBind)."""
+        """Request binding of the pod's PVCs, wait for it, then bind the pod (VolumeBinding PreBind)."""
         try:
             for action in actions:
                 await self.api.update(action.resource, action.body)
@@ -320,13 +325,16 @@ class Scheduler:
 
     @staticmethod
     def _selected(claim: Obj, node: str) -> bool:
-        """Tell whether a claim still names the node: a provisioner that can't serve it takes the name away."""
+        """Return whether a PVC may still be bound on the node: it is bound, or has not selected another node.
+
+        A provisioner that cannot serve a node removes the selection.
+        """
         if get(claim, "status", "phase") == "Bound" or claim["spec"].get("volumeName"):
             return True
         return get(claim, "metadata", "annotations", "volume.kubernetes.io/selected-node") in (node, None)
 
     async def _report(self, pod: Obj, decision: Decision) -> None:
-        """Write why a pod is not scheduled, and evict for it if that helps."""
+        """Report why a pod cannot be scheduled, and preempt its victims, if any."""
         self._events("kube-scheduler", pod, "Warning", "FailedScheduling", decision.message)
         now = self.stamp()
         condition = {
@@ -388,7 +396,7 @@ class Scheduler:
     IDENT = "default-scheduler"
 
     def stamp(self) -> str:
-        """Return the API timestamp of now."""
+        """Return the current time as an API timestamp."""
         from kchaos.models.api.times import stamp
 
         return stamp(self.rt.wall())

@@ -22,7 +22,7 @@ NOWHERE = 2**31 - 1
 
 
 class Constraint(NamedTuple):
-    """One constraint, with its selectors complete."""
+    """One topology spread constraint with its selectors resolved."""
 
     key: str
     max_skew: int
@@ -61,12 +61,12 @@ def constraints_of(info: PodInfo, when: str) -> list[Constraint]:
 
 
 def default_constraints(selectors: list[Obj | None]) -> list[Constraint]:
-    """Return the soft constraints of a pod without its own; none if nothing selects it (buildDefaultConstraints)."""
+    """Return the default soft constraints, or none if nothing selects the pod (buildDefaultConstraints)."""
     return [Constraint(key, skew, 1, selectors, True, False, 1) for key, skew in DEFAULTS] if selectors else []
 
 
 class Domains:
-    """The topology values of one list of constraints on the cluster's nodes; built again when a node object changes."""
+    """The nodes' topology values for a list of constraints, rebuilt when a Node object changes."""
 
     __slots__ = ("counted", "eligible", "values")
 
@@ -90,14 +90,14 @@ class Domains:
 
 
 def _included(constraint: Constraint, node: NodeInfo, tests: ShapeTests) -> bool:
-    """Tell whether the policies let a node count (matchNodeInclusionPolicies)."""
+    """Return whether the policies let a node count (matchNodeInclusionPolicies)."""
     if constraint.affinity and not tests.affine(node):
         return False
     return not constraint.taints or taints_tolerated(tests.shape, node)
 
 
 class HardSpread:
-    """The filter of one decision."""
+    """The filter for one pod's DoNotSchedule constraints."""
 
     def __init__(self, constraints: list[Constraint], domains: Domains, matches: Matches, space: str) -> None:
         self._rules: list[tuple[str, int, dict[str, int], int]] = []
@@ -113,7 +113,7 @@ class HardSpread:
             self._rules.append((one.key, one.max_skew - one.self_match, counts, lowest))
 
     def refused(self, node: NodeInfo) -> Refusal | None:
-        """Return the refusal of one node."""
+        """Return why this filter rejects a node, or None."""
         for key, slack, counts, lowest in self._rules:
             value = node.labels.get(key)
             if value is None:
@@ -139,18 +139,20 @@ def soft_scores(
             weight = math.log(len(scored) + 2)
             nodes = table.nodes
             part: Mapping[str | None, float]
-            own = [by_node.get(nodes[i].name, 0) * weight + skew if values[i] is not None else 0.0 for i in scored]
-            sums = [s + one_node for s, one_node in zip(sums, own, strict=True)]
+            node_scores = [
+                by_node.get(nodes[i].name, 0) * weight + skew if values[i] is not None else 0.0 for i in scored
+            ]
+            sums = [s + one_node for s, one_node in zip(sums, node_scores, strict=True)]
             continue
-        mine = [values[i] for i in scored]
-        counts: dict[str, int] = {value or "": 0 for value in dict.fromkeys(mine)}
+        node_values = [values[i] for i in scored]
+        counts: dict[str, int] = {value or "": 0 for value in dict.fromkeys(node_values)}
         weight = math.log(len(counts) + 2)
         for node, count in by_node.items():
             value = counted.get(node)
             if value is not None and value in counts:
                 counts[value] += count
         part = {value: count * weight + skew for value, count in counts.items()}
-        sums = [s + (part[value] if value is not None else 0.0) for s, value in zip(sums, mine, strict=True)]
+        sums = [s + (part[value] if value is not None else 0.0) for s, value in zip(sums, node_values, strict=True)]
     raw = [int(s + 0.5) for s in sums]
     low, high = min(raw), max(raw)
     final = {one: 100 * (high + low - one) // high if high else 100 for one in dict.fromkeys(raw)}

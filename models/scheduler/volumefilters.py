@@ -1,6 +1,6 @@
-"""Where a pod's claims let it run, and what binding them takes (plugins/{volumebinding,volumezone,volumerestrictions}).
+"""Filters nodes by a pod's PVCs and plans their binding (plugins/{volumebinding,volumezone,volumerestrictions}).
 
-CSI storage capacity and attach limits are not modelled: nodes here have room for every volume.
+CSI storage capacity and attach limits are not modelled, so a node can hold any number of volumes.
 """
 
 from __future__ import annotations
@@ -38,17 +38,17 @@ IN_USE = Refusal(
 _BETA = {ZONE: "failure-domain.beta.kubernetes.io/zone", REGION: "failure-domain.beta.kubernetes.io/region"}
 
 Assumed = dict[str, tuple[str, str]]
-"""Volumes reserved for a claim, and claims sent to a node, by pods not bound yet: name -> (claim or node, uid of the pod)."""
+"""Reservations by pods that are not bound yet: volume -> (PVC, pod uid), or PVC -> (node, pod uid)."""
 
 
 def affine(volume: Obj, node: NodeInfo) -> bool:
-    """Tell whether a volume can be reached from a node (CheckNodeAffinity)."""
+    """Return whether a volume can be reached from a node (CheckNodeAffinity)."""
     required = get(volume, "spec", "nodeAffinity", "required")
     return not required or node_terms(required.get("nodeSelectorTerms") or [])(node.labels, node.name)
 
 
 def topology_allowed(storage_class: Obj, tags: Mapping[str, str]) -> bool:
-    """Tell whether the class lets volumes be made for a node with these labels (MatchTopologySelectorTerms)."""
+    """Return whether the class can provision volumes for a node with these labels (MatchTopologySelectorTerms)."""
     terms = storage_class.get("allowedTopologies")
     if not terms:
         return True
@@ -60,7 +60,7 @@ def topology_allowed(storage_class: Obj, tags: Mapping[str, str]) -> bool:
 
 
 class VolumeCheck:
-    """The claims of one pod in one decision."""
+    """The volume filter for one pod in one scheduling cycle."""
 
     def __init__(
         self, info: PodInfo, informers: Informers, volumes: Assumed, claims: Assumed, users: Mapping[str, int]
@@ -78,7 +78,7 @@ class VolumeCheck:
 
     def _read(self, info: PodInfo, informers: Informers, users: Mapping[str, int]) -> str:
         stored = informers.of("persistentvolumeclaims")
-        made = {
+        ephemeral = {
             f"{info.namespace}/{name(info.pod)}-{v['name']}"
             for v in info.pod["spec"].get("volumes") or ()
             if "ephemeral" in v
@@ -87,15 +87,18 @@ class VolumeCheck:
         found: list[Obj] = []
         for key in info.claims:
             claim = stored.get(key)
-            own = key.split("/", 1)[1]
+            claim_name = key.split("/", 1)[1]
             if claim is None:
-                if key in made:
-                    return f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{own}"'
-                return f'persistentvolumeclaim "{own}" not found'
+                if key in ephemeral:
+                    return f'waiting for ephemeral volume controller to create the persistentvolumeclaim "{claim_name}"'
+                return f'persistentvolumeclaim "{claim_name}" not found'
             found.append(claim)
         for key, claim in zip(info.claims, found, strict=True):
             if get(claim, "status", "phase") == "Lost":
-                return f'persistentvolumeclaim "{name(claim)}" bound to non-existent persistentvolume "{claim["spec"].get("volumeName")}"'
+                return (
+                    f'persistentvolumeclaim "{name(claim)}" bound to non-existent persistentvolume '
+                    f'"{claim["spec"].get("volumeName")}"'
+                )
             if terminating(claim):
                 return f'persistentvolumeclaim "{name(claim)}" is being deleted'
             if "ReadWriteOncePod" in (claim["spec"].get("accessModes") or ()) and users.get(key, 0):
@@ -114,7 +117,7 @@ class VolumeCheck:
         return "pod has unbound immediate PersistentVolumeClaims" if immediate else ""
 
     def refused(self, node: NodeInfo) -> Refusal | None:
-        """Return the refusal of one node; else note down what binding there takes."""
+        """Return why this filter rejects a node. Otherwise store the node's binding plan and return None."""
         if self._exclusive:
             return IN_USE
         reasons: list[str] = []
@@ -138,7 +141,7 @@ class VolumeCheck:
         return None
 
     def _plan(self, node: NodeInfo) -> list[tuple[Obj, Obj | None]] | None:
-        """Return how each waiting claim is served on a node, None if one can't be (FindPodVolumes)."""
+        """Return how to bind each waiting PVC on a node, or None if one cannot be bound (FindPodVolumes)."""
         plan: list[tuple[Obj, Obj | None]] = []
         provision: list[Obj] = []
         taken: dict[str, None] = {}
@@ -167,7 +170,10 @@ class VolumeCheck:
         return plan
 
     def _match(self, claim: Obj, node: NodeInfo, taken: Mapping[str, None]) -> Obj | None:
-        """Return the smallest free volume that serves a claim on a node (component-helpers/storage/volume: FindMatchingVolume)."""
+        """Return the smallest free volume that satisfies a PVC on a node.
+
+        Source: component-helpers/storage/volume (FindMatchingVolume).
+        """
         size, kind, modes = asked(claim), class_of(claim), claim["spec"].get("accessModes") or ()
         selector = claim["spec"].get("selector")
         fits = compile_selector(selector) if selector else None
@@ -213,7 +219,7 @@ class VolumeCheck:
         return tuple(out)
 
     def assume(self, info: PodInfo, node: str) -> None:
-        """Reserve the volumes of the plan until the API says so (AssumePodVolumes)."""
+        """Reserve the plan's volumes until the API objects reflect the binding (AssumePodVolumes)."""
         for claim, volume in self.plans.get(node, ()):
             if volume is not None:
                 self._volumes[name(volume)] = (f"{namespace(claim)}/{name(claim)}", info.uid)
@@ -222,12 +228,12 @@ class VolumeCheck:
 
 
 def _zone_fits(volume: Obj, tags: Mapping[str, str]) -> bool:
-    """Tell whether the zone labels of a volume, if any, match the node's (VolumeZone)."""
+    """Return whether the zone labels of a volume, if any, match the node's (VolumeZone)."""
     wanted = labels(volume)
     if not any(key in tags for pair in _BETA.items() for key in pair):
         return True
     for key, beta in _BETA.items():
-        for own, other in ((key, beta), (beta, key)):
-            if own in wanted and tags.get(own, tags.get(other)) not in wanted[own].split("__"):
+        for label, other in ((key, beta), (beta, key)):
+            if label in wanted and tags.get(label, tags.get(other)) not in wanted[label].split("__"):
                 return False
     return True

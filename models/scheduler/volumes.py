@@ -1,4 +1,4 @@
-"""What binding a pod asks of its claims: one update each (VolumeBinding's PreBind)."""
+"""The updates, one per PVC, that must precede binding a pod (VolumeBinding's PreBind)."""
 
 from __future__ import annotations
 

@@ -1,1 +1,4 @@
-"""Who asks, what they may, and what admission lets through: authentication, RBAC, Node authoriser, Pod Security, limits, webhooks."""
+"""Authentication, authorisation (RBAC, Node) and admission logic (Pod Security, LimitRanger, webhooks).
+
+Of the model layers, this package may import only api.
+"""

@@ -1,6 +1,7 @@
-"""What an authoriser is asked about a request, and how a refusal reads.
+"""The request attributes that authorisers decide on, and the error for a denied request.
 
-Sources: staging/src/k8s.io/apiserver/pkg/endpoints/request/requestinfo.go, pkg/endpoints/handlers/responsewriters/errors.go.
+Sources: staging/src/k8s.io/apiserver/pkg/endpoints/request/requestinfo.go,
+pkg/endpoints/handlers/responsewriters/errors.go.
 """
 
 from __future__ import annotations
@@ -22,13 +23,16 @@ VIRTUAL: Mapping[str, str] = {
     "selfsubjectreviews": AUTHENTICATION,
     "tokenreviews": AUTHENTICATION,
 }
-"""Kinds that are asked and never stored, and their groups."""
+"""The review kinds, which are never stored, and their API groups."""
 _NAME = re.compile(r"metadata\.name==?([^,=]+)")
 
 
 @dataclass(frozen=True, slots=True)
 class Attributes:
-    """One question. ``path`` is set for non-resource requests only; ``fields`` is the field selector as sent."""
+    """The input of an authorisation decision.
+
+    ``path`` is set only for non-resource requests. ``fields`` is the raw field selector.
+    """
 
     identity: Identity
     verb: str
@@ -42,12 +46,12 @@ class Attributes:
 
     @property
     def combined(self) -> str:
-        """Return ``pods/log``, or ``pods``."""
+        """Return the resource with its subresource, such as ``pods/log`` or ``pods``."""
         return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
 
 
 def group_of(plural: str, custom: Mapping[str, str]) -> str:
-    """Return the API group of a kind, empty for one that nobody knows."""
+    """Return the API group of a kind, or an empty string if the kind is unknown."""
     known = BY_PLURAL.get(plural)
     if known is not None:
         return known.group
@@ -55,7 +59,7 @@ def group_of(plural: str, custom: Mapping[str, str]) -> str:
 
 
 def attributes_of(identity: Identity, request: Request, custom: Mapping[str, str], verb: str = "") -> Attributes:
-    """Return what is asked about a request.
+    """Return the authorisation attributes of a request.
 
     A Namespace is in its own namespace; a list or watch that a field selector narrows to one name has that name.
     """
@@ -80,19 +84,22 @@ def attributes_of(identity: Identity, request: Request, custom: Mapping[str, str
     )
 
 
-def refusal(asked: Attributes, reason: str = "") -> ApiError:
-    """Return 403 in the server's words."""
+def refusal(attrs: Attributes, reason: str = "") -> ApiError:
+    """Return a 403 error with the real server's message."""
     more = f": {reason}" if reason else ""
-    if asked.path:
+    if attrs.path:
         return ApiError(
-            "Forbidden", f'forbidden: User "{asked.identity.user}" cannot {asked.verb} path "{asked.path}"{more}', {}
+            "Forbidden", f'forbidden: User "{attrs.identity.user}" cannot {attrs.verb} path "{attrs.path}"{more}', {}
         )
-    scope = f'in the namespace "{asked.namespace}"' if asked.namespace else "at the cluster scope"
-    text = f'User "{asked.identity.user}" cannot {asked.verb} resource "{asked.combined}" in API group "{asked.group}" {scope}{more}'
-    what = qualified(asked.group, asked.resource) + (f' "{asked.name}"' if asked.name else "")
-    details = {"kind": asked.resource}
-    if asked.name:
-        details["name"] = asked.name
-    if asked.group:
-        details["group"] = asked.group
+    scope = f'in the namespace "{attrs.namespace}"' if attrs.namespace else "at the cluster scope"
+    text = (
+        f'User "{attrs.identity.user}" cannot {attrs.verb} resource "{attrs.combined}" in API group "{attrs.group}" '
+        f"{scope}{more}"
+    )
+    what = qualified(attrs.group, attrs.resource) + (f' "{attrs.name}"' if attrs.name else "")
+    details = {"kind": attrs.resource}
+    if attrs.name:
+        details["name"] = attrs.name
+    if attrs.group:
+        details["group"] = attrs.group
     return ApiError("Forbidden", f"{what} is forbidden: {text}", details)

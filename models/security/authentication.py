@@ -1,7 +1,8 @@
-"""Who asks: client certificates, static and bootstrap tokens, service account tokens, anonymous; and the groups everybody gets.
+"""Authentication by client certificate or by static, bootstrap or service account token, and anonymous access.
 
-Sources: staging/src/k8s.io/apiserver/pkg/authentication/{request/x509,group,user}, plugin/pkg/auth/authenticator/token/bootstrap,
-pkg/serviceaccount/{claims,legacy}.go. Signatures are not computed: a credential says who issued it.
+Sources: staging/src/k8s.io/apiserver/pkg/authentication/{request/x509,group,user},
+plugin/pkg/auth/authenticator/token/bootstrap, pkg/serviceaccount/{claims,legacy}.go. There are no signatures: a
+credential simply names its issuer.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ ANONYMOUS = Identity("system:anonymous", (UNAUTHENTICATED,), "anonymous")
 ISSUER = "https://kubernetes.default.svc"
 CLUSTER_CA = "kubernetes"
 BOOTSTRAP_GROUP = "system:bootstrappers"
-_NOTES = "authentication.kubernetes.io/"
+_EXTRA_PREFIX = "authentication.kubernetes.io/"
 Extra = tuple[tuple[str, tuple[str, ...]], ...]
 
 
@@ -69,7 +70,7 @@ def unauthorized() -> ApiError:
 
 
 def with_groups(identity: Identity) -> Identity:
-    """Return the identity with the group that its being known gives it (authentication/group/authenticated_group_adder.go)."""
+    """Return the identity with system:authenticated added (authentication/group/authenticated_group_adder.go)."""
     if AUTHENTICATED in identity.groups or UNAUTHENTICATED in identity.groups:
         return identity
     return Identity(identity.user, (*identity.groups, AUTHENTICATED), identity.actor, identity.uid, identity.extra)
@@ -84,7 +85,10 @@ def service_account_groups(user: str) -> tuple[str, ...]:
 
 
 def of_certificate(certificate: Certificate, now_s: float, authorities: Sequence[str] = (CLUSTER_CA,)) -> Identity:
-    """Return who a certificate names: CN is the user, O the groups. Raises 401 outside its validity, usage or authority."""
+    """Return a certificate's identity: CN is the user and O the groups.
+
+    Raises 401 if its validity period, usage or authority is wrong.
+    """
     valid = certificate.issuer in authorities and certificate.not_before <= now_s <= certificate.not_after
     if not valid or not {"client auth", "any"} & set(certificate.usages) or not certificate.common_name:
         raise unauthorized()
@@ -95,10 +99,10 @@ def of_certificate(certificate: Certificate, now_s: float, authorities: Sequence
 def of_service_account(
     token: ServiceAccountToken, now_s: float, tables: Tables, audiences: Sequence[str] = (ISSUER,)
 ) -> tuple[Identity, tuple[str, ...]]:
-    """Return who a service account's token names, and for which of ``audiences`` it is good.
+    """Return a service account token's identity, and the ``audiences`` for which it is valid.
 
-    Raises 401 unless issuer, audience and time fit, and the account and the object it is bound to are still the same
-    (a deleted one counts until its deletion is 60 s past: pkg/serviceaccount/claims.go).
+    Raises 401 unless the issuer, audience and time are valid, and the account and bound object still have the same uid.
+    A deleted object is accepted until 60 s after its deletion timestamp (pkg/serviceaccount/claims.go).
     """
     good = tuple(one for one in audiences if one in token.audiences)
     if token.issuer != ISSUER or not good or not token.not_before <= now_s < token.expires:
@@ -115,14 +119,16 @@ def of_service_account(
         if gone and now_s > parse(gone) + 60.0:
             raise unauthorized()
     user = f"{SERVICE_ACCOUNT}{token.namespace}:{token.name}"
-    extra: list[tuple[str, tuple[str, ...]]] = [(_NOTES + "credential-id", (f"JTI={token.jti}",))] if token.jti else []
+    extra: list[tuple[str, tuple[str, ...]]] = (
+        [(_EXTRA_PREFIX + "credential-id", (f"JTI={token.jti}",))] if token.jti else []
+    )
     if token.pod is not None:
-        extra += [(_NOTES + "pod-name", (token.pod[0],)), (_NOTES + "pod-uid", (token.pod[1],))]
+        extra += [(_EXTRA_PREFIX + "pod-name", (token.pod[0],)), (_EXTRA_PREFIX + "pod-uid", (token.pod[1],))]
     return with_groups(Identity(user, service_account_groups(user), user, token.uid, tuple(extra))), good
 
 
 def of_bootstrap(token: str, now_s: float, tables: Tables) -> Identity:
-    """Return who a bootstrap token names, by its Secret ``kube-system/bootstrap-token-ID``. Raises 401."""
+    """Return a bootstrap token's identity, using the Secret ``kube-system/bootstrap-token-ID``. Raises 401."""
     ident, _, secret = token.partition(".")
     found = tables("secrets").get(f"kube-system/bootstrap-token-{ident}")
     if (
@@ -144,7 +150,7 @@ def of_bootstrap(token: str, now_s: float, tables: Tables) -> Identity:
 
 
 class Authenticator:
-    """The union of all: the first that knows the kind of credential answers."""
+    """Passes each credential to the authentication method for its type."""
 
     def __init__(
         self, tables: Tables, static: Mapping[str, Identity] | None = None, authorities: Sequence[str] = (CLUSTER_CA,)
@@ -154,7 +160,7 @@ class Authenticator:
         self.authorities = tuple(authorities)
 
     def authenticate(self, credential: Credential, now_s: float) -> Identity:
-        """Return who holds ``credential``. None is anonymous; an invalid one is 401, never anonymous."""
+        """Return the identity for ``credential``. None is anonymous, but an invalid credential raises 401."""
         if credential is None:
             return ANONYMOUS
         if isinstance(credential, Certificate):

@@ -1,8 +1,8 @@
-"""The roles and bindings that every API server makes when it starts, and aggregation.
+"""The default roles and bindings that every API server creates at startup, and role aggregation.
 
 ``bootstrap.json``: cluster roles as a 1.34.4 server lists them; bindings and namespaced roles as in
-plugin/pkg/auth/authorizer/rbac/bootstrappolicy/{policy,controller_policy,namespace_policy}.go. The controllers outside of Kubernetes
-itself (CSI provisioner and attacher) get roles as in the RBAC files of their projects.
+plugin/pkg/auth/authorizer/rbac/bootstrappolicy/{policy,controller_policy,namespace_policy}.go. The controllers outside
+of Kubernetes itself (CSI provisioner and attacher) get roles as in the RBAC files of their projects.
 """
 
 from __future__ import annotations
@@ -42,8 +42,9 @@ _ADD_ONS: dict[str, list[Obj]] = {
 
 
 def aggregated(role: Obj, roles: Iterable[Obj]) -> list[Obj]:
-    """Return the rules of ``role``: selector by selector, in each by name, none twice, never its own.
+    """Return the aggregated rules of ``role``, ordered by selector and then by role name.
 
+    Duplicates and the role's own rules are left out. Source:
     pkg/controller/clusterroleaggregation/clusterroleaggregation_controller.go.
     """
     ordered = sorted(roles, key=lambda one: str(one["metadata"]["name"]))
@@ -77,7 +78,7 @@ def _cluster_roles(table: list[Obj]) -> list[Obj]:
         if "aggregate" in one:
             body["aggregationRule"] = {"clusterRoleSelectors": [{"matchLabels": labels} for labels in one["aggregate"]]}
         roles.append(_object("ClusterRole", one["name"], "", **body))
-    for _ in range(3):  # edit gathers from view, admin from edit
+    for _ in range(3):  # edit aggregates view, and admin aggregates edit
         for index, role in enumerate(roles):
             if "aggregationRule" in role:
                 roles[index] = {**role, "rules": aggregated(role, roles)}
@@ -96,23 +97,23 @@ def bootstrap_objects() -> tuple[tuple[str, Obj], ...]:
     bindings += [(f"{name}-role", f"{name}-runner", [("ServiceAccount", name)]) for name in _ADD_ONS]
     for name, role, subjects in bindings:
         ref = {"apiGroup": _GROUP, "kind": "ClusterRole", "name": role}
-        people = [_subject(*one) for one in subjects]
-        out.append(("clusterrolebindings", _object("ClusterRoleBinding", name, "", roleRef=ref, subjects=people)))
+        members = [_subject(*one) for one in subjects]
+        out.append(("clusterrolebindings", _object("ClusterRoleBinding", name, "", roleRef=ref, subjects=members)))
     for space, name, rules in data["roles"]:
         out.append(("roles", _object("Role", name, space, rules=rules)))
     for space, name, role, subjects in data["roleBindings"]:
         ref = {"apiGroup": _GROUP, "kind": "Role", "name": role}
-        people = [_subject(*one) for one in subjects]
-        out.append(("rolebindings", _object("RoleBinding", name, space, roleRef=ref, subjects=people)))
+        members = [_subject(*one) for one in subjects]
+        out.append(("rolebindings", _object("RoleBinding", name, space, roleRef=ref, subjects=members)))
     stamp = "2026-01-01T00:00:00Z"
-    made = []
+    objects = []
     for index, (resource, obj) in enumerate(out):
         meta = {**obj["metadata"], "uid": f"00000000-0000-4000-8000-{index:012x}", "creationTimestamp": stamp}
-        made.append((resource, {**obj, "metadata": meta}))
-    return tuple(made)
+        objects.append((resource, {**obj, "metadata": meta}))
+    return tuple(objects)
 
 
 def is_bootstrap(obj: Obj) -> bool:
-    """Tell whether an object is one that the server made itself."""
+    """Return whether an object is one of the server's default roles or bindings."""
     labels = obj["metadata"].get("labels")
     return bool(labels) and labels.get("kubernetes.io/bootstrapping") == "rbac-defaults"

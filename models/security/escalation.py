@@ -1,4 +1,4 @@
-"""Nobody gives away more than they hold: the checks when roles and bindings are written.
+"""Prevents privilege escalation: users can only grant permissions that they hold.
 
 Sources: pkg/registry/rbac/{role,clusterrole,rolebinding,clusterrolebinding}/policybased/storage.go,
 pkg/registry/rbac/{escalation_check,helpers}.go, pkg/registry/rbac/validation/rule.go (ConfirmNoEscalation).
@@ -18,41 +18,46 @@ from kchaos.models.security.rules import FULL_AUTHORITY, Rule, compacted, quoted
 
 MASTERS = "system:masters"
 Allows = Callable[[Attributes], bool]
-"""The whole chain of authorisers, asked about the verbs ``escalate`` and ``bind``."""
+"""Checks the verbs ``escalate`` and ``bind`` against the whole authoriser chain."""
 
 
 def shortage(rbac: Rbac, identity: Identity, namespace: str, wanted: Iterable[Rule]) -> str:
-    """Return what the server says if ``wanted`` goes beyond what the identity holds, empty if it does not."""
+    """Return the server's error message if ``wanted`` exceeds the identity's permissions, or an empty string."""
     held, errors = rbac.rules_for(identity, namespace)
     missing = uncovered(held, wanted)
     if not missing:
         return ""
     lines = "\n".join(sorted({str(rule) for rule in compacted(missing)}))
-    text = f'user "{identity.user}" (groups={quoted(identity.groups)}) is attempting to grant RBAC permissions not currently held:\n{lines}'
+    text = (
+        f'user "{identity.user}" (groups={quoted(identity.groups)}) is attempting to grant RBAC permissions not '
+        f"currently held:\n{lines}"
+    )
     return f"{text}; resolution errors: {quoted(errors)}" if errors else text
 
 
 def _only_references(new: Obj, old: Obj) -> bool:
-    """Tell whether nothing changed but what the garbage collector changes: owner references and finalizers."""
-    ours = ("ownerReferences", "finalizers", "resourceVersion", "managedFields")
-    one, other = ({**it, "metadata": {k: v for k, v in it["metadata"].items() if k not in ours}} for it in (new, old))
+    """Return whether only the fields that the garbage collector writes changed: owner references and finalizers."""
+    ignored = ("ownerReferences", "finalizers", "resourceVersion", "managedFields")
+    one, other = (
+        {**it, "metadata": {k: v for k, v in it["metadata"].items() if k not in ignored}} for it in (new, old)
+    )
     return one == other
 
 
-def check_write(rbac: Rbac, allows: Allows, asked: Attributes, new: Obj, old: Obj | None) -> None:
-    """Refuse a role that holds, or a binding that gives, more than its author has. Raises 403 or 404.
+def check_write(rbac: Rbac, allows: Allows, attrs: Attributes, new: Obj, old: Obj | None) -> None:
+    """Reject a role or binding that grants more than its author holds. Raises 403 or 404.
 
-    The author passes who is in system:masters, who may ``escalate`` (roles) or ``bind`` (bindings: the role referred to).
+    Exempt are members of system:masters, and authors who may ``escalate`` the role or ``bind`` the referenced role.
     """
-    identity = asked.identity
-    if asked.resource not in KINDS or asked.group != GROUP or MASTERS in identity.groups:
+    identity = attrs.identity
+    if attrs.resource not in KINDS or attrs.group != GROUP or MASTERS in identity.groups:
         return
     if old is not None and _only_references(new, old):
         return
     meta = new.get("metadata") or {}
-    called, space = meta.get("name", ""), asked.namespace
-    if asked.resource in ("roles", "clusterroles"):
-        if allows(replace(asked, verb="escalate")):
+    name, space = meta.get("name", ""), attrs.namespace
+    if attrs.resource in ("roles", "clusterroles"):
+        if allows(replace(attrs, verb="escalate")):
             return
         why = shortage(rbac, identity, space, rules_of(new))
         aggregates = bool(new.get("aggregationRule") or (old or {}).get("aggregationRule"))
@@ -65,7 +70,7 @@ def check_write(rbac: Rbac, allows: Allows, asked: Attributes, new: Obj, old: Ob
             return
         rules = rbac.role(ref, space)
         if rules is None:
-            raise not_found(GROUP, asked.resource, ref.get("name", ""))
+            raise not_found(GROUP, attrs.resource, ref.get("name", ""))
         why = shortage(rbac, identity, space, rules)
     if why:
-        raise forbidden(GROUP, asked.resource, called, why)
+        raise forbidden(GROUP, attrs.resource, name, why)

@@ -1,4 +1,4 @@
-"""Acting as somebody else: each part of the other's identity needs the verb ``impersonate``.
+"""Impersonation. Each part of the impersonated identity needs the verb ``impersonate``.
 
 Source: staging/src/k8s.io/apiserver/pkg/endpoints/filters/impersonation.go.
 """
@@ -16,29 +16,29 @@ from kchaos.models.security.rbac import SERVICE_ACCOUNT
 Decide = Callable[[Attributes], tuple[bool, str]]
 
 
-def questions(asker: Identity, wanted: Impersonation) -> list[Attributes]:
-    """Return what the asker must be allowed, in the order in which it is checked."""
+def questions(requester: Identity, wanted: Impersonation) -> list[Attributes]:
+    """Return the permissions that the requester needs, in the order in which they are checked."""
     if wanted.user.startswith(SERVICE_ACCOUNT):
         space, _, name = wanted.user.removeprefix(SERVICE_ACCOUNT).partition(":")
-        out = [Attributes(asker, "impersonate", "", "serviceaccounts", "", space, name)]
+        out = [Attributes(requester, "impersonate", "", "serviceaccounts", "", space, name)]
     else:
-        out = [Attributes(asker, "impersonate", "", "users", "", "", wanted.user)]
-    out += [Attributes(asker, "impersonate", "", "groups", "", "", group) for group in wanted.groups]
+        out = [Attributes(requester, "impersonate", "", "users", "", "", wanted.user)]
+    out += [Attributes(requester, "impersonate", "", "groups", "", "", group) for group in wanted.groups]
     for key, values in wanted.extra:
-        out += [Attributes(asker, "impersonate", AUTHENTICATION, "userextras", key, "", value) for value in values]
+        out += [Attributes(requester, "impersonate", AUTHENTICATION, "userextras", key, "", value) for value in values]
     if wanted.uid:
-        out.append(Attributes(asker, "impersonate", AUTHENTICATION, "uids", "", "", wanted.uid))
+        out.append(Attributes(requester, "impersonate", AUTHENTICATION, "uids", "", "", wanted.uid))
     return out
 
 
-def impersonated(asker: Identity, wanted: Impersonation, decide: Decide) -> Identity:
-    """Return the identity that the request goes on with. Raises 403; 500 for parts without a user."""
+def impersonated(requester: Identity, wanted: Impersonation, decide: Decide) -> Identity:
+    """Return the impersonated identity. Raises 403 if it is not allowed, or 500 if no user is given."""
     if not wanted.user:
         raise ApiError("InternalError", "without impersonating a user")
-    for asked in questions(asker, wanted):
-        allowed, reason = decide(asked)
+    for attrs in questions(requester, wanted):
+        allowed, reason = decide(attrs)
         if not allowed:
-            raise refusal(asked, reason)
+            raise refusal(attrs, reason)
     groups = wanted.groups or service_account_groups(wanted.user)
     if wanted.user == ANONYMOUS.user:
         groups = groups if UNAUTHENTICATED in groups else (*groups, UNAUTHENTICATED)

@@ -1,6 +1,7 @@
 """LimitRanger: default requests and limits of containers, and bounds on containers, pods and claims.
 
-Source: plugin/pkg/admission/limitranger/admission.go. (Resources within one limit are visited by name; the real order is a map's.)
+Source: plugin/pkg/admission/limitranger/admission.go. (Resources within one limit are visited by name; the real server
+uses Go's map order.)
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.security.rbac import Tables
 
-NOTE = "kubernetes.io/limit-ranger"
+ANNOTATION = "kubernetes.io/limit-ranger"
 
 
 def limits_of(tables: Tables, namespace: str) -> list[Obj]:
@@ -43,7 +44,7 @@ def _merged(container: Obj, limits: list[Obj], what: str, notes: list[str]) -> O
 
 
 def with_defaults(tables: Tables, resource: Resource, namespace: str, obj: Obj) -> Obj:
-    """Return a new pod with the defaults of its namespace, and the annotation that says which."""
+    """Return a new pod with its namespace's defaults applied, and an annotation that lists them."""
     if resource.plural != "pods":
         return obj
     limits = limits_of(tables, namespace)
@@ -60,7 +61,7 @@ def with_defaults(tables: Tables, resource: Resource, namespace: str, obj: Obj) 
     return {
         **put(
             obj,
-            {**(meta.get("annotations") or {}), NOTE: f"LimitRanger plugin set: {'; '.join(notes)}"},
+            {**(meta.get("annotations") or {}), ANNOTATION: f"LimitRanger plugin set: {'; '.join(notes)}"},
             "metadata",
             "annotations",
         ),
@@ -69,7 +70,7 @@ def with_defaults(tables: Tables, resource: Resource, namespace: str, obj: Obj) 
 
 
 def violations(limit: Obj, requests: Obj, bounds: Obj) -> Iterator[str]:
-    """Yield what one item of a LimitRange finds wrong with requests and limits."""
+    """Yield a message for each way in which requests and limits violate one LimitRange item."""
     kind = limit["type"]
     for name, least in sorted((limit.get("min") or {}).items()):
         text = f"minimum {name} usage per {kind} is {least}"
@@ -98,35 +99,37 @@ def violations(limit: Obj, requests: Obj, bounds: Obj) -> Iterator[str]:
 
 
 def _claim(limit: Obj, claim: Obj) -> Iterator[str]:
-    asked = get(claim, "spec", "resources", "requests", default={})
+    requested = get(claim, "spec", "resources", "requests", default={})
     for name, least in sorted((limit.get("min") or {}).items()):
-        if milli(asked.get(name, 0)) < milli(least):
-            yield f"minimum {name} usage per PersistentVolumeClaim is {least}, but request is {asked.get(name, '0')}"
+        if milli(requested.get(name, 0)) < milli(least):
+            yield (
+                f"minimum {name} usage per PersistentVolumeClaim is {least}, but request is {requested.get(name, '0')}"
+            )
     for name, most in sorted((limit.get("max") or {}).items()):
-        if milli(asked.get(name, 0)) > milli(most):
-            yield f"maximum {name} usage per PersistentVolumeClaim is {most}, but request is {asked.get(name, '0')}"
+        if milli(requested.get(name, 0)) > milli(most):
+            yield f"maximum {name} usage per PersistentVolumeClaim is {most}, but request is {requested.get(name, '0')}"
 
 
 def check(
     tables: Tables, resource: Resource, namespace: str, obj: Obj, sums: Callable[[Obj, str], dict[str, int]]
 ) -> None:
-    """Refuse a new pod or claim outside the bounds of its namespace; ``sums`` adds up a pod's requests or limits. Raises 403."""
+    """Raise 403 if a new pod or PVC violates a LimitRange. ``sums`` adds up a pod's requests or limits."""
     if resource.plural not in ("pods", "persistentvolumeclaims"):
         return
-    wrong: list[str] = []
+    messages: list[str] = []
     for limit in limits_of(tables, namespace):
         if resource.plural == "persistentvolumeclaims":
             if limit["type"] == "PersistentVolumeClaim":
-                wrong += _claim(limit, obj)
+                messages += _claim(limit, obj)
         elif limit["type"] == "Container":
             for one in (*obj["spec"].get("containers", ()), *(obj["spec"].get("initContainers") or ())):
                 amounts = one.get("resources") or {}
-                wrong += violations(limit, amounts.get("requests") or {}, amounts.get("limits") or {})
+                messages += violations(limit, amounts.get("requests") or {}, amounts.get("limits") or {})
         elif limit["type"] == "Pod":
             requests, bounds = (
                 {n: canonical(a) for n, a in sums(obj["spec"], side).items()} for side in ("requests", "limits")
             )
-            wrong += violations(limit, requests, bounds)
-    if wrong:
-        text = wrong[0] if len(wrong) == 1 else f"[{', '.join(wrong)}]"
+            messages += violations(limit, requests, bounds)
+    if messages:
+        text = messages[0] if len(messages) == 1 else f"[{', '.join(messages)}]"
         raise forbidden(resource.group, resource.plural, obj["metadata"].get("name", ""), text)

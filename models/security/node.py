@@ -1,7 +1,7 @@
-"""The Node authoriser: a kubelet reads only what the pods bound to its node need.
+"""The Node authoriser, which lets a kubelet read only the objects that its pods need.
 
-Source: plugin/pkg/auth/authorizer/node/{node_authorizer,graph}.go. The graph is read off the pods of the node, which an index of the
-store's writes gives. (The real one follows informers, and so trails by some milliseconds.)
+Source: plugin/pkg/auth/authorizer/node/{node_authorizer,graph}.go. The graph is derived from an index of pods by node,
+which is updated on each write. The real graph uses informers, so it lags by some milliseconds.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ _BY_POD = frozenset({"secrets", "configmaps", "persistentvolumeclaims"})
 
 
 def node_of(identity: Identity) -> str:
-    """Return the node that an identity is of, empty if it is none (pkg/auth/nodeidentifier)."""
+    """Return the node name of a kubelet's identity, or an empty string for others (pkg/auth/nodeidentifier)."""
     return identity.user.removeprefix(PREFIX) if identity.user.startswith(PREFIX) and NODES in identity.groups else ""
 
 
 def references(pod: Obj) -> Iterator[tuple[str, str]]:
-    """Yield (resource, name) of what a pod refers to in its namespace (pkg/api/v1/pod VisitPodSecretNames and the like)."""
+    """Yield (resource, name) for each object that a pod references (pkg/api/v1/pod: VisitPodSecretNames etc.)."""
     spec = pod["spec"]
     for secret in spec.get("imagePullSecrets") or ():
         yield "secrets", secret.get("name", "")
@@ -57,7 +57,7 @@ def references(pod: Obj) -> Iterator[tuple[str, str]]:
 
 
 class NodeAuthorizer:
-    """Answers for identities of nodes; has no opinion on others."""
+    """Authorises requests from nodes, and has no opinion on other requests."""
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables
@@ -74,7 +74,7 @@ class NodeAuthorizer:
         if new is not None and new["spec"].get("nodeName"):
             self._pods.setdefault(new["spec"]["nodeName"], {})[key] = None
 
-    def _of_node(self, node: str) -> Iterator[Obj]:
+    def _pods_on(self, node: str) -> Iterator[Obj]:
         table = self._tables("pods")
         if self._pods is None:
             self._pods = {}
@@ -86,7 +86,7 @@ class NodeAuthorizer:
                 yield found
 
     def related(self, node: str, resource: str, namespace: str, name: str) -> bool:
-        """Tell whether a path leads from an object to the node: by a pod that refers to it, and for a volume by its claim."""
+        """Return whether a pod on the node references the object, directly or through a PVC."""
         if resource == "persistentvolumes":
             claim = get(self._tables(resource).get(name), "spec", "claimRef")
             if not claim:
@@ -94,7 +94,7 @@ class NodeAuthorizer:
             return self.related(node, "persistentvolumeclaims", claim.get("namespace", ""), claim.get("name", ""))
         if resource == "volumeattachments":
             return bool(get(self._tables(resource).get(name), "spec", "nodeName") == node)
-        for pod in self._of_node(node):
+        for pod in self._pods_on(node):
             if pod["metadata"]["namespace"] == namespace:
                 if resource == "serviceaccounts":
                     if pod["spec"].get("serviceAccountName") == name:
@@ -103,79 +103,79 @@ class NodeAuthorizer:
                     return True
         return False
 
-    def _by_rules(self, asked: Attributes) -> bool:
+    def _by_rules(self, attrs: Attributes) -> bool:
         role = self._tables("clusterroles").get("system:node")
         if role is not self._role:
             self._role = role
             self._rules = rules_of(role) if role is not None else ()
         return any(
-            allows(rule, asked.verb, asked.group, asked.resource, asked.subresource, asked.name) for rule in self._rules
+            allows(rule, attrs.verb, attrs.group, attrs.resource, attrs.subresource, attrs.name) for rule in self._rules
         )
 
-    def _get(self, node: str, asked: Attributes, verbs: tuple[str, ...]) -> str:
-        if asked.verb not in verbs or asked.subresource:
+    def _get(self, node: str, attrs: Attributes, verbs: tuple[str, ...]) -> str:
+        if attrs.verb not in verbs or attrs.subresource:
             return (
                 f"can only read resources of this type: {', '.join(verbs)}"
-                if asked.subresource
+                if attrs.subresource
                 else "can only read namespaced object"
             )
-        if not asked.name:
+        if not attrs.name:
             return "No Object name found"
-        if not self.related(node, asked.resource, asked.namespace, asked.name):
+        if not self.related(node, attrs.resource, attrs.namespace, attrs.name):
             return f"no relationship found between node '{node}' and this object"
         return ""
 
-    def decide(self, asked: Attributes) -> tuple[bool, str]:
-        """Return whether it is allowed, and if not, why."""
-        node = node_of(asked.identity)
+    def decide(self, attrs: Attributes) -> tuple[bool, str]:
+        """Return whether the request is allowed, and the reason if it is not."""
+        node = node_of(attrs.identity)
         if not node:
             return False, ""
-        resource, sub = asked.resource, asked.subresource
-        if asked.path:
+        resource, sub = attrs.resource, attrs.subresource
+        if attrs.path:
             return False, ""
         why: str | None = None
-        if asked.group == "" and resource in _BY_POD:
+        if attrs.group == "" and resource in _BY_POD:
             if resource == "persistentvolumeclaims" and sub == "status":
-                why = "" if self.related(node, resource, asked.namespace, asked.name) else "no relationship found"
+                why = "" if self.related(node, resource, attrs.namespace, attrs.name) else "no relationship found"
             else:
                 why = self._get(
-                    node, asked, ("get",) if resource == "persistentvolumeclaims" else ("get", "list", "watch")
+                    node, attrs, ("get",) if resource == "persistentvolumeclaims" else ("get", "list", "watch")
                 )
-        elif (asked.group, resource) in (("", "persistentvolumes"), ("storage.k8s.io", "volumeattachments")):
-            why = self._get(node, asked, ("get",))
-        elif asked.group == "" and resource == "serviceaccounts":
-            why = self._account(node, asked)
-        elif resource == "leases" and asked.group == "coordination.k8s.io":
-            if asked.verb not in ("get", "create", "update", "patch", "delete"):
+        elif (attrs.group, resource) in (("", "persistentvolumes"), ("storage.k8s.io", "volumeattachments")):
+            why = self._get(node, attrs, ("get",))
+        elif attrs.group == "" and resource == "serviceaccounts":
+            why = self._account(node, attrs)
+        elif resource == "leases" and attrs.group == "coordination.k8s.io":
+            if attrs.verb not in ("get", "create", "update", "patch", "delete"):
                 why = "can only get, create, update, patch, or delete a node lease"
-            elif asked.namespace != LEASES:
+            elif attrs.namespace != LEASES:
                 why = f'can only access leases in the "{LEASES}" system namespace'
-            elif asked.verb != "create" and asked.name != node:
+            elif attrs.verb != "create" and attrs.name != node:
                 why = "can only access node lease with the same name as the requesting node"
             else:
                 return True, ""
-        elif asked.group == "" and resource in ("nodes", "pods") and asked.verb in ("get", "list", "watch"):
-            why = self._reads(node, asked)
+        elif attrs.group == "" and resource in ("nodes", "pods") and attrs.verb in ("get", "list", "watch"):
+            why = self._reads(node, attrs)
         if why:
             return False, why
         if why == "":
             return True, ""
-        return self._by_rules(asked), ""
+        return self._by_rules(attrs), ""
 
-    def _account(self, node: str, asked: Attributes) -> str:
-        if asked.subresource == "token" and asked.verb == "create":
-            related = self.related(node, "serviceaccounts", asked.namespace, asked.name)
+    def _account(self, node: str, attrs: Attributes) -> str:
+        if attrs.subresource == "token" and attrs.verb == "create":
+            related = self.related(node, "serviceaccounts", attrs.namespace, attrs.name)
             return "" if related else f"no relationship found between node '{node}' and this object"
-        return self._get(node, asked, ("get",))
+        return self._get(node, attrs, ("get",))
 
-    def _reads(self, node: str, asked: Attributes) -> str | None:
-        """AuthorizeNodeWithSelectors, on by default since 1.32: only its own Node and the pods bound to it."""
-        if asked.resource == "nodes":
-            return "" if asked.name == node else f"node '{node}' cannot read '{asked.name}', only its own Node object"
-        if asked.verb == "get":
-            pod = self._tables("pods").get(f"{asked.namespace}/{asked.name}")
+    def _reads(self, node: str, attrs: Attributes) -> str | None:
+        """Limit a kubelet's reads to its own Node and pods (AuthorizeNodeWithSelectors, default since 1.32)."""
+        if attrs.resource == "nodes":
+            return "" if attrs.name == node else f"node '{node}' cannot read '{attrs.name}', only its own Node object"
+        if attrs.verb == "get":
+            pod = self._tables("pods").get(f"{attrs.namespace}/{attrs.name}")
             related = pod is not None and pod["spec"].get("nodeName") == node
             return "" if related else f"no relationship found between node '{node}' and this object"
-        if f"spec.nodeName={node}" in asked.fields.replace("==", "=").split(","):
+        if f"spec.nodeName={node}" in attrs.fields.replace("==", "=").split(","):
             return ""
         return "can only list/watch pods with spec.nodeName field selector"

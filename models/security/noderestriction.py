@@ -1,6 +1,7 @@
 """NodeRestriction: a kubelet writes only its own Node, lease and CSINode, and the pods bound to it.
 
-Source: plugin/pkg/admission/noderestriction/admission.go; labels: staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go.
+Source: plugin/pkg/admission/noderestriction/admission.go; labels:
+staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go.
 """
 
 from __future__ import annotations
@@ -13,8 +14,8 @@ from kchaos.models.security.node import LEASES, node_of, references
 from kchaos.models.security.rbac import Tables
 
 MIRROR = "kubernetes.io/config.mirror"
-_OWN_NAMESPACES = ("kubelet.kubernetes.io", "node.kubernetes.io")
-_OWN_LABELS = frozenset(
+_KUBELET_PREFIXES = ("kubelet.kubernetes.io", "node.kubernetes.io")
+_KUBELET_LABELS = frozenset(
     {
         "kubernetes.io/hostname",
         "topology.kubernetes.io/zone",
@@ -36,7 +37,7 @@ def _within(space: str, suffix: str) -> bool:
 
 
 def forbidden_labels(labels: Obj, before: Obj) -> list[str]:
-    """Return the labels that a node changed and may not: of Kubernetes' own namespaces all but a few."""
+    """Return the changed labels that a kubelet may not set, which is most labels with a Kubernetes prefix."""
     out = []
     for key in {**labels, **before}:
         space = key.partition("/")[0] if "/" in key else ""
@@ -45,8 +46,8 @@ def forbidden_labels(labels: Obj, before: Obj) -> list[str]:
         if _within(space, "node-restriction.kubernetes.io"):
             out.append(key)
             continue
-        ours = _within(space, "kubernetes.io") or _within(space, "k8s.io")
-        if ours and key not in _OWN_LABELS and not any(_within(space, own) for own in _OWN_NAMESPACES):
+        reserved = _within(space, "kubernetes.io") or _within(space, "k8s.io")
+        if reserved and key not in _KUBELET_LABELS and not any(_within(space, prefix) for prefix in _KUBELET_PREFIXES):
             out.append(key)
     return sorted(out)
 
@@ -59,16 +60,16 @@ def _pod_create(tables: Tables, node: str, pod: Obj) -> str:
     owners = pod["metadata"].get("ownerReferences") or []
     if len(owners) > 1:
         return f'node "{node}" can only create pods with a single owner reference set to itself'
-    own = owners[0] if owners else {}
-    if (own.get("apiVersion"), own.get("kind"), own.get("name")) != ("v1", "Node", node):
+    owner = owners[0] if owners else {}
+    if (owner.get("apiVersion"), owner.get("kind"), owner.get("name")) != ("v1", "Node", node):
         return f'node "{node}" can only create pods with an owner reference set to itself'
-    if not own.get("controller"):
+    if not owner.get("controller"):
         return f'node "{node}" can only create pods with a controller owner reference set to itself'
-    if own.get("blockOwnerDeletion"):
+    if owner.get("blockOwnerDeletion"):
         return f'node "{node}" must not set blockOwnerDeletion on an owner reference'
     uid = get(tables("nodes").get(node), "metadata", "uid", default="")
-    if own.get("uid") != uid:
-        return f"node {node} UID mismatch: expected {uid} got {own.get('uid', '')}"
+    if owner.get("uid") != uid:
+        return f"node {node} UID mismatch: expected {uid} got {owner.get('uid', '')}"
     if pod["spec"].get("serviceAccountName"):
         return f'node "{node}" can not create pods that reference a service account'
     for resource, name in references(pod):
@@ -110,7 +111,7 @@ def _node(node: str, request: Request, operation: str, new: Obj | None, old: Obj
 def check(
     tables: Tables, request: Request, resource: Resource, operation: str, new: Obj | None, old: Obj | None
 ) -> None:
-    """Refuse what a node may not write; ``operation`` is CREATE, UPDATE or DELETE. Raises 403."""
+    """Raise 403 for a write that a kubelet may not make. ``operation`` is CREATE, UPDATE or DELETE."""
     node = node_of(request.identity)
     if not node:
         return

@@ -1,4 +1,4 @@
-"""Pod Security admission: a namespace's labels say which level its pods must meet (enforce), and of which they are only told.
+"""Pod Security admission: a namespace's labels set the level to enforce and the level to warn about.
 
 Source: staging/src/k8s.io/pod-security-admission/admission/admission.go, api/helpers.go, policy/registry.go.
 """
@@ -11,7 +11,7 @@ from typing import NamedTuple
 from kchaos.models.api.errors import ApiError, forbidden
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.security.podchecks import BASELINE, RESTRICTED, Found
+from kchaos.models.security.podchecks import BASELINE, RESTRICTED, CheckResult
 from kchaos.models.security.rbac import Tables
 
 PREFIX = "pod-security.kubernetes.io/"
@@ -31,7 +31,7 @@ _TEMPLATES = {
 
 
 class Level(NamedTuple):
-    """A level in one version's sense; printed as ``baseline:latest``."""
+    """A level as defined by one version, printed like ``baseline:latest``."""
 
     name: str = "privileged"
     version: str = "latest"
@@ -41,12 +41,15 @@ class Level(NamedTuple):
 
     @property
     def minor(self) -> int:
-        """Return the minor version that is meant."""
+        """Return the minor version, resolving ``latest``."""
         return LATEST if self.version == "latest" else int(self.version.rpartition(".")[2])
 
 
 def level_of(labels: Obj, mode: str) -> Level:
-    """Return the level that a namespace's labels ask for; what can't be read counts as restricted, a bad version as the latest."""
+    """Return the level that a namespace's labels set for ``mode``.
+
+    An invalid level counts as restricted, and an invalid version as latest.
+    """
     name, version = labels.get(PREFIX + mode), labels.get(f"{PREFIX}{mode}-version", "latest")
     if name is None:
         return Level()
@@ -55,7 +58,7 @@ def level_of(labels: Obj, mode: str) -> Level:
 
 
 def evaluate(pod: Obj, level: Level) -> list[tuple[str, str]]:
-    """Return all (reason, detail) for which a pod misses a level, in the server's order."""
+    """Return (reason, detail) for each of a pod's violations of a level, in the server's order."""
     if level.name == "privileged":
         return []
     minor = min(level.minor, LATEST)
@@ -64,11 +67,11 @@ def evaluate(pod: Obj, level: Level) -> list[tuple[str, str]]:
         stricter = [one for one in RESTRICTED if minor >= one.since]
         replaced = {one.instead_of for one in stricter}
         checks = [*(one for one in checks if one.id not in replaced), *stricter]
-    found: list[Found] = [one.run(pod, minor) for one in checks]
+    found: list[CheckResult] = [one.run(pod, minor) for one in checks]
     return [one for one in found if one is not None]
 
 
-def told(level: Level, found: list[tuple[str, str]]) -> str:
+def violation_message(level: Level, found: list[tuple[str, str]]) -> str:
     """Return ``PodSecurity "restricted:latest": reason (detail), ...``."""
     return f'PodSecurity "{level}": ' + ", ".join(
         f"{reason} ({detail})" if detail else reason for reason, detail in found
@@ -76,13 +79,13 @@ def told(level: Level, found: list[tuple[str, str]]) -> str:
 
 
 def _significant(new: Obj, old: Obj) -> bool:
-    """Tell whether an update of a pod is looked at: what may change otherwise can't lower its security."""
+    """Return whether a pod update must be checked. Changes to other fields cannot weaken security."""
     fields = ("containers", "initContainers", "ephemeralContainers", "securityContext")
     return any(new["spec"].get(field) != old["spec"].get(field) for field in fields)
 
 
 def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespace: str) -> list[str]:
-    """Refuse a pod that misses the enforced level, and return the warnings for a pod or a workload. Raises 403."""
+    """Return the warnings for a pod or workload. Raises 403 if a pod violates the enforced level."""
     space = tables("namespaces").get(namespace)
     labels = (space["metadata"].get("labels") or {}) if space is not None else {}
     if not any(key.startswith(PREFIX) for key in labels):
@@ -93,7 +96,9 @@ def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespa
         pod = obj
         enforced = level_of(labels, "enforce")
         if found := evaluate(pod, enforced):
-            raise forbidden("", "pods", obj["metadata"].get("name", ""), f"violates {told(enforced, found)}")
+            raise forbidden(
+                "", "pods", obj["metadata"].get("name", ""), f"violates {violation_message(enforced, found)}"
+            )
         warn = level_of(labels, "warn")
     else:
         path = _TEMPLATES.get(resource.plural)
@@ -103,11 +108,11 @@ def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespa
         pod = {"metadata": template.get("metadata") or {}, "spec": template["spec"]}
         warn = level_of(labels, "warn" if PREFIX + "warn" in labels else "enforce")
     found = evaluate(pod, warn)
-    return [f"would violate {told(warn, found)}"] if found else []
+    return [f"would violate {violation_message(warn, found)}"] if found else []
 
 
 def label_errors(labels: Obj) -> list[tuple[str, str, str]]:
-    """Return (label, value, what is wrong) for levels and versions that nobody knows."""
+    """Return (label, value, message) for each invalid level or version label."""
     out = []
     for mode in ("enforce", "audit", "warn"):
         level, version = labels.get(PREFIX + mode), labels.get(f"{PREFIX}{mode}-version")
@@ -119,7 +124,7 @@ def label_errors(labels: Obj) -> list[tuple[str, str, str]]:
 
 
 def check_namespace(tables: Tables, obj: Obj, old: Obj | None) -> list[str]:
-    """Refuse labels that can't be read, and return the warnings about pods that are there and miss a new level. Raises 422."""
+    """Return warnings about existing pods that violate a namespace's new level. Raises 422 for invalid labels."""
     labels = obj["metadata"].get("labels") or {}
     name = obj["metadata"].get("name", "")
     wrong = label_errors(labels)
@@ -141,12 +146,12 @@ def check_namespace(tables: Tables, obj: Obj, old: Obj | None) -> list[str]:
     new, was = level_of(labels, "enforce"), level_of(before, "enforce")
     if old is None or new == was or new.name == "privileged":
         return []
-    missed: dict[str, list[str]] = {}
+    violators: dict[str, list[str]] = {}
     for key, pod in sorted(tables("pods").items()):
         if key.startswith(name + "/") and (found := evaluate(pod, new)):
-            missed.setdefault(", ".join(reason for reason, _ in found), []).append(pod["metadata"]["name"])
+            violators.setdefault(", ".join(reason for reason, _ in found), []).append(pod["metadata"]["name"])
     lines = []
-    for reasons, pods in missed.items():
+    for reasons, pods in violators.items():
         others = f" (and {len(pods) - 1} other pod{'s' if len(pods) > 2 else ''})" if len(pods) > 1 else ""
         lines.append(f"{pods[0]}{others}: {reasons}")
     return (

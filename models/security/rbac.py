@@ -1,4 +1,4 @@
-"""The RBAC authoriser: who holds which rules by which binding; compiled once per subject, forgotten when a role or binding changes.
+"""The RBAC authoriser. Each subject's rules are compiled once and cached until a role or binding changes.
 
 Sources: plugin/pkg/auth/authorizer/rbac/rbac.go, pkg/registry/rbac/validation/rule.go.
 """
@@ -19,12 +19,15 @@ Tables = Callable[[str], Mapping[str, Obj]]
 KINDS = frozenset({"roles", "clusterroles", "rolebindings", "clusterrolebindings"})
 GROUP = "rbac.authorization.k8s.io"
 REMEMBERED = 20_000
-"""So many answers are kept at most."""
+"""The maximum number of cached decisions."""
 SERVICE_ACCOUNT = "system:serviceaccount:"
 
 
 class Grant(NamedTuple):
-    """The rules that one binding gives a subject. ``error`` is set instead if its role is missing; ``by`` says it for reviews."""
+    """The rules that one binding grants a subject.
+
+    ``error`` is set instead if the role is missing. ``by`` describes the binding for access reviews.
+    """
 
     rules: tuple[Rule, ...]
     by: str
@@ -40,7 +43,7 @@ class Binding(NamedTuple):
 
 
 class Holdings(NamedTuple):
-    """What one identity holds: everywhere, and by namespace."""
+    """One identity's grants, cluster-wide and by namespace."""
 
     cluster: tuple[Grant, ...]
     spaces: Mapping[str, tuple[Grant, ...]]
@@ -53,7 +56,7 @@ class Holdings(NamedTuple):
 
 
 def subject_key(subject: Obj, namespace: str) -> str:
-    """Return under which key a subject is looked up: its user name, or ``g:`` and its group; empty if it can't be anybody."""
+    """Return a subject's index key, ``u:USER`` or ``g:GROUP``, or an empty string if it is invalid."""
     kind, name = subject.get("kind"), subject.get("name", "")
     if kind == "User":
         return f"u:{name}"
@@ -63,7 +66,7 @@ def subject_key(subject: Obj, namespace: str) -> str:
     return f"u:{SERVICE_ACCOUNT}{space}:{name}" if kind == "ServiceAccount" and space else ""
 
 
-def _said(subject: Obj, namespace: str) -> str:
+def _describe_subject(subject: Obj, namespace: str) -> str:
     name = subject.get("name", "")
     if subject.get("kind") == "ServiceAccount":
         return f'ServiceAccount "{name}/{subject.get("namespace") or namespace}"'
@@ -71,7 +74,7 @@ def _said(subject: Obj, namespace: str) -> str:
 
 
 class Rbac:
-    """Answers from the stored roles and bindings."""
+    """Authorises requests using the stored roles and bindings."""
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables
@@ -81,7 +84,7 @@ class Rbac:
         self._allowed: dict[tuple[object, ...], None] = {}
 
     def changed(self) -> None:
-        """Forget what was compiled: a role or binding was written."""
+        """Clear the caches after a role or binding was written."""
         self._index = None
         self._held.clear()
         self._allowed.clear()
@@ -96,9 +99,11 @@ class Rbac:
                 for key, obj in self._tables(kind).items():
                     space = obj["metadata"].get("namespace", "")
                     for subject in obj.get("subjects") or ():
-                        place = subject_key(subject, space)
-                        if place:
-                            index.setdefault(place, []).append(Binding((rank, key), obj, _said(subject, space)))
+                        index_key = subject_key(subject, space)
+                        if index_key:
+                            index.setdefault(index_key, []).append(
+                                Binding((rank, key), obj, _describe_subject(subject, space))
+                            )
             self._index = index
         return self._index
 
@@ -126,18 +131,18 @@ class Rbac:
         return Grant(rules, f'{whose} of {ref["kind"]} "{ref["name"]}" to {binding.subject}')
 
     def holdings(self, identity: Identity) -> Holdings:
-        """Return what an identity holds by its name and groups."""
+        """Return the grants for an identity's user name and groups."""
         who = (identity.user, identity.groups)
         held = self._held.get(who)
         if held is None:
             index = self._bindings()
-            mine: dict[tuple[int, str], Binding] = {}
-            for place in (f"u:{identity.user}", *(f"g:{group}" for group in identity.groups)):
-                for binding in index.get(place, ()):
-                    mine.setdefault(binding.order, binding)
+            bindings: dict[tuple[int, str], Binding] = {}
+            for index_key in (f"u:{identity.user}", *(f"g:{group}" for group in identity.groups)):
+                for binding in index.get(index_key, ()):
+                    bindings.setdefault(binding.order, binding)
             cluster: list[Grant] = []
             spaces: dict[str, list[Grant]] = {}
-            for _, binding in sorted(mine.items()):
+            for _, binding in sorted(bindings.items()):
                 space = binding.obj["metadata"].get("namespace", "")
                 (spaces.setdefault(space, []) if space else cluster).append(self._grant(binding))
             held = self._held[who] = Holdings(
@@ -145,19 +150,19 @@ class Rbac:
             )
         return held
 
-    # -- answering -----------------------------------------------------------------------------------------------------
+    # -- decisions -----------------------------------------------------------------------------------------------------
 
-    def decide(self, asked: Attributes) -> tuple[bool, str]:
-        """Return whether it is allowed, and the reason in the server's words."""
+    def decide(self, attrs: Attributes) -> tuple[bool, str]:
+        """Return whether the request is allowed, and the reason that the real server would give."""
         errors: dict[str, None] = {}
-        for grant in self.holdings(asked.identity).at(asked.namespace):
+        for grant in self.holdings(attrs.identity).at(attrs.namespace):
             if grant.error:
                 errors[grant.error] = None
             for rule in grant.rules:
-                if asked.path:
-                    fits = allows_path(rule, asked.verb, asked.path)
+                if attrs.path:
+                    fits = allows_path(rule, attrs.verb, attrs.path)
                 else:
-                    fits = allows(rule, asked.verb, asked.group, asked.resource, asked.subresource, asked.name)
+                    fits = allows(rule, attrs.verb, attrs.group, attrs.resource, attrs.subresource, attrs.name)
                 if fits:
                     return True, f"RBAC: allowed by {grant.by}"
         if not errors:
@@ -167,7 +172,7 @@ class Rbac:
     def allowed(
         self, identity: Identity, verb: str, group: str, resource: str, subresource: str, namespace: str, name: str
     ) -> bool:
-        """Tell, from memory if asked before, whether it is allowed. False: look closer, for the words of the refusal."""
+        """Return whether the request is allowed, using a cache. Call :meth:`decide` for the reason of a denial."""
         key = (identity.user, identity.groups, verb, group, resource, subresource, namespace)
         if key in self._allowed or (*key, name) in self._allowed:
             return True

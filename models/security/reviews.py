@@ -1,6 +1,7 @@
-"""Questions about access that are asked over the API and never stored: who am I, may I, may they.
+"""The review APIs, which report identities and permissions and are never stored.
 
-Sources: pkg/registry/authorization/{selfsubjectaccessreview,subjectaccessreview,localsubjectaccessreview,selfsubjectrulesreview,util},
+Sources:
+pkg/registry/authorization/{selfsubjectaccessreview,subjectaccessreview,localsubjectaccessreview,selfsubjectrulesreview,util},
 pkg/registry/authentication/{selfsubjectreview,tokenreview}, pkg/apis/authorization/validation.
 """
 
@@ -50,25 +51,27 @@ def _invalid(why: str) -> ApiError:
     )
 
 
-def _asked(identity: Identity, spec: Obj) -> Attributes:
+def _attributes(identity: Identity, spec: Obj) -> Attributes:
     resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
     if resource is not None and path is not None:
         value = json.dumps({"Path": path.get("path", ""), "Verb": path.get("verb", "")}, separators=(",", ":"))
         raise _invalid(
-            f"spec.nonResourceAttributes: Invalid value: {value}: cannot be specified in combination with resourceAttributes"
+            f"spec.nonResourceAttributes: Invalid value: {value}: cannot be specified in combination with "
+            f"resourceAttributes"
         )
     if path is not None:
         return Attributes(identity, path.get("verb", ""), path=path.get("path", "/"))
     if resource is None:
         raise _invalid(
-            "spec.resourceAttributes: Invalid value: null: exactly one of nonResourceAttributes or resourceAttributes must be specified"
+            "spec.resourceAttributes: Invalid value: null: exactly one of nonResourceAttributes or resourceAttributes "
+            "must be specified"
         )
     fields = ("verb", "group", "resource", "subresource", "namespace", "name")
     return Attributes(identity, *(resource.get(field, "") for field in fields))
 
 
-def _status(decide: Decide, asked: Attributes) -> Obj:
-    allowed, reason = decide(asked)
+def _status(decide: Decide, attrs: Attributes) -> Obj:
+    allowed, reason = decide(attrs)
     return {"allowed": allowed, **({"reason": reason} if reason else {})}
 
 
@@ -113,7 +116,7 @@ def _token(authenticator: Authenticator, spec: Obj, now_s: float) -> Obj:
 def review(
     request: Request, identity: Identity, rbac: Rbac, decide: Decide, authenticator: Authenticator, now_s: float
 ) -> Obj:
-    """Answer one; the request itself has been authorised. Raises ApiError."""
+    """Return the response to a review request that has already been authorised. Raises ApiError."""
     if request.verb != "create":
         raise ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource")
     plural = request.resource
@@ -127,13 +130,13 @@ def review(
     if plural == "selfsubjectrulesreviews":
         return {**out, "spec": {}, "status": _rules(rbac, identity, spec)}
     if plural == "selfsubjectaccessreviews":
-        return {**out, "spec": spec, "status": _status(decide, _asked(identity, spec))}
+        return {**out, "spec": spec, "status": _status(decide, _attributes(identity, spec))}
     other = Identity(spec.get("user", ""), tuple(spec.get("groups") or ()))
-    asked = _asked(other, spec)
+    attrs = _attributes(other, spec)
     if not other.user and not other.groups:
         raise _invalid('spec.user: Invalid value: "": at least one of user or group must be specified')
-    if plural == "localsubjectaccessreviews" and asked.namespace != request.namespace:
+    if plural == "localsubjectaccessreviews" and attrs.namespace != request.namespace:
         raise _invalid(
-            f'spec.resourceAttributes.namespace: Invalid value: "{asked.namespace}": must match metadata.namespace'
+            f'spec.resourceAttributes.namespace: Invalid value: "{attrs.namespace}": must match metadata.namespace'
         )
-    return {**out, "spec": spec, "status": _status(decide, asked)}
+    return {**out, "spec": spec, "status": _status(decide, attrs)}

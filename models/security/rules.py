@@ -1,6 +1,7 @@
 """PolicyRules: whether one allows a request, and whether some cover others.
 
-Sources: pkg/apis/rbac/v1/evaluation_helpers.go, staging/src/k8s.io/component-helpers/auth/rbac/validation/policy_comparator.go.
+Sources: pkg/apis/rbac/v1/evaluation_helpers.go,
+staging/src/k8s.io/component-helpers/auth/rbac/validation/policy_comparator.go.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ class Rule(NamedTuple):
     urls: Strings = ()
 
     def __str__(self) -> str:
-        """Return it as the server shows it (rbac/v1 CompactString)."""
+        """Format the rule like the real server (rbac/v1 CompactString)."""
         parts = (
             ("APIGroups", self.groups),
             ("Resources", self.resources),
@@ -57,13 +58,13 @@ FULL_AUTHORITY = (Rule(("*",), ("*",), ("*",)), Rule(("*",), urls=("*",)))
 
 
 def resource_fits(held: Strings, resource: str, subresource: str) -> bool:
-    """Tell whether a rule's resources name this one: ``*``, ``pods/log`` itself, or ``*/log`` of any resource."""
+    """Return whether a rule's resources match. For example, ``*``, ``pods/log`` and ``*/log`` match pod logs."""
     combined = f"{resource}/{subresource}" if subresource else resource
     return "*" in held or combined in held or (bool(subresource) and f"*/{subresource}" in held)
 
 
 def allows(rule: Rule, verb: str, group: str, resource: str, subresource: str, name: str) -> bool:
-    """Tell whether a rule allows a request for a resource."""
+    """Return whether a rule allows a request for a resource."""
     verbs, groups, resources, names, _ = rule
     return (
         (verb in verbs or "*" in verbs)
@@ -74,20 +75,20 @@ def allows(rule: Rule, verb: str, group: str, resource: str, subresource: str, n
 
 
 def url_fits(pattern: str, path: str) -> bool:
-    """Tell whether a path is meant: by ``*``, by itself, or by a prefix that ends in ``*``."""
+    """Return whether a path matches a pattern: ``*``, the exact path, or a prefix followed by ``*``."""
     return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
 def allows_path(rule: Rule, verb: str, path: str) -> bool:
-    """Tell whether a rule allows a request for a path."""
+    """Return whether a rule allows a request for a path."""
     return ("*" in rule.verbs or verb in rule.verbs) and any(url_fits(one, path) for one in rule.urls)
 
 
-# -- comparing -----------------------------------------------------------------------------------------------------------
+# -- comparing ---------------------------------------------------------------------------------------------------------
 
 
 def broken_down(rule: Rule) -> Iterable[Rule]:
-    """Yield the smallest rules that together mean the same: one verb, group, resource and name each."""
+    """Split a rule into equivalent rules with one verb, group, resource and name each."""
     for group in rule.groups:
         for resource in rule.resources:
             for verb in rule.verbs:
@@ -102,7 +103,7 @@ def broken_down(rule: Rule) -> Iterable[Rule]:
 
 
 def _covers(held: Rule, wanted: Rule) -> bool:
-    """Tell whether one rule covers a broken-down one."""
+    """Return whether one rule covers a broken-down one."""
     verb = wanted.verbs[0]
     if "*" not in held.verbs and verb not in held.verbs:
         return False
@@ -118,12 +119,12 @@ def _covers(held: Rule, wanted: Rule) -> bool:
 
 
 def uncovered(held: Sequence[Rule], wanted: Iterable[Rule]) -> list[Rule]:
-    """Return what of ``wanted`` no rule of ``held`` covers, broken down."""
+    """Return the broken-down parts of ``wanted`` that no rule in ``held`` covers."""
     return [small for rule in wanted for small in broken_down(rule) if not any(_covers(one, small) for one in held)]
 
 
 def compacted(rules: Iterable[Rule]) -> list[Rule]:
-    """Put the verbs of rules for the same resource together (policy_compact.go)."""
+    """Merge the verbs of rules for the same resource (policy_compact.go)."""
     simple: dict[tuple[Strings, Strings, Strings], dict[str, None]] = {}
     rest: list[Rule] = []
     for rule in rules:

@@ -1,7 +1,7 @@
-"""Authentication, impersonation, authorisation: what stands before admission in the request path.
+"""The request stages before admission: authentication, impersonation and authorisation.
 
-Order as in staging/src/k8s.io/apiserver/pkg/server/config.go (DefaultBuildHandlerChain); authorisers as --authorization-mode=Node,RBAC,
-with system:masters before them (pkg/kubeapiserver/authorizer/reload.go).
+Order as in staging/src/k8s.io/apiserver/pkg/server/config.go (DefaultBuildHandlerChain); authorisers as
+--authorization-mode=Node,RBAC, with system:masters before them (pkg/kubeapiserver/authorizer/reload.go).
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from kchaos.models.security.webhooks import Webhooks
 
 
 class Written(Protocol):
-    """A committed write, as the store tells of it."""
+    """A committed write, as reported by the store."""
 
     @property
     def type(self) -> str:
@@ -33,7 +33,7 @@ class Written(Protocol):
 
     @property
     def resource(self) -> str:
-        """The plural."""
+        """The plural name of the resource."""
 
     @property
     def key(self) -> str:
@@ -41,15 +41,18 @@ class Written(Protocol):
 
     @property
     def obj(self) -> Obj:
-        """What was written."""
+        """The object that was written."""
 
     @property
     def prev(self) -> Obj | None:
-        """What was there before."""
+        """The previous version of the object."""
 
 
 class Security:
-    """The chain of one control plane: all of its API servers ask it. ``enforced`` False allows everything (AlwaysAllow)."""
+    """The security chain that a control plane's API servers share.
+
+    With ``enforced=False``, everything is allowed (AlwaysAllow).
+    """
 
     def __init__(self, tables: Tables, static: Mapping[str, Identity] | None = None, enforced: bool = True) -> None:
         self.rbac = Rbac(tables)
@@ -62,7 +65,7 @@ class Security:
         self._ordinary: dict[str, bool] = {}
 
     def committed(self, event: Written) -> None:
-        """Follow the store: roles and bindings count from the write on, and so do the pods of a node."""
+        """Process a write, so that changes to roles, bindings and a node's pods take effect immediately."""
         if event.resource == "pods":
             self.node.pod_changed(event.key, None if event.type == "DELETED" else event.obj, event.prev)
         elif event.resource in KINDS:
@@ -71,7 +74,7 @@ class Security:
     # -- authentication ------------------------------------------------------------------------------------------------
 
     def authenticate(self, request: Request, now_s: float) -> Identity:
-        """Return who asks. Raises 401 for a bad credential or a claim without a user name."""
+        """Return the requester's identity. Raises 401 for a bad credential or an identity without a user name."""
         if request.credential is not AS_CONNECTED:
             return self.authenticator.authenticate(request.credential, now_s)
         if not request.identity.user:
@@ -79,18 +82,18 @@ class Security:
         return request.identity
 
     def acting(self, identity: Identity, request: Request) -> Identity:
-        """Return as whom the request goes on. Raises 403 if the asker may not be that."""
+        """Return the effective identity after impersonation. Raises 403 if the impersonation is not allowed."""
         return identity if request.impersonate is None else impersonated(identity, request.impersonate, self.decide)
 
     # -- authorisation -------------------------------------------------------------------------------------------------
 
-    def decide(self, asked: Attributes) -> tuple[bool, str]:
-        """Ask the authorisers one after another; return the first yes, or all their reasons."""
-        if not self.enforced or MASTERS in asked.identity.groups:
+    def decide(self, attrs: Attributes) -> tuple[bool, str]:
+        """Try each authoriser in turn. Return the first approval, or a denial with all their reasons."""
+        if not self.enforced or MASTERS in attrs.identity.groups:
             return True, ""
         reasons = []
         for authorizer in (self.node, self.rbac):
-            allowed, reason = authorizer.decide(asked)
+            allowed, reason = authorizer.decide(attrs)
             if allowed:
                 return True, reason
             if reason:
@@ -109,34 +112,39 @@ class Security:
                 identity, verb or request.verb, group, request.resource, request.subresource, space, request.name
             ):
                 return
-        asked = attributes_of(identity, request, self.custom, verb)
-        allowed, reason = self.decide(asked)
+        attrs = attributes_of(identity, request, self.custom, verb)
+        allowed, reason = self.decide(attrs)
         if not allowed:
-            raise refusal(asked, reason)
+            raise refusal(attrs, reason)
 
     def confirm(self, request: Request, new: Obj, old: Obj | None) -> None:
-        """Raise 403 if a role or binding would give away what its author does not hold."""
+        """Raise 403 if a role or binding would grant permissions that its author does not hold."""
         if request.resource in KINDS and self.enforced:
-            asked = attributes_of(request.identity, request, self.custom)
-            check_write(self.rbac, lambda one: self.decide(one)[0], asked, new, old)
+            attrs = attributes_of(request.identity, request, self.custom)
+            check_write(self.rbac, lambda one: self.decide(one)[0], attrs, new, old)
 
     def review(self, request: Request, now_s: float) -> Obj:
-        """Answer a question about access (it has been authorised)."""
+        """Return the response to a review request that has already been authorised."""
         return review(request, request.identity, self.rbac, self.decide, self.authenticator, now_s)
 
     def ordinary(self, identity: Identity) -> bool:
-        """Tell whether it is neither a component of the cluster nor an administrator: of those the history tells each request."""
+        """Return whether an identity is neither a cluster component nor an administrator.
+
+        The history records every request from such users.
+        """
         user = identity.user
         known = self._ordinary.get(user)
         if known is None:
-            own = user.startswith("system:") and user != "system:anonymous" and not user.startswith(SERVICE_ACCOUNT)
-            component = own or user.startswith(f"{SERVICE_ACCOUNT}kube-system:")
+            system_user = (
+                user.startswith("system:") and user != "system:anonymous" and not user.startswith(SERVICE_ACCOUNT)
+            )
+            component = system_user or user.startswith(f"{SERVICE_ACCOUNT}kube-system:")
             known = self._ordinary[user] = not component
         return known and MASTERS not in identity.groups
 
 
 def with_identity(request: Request, identity: Identity) -> Request:
-    """Return the request as the rest of the server sees it."""
+    """Return the request with its identity replaced."""
     return request if identity is request.identity else replace(request, identity=identity)
 
 

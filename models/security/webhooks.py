@@ -1,8 +1,10 @@
-"""Admission webhooks as simulated services: a table says what each answers; configurations say whom they are asked about.
+"""Admission webhooks as simulated services.
 
-Source: staging/src/k8s.io/apiserver/pkg/admission/plugin/webhook/{generic,mutating,validating,predicates}. A webhook whose Service is
-backed by pods of the cluster answers "allowed" while they serve, unless a table says otherwise, and fails the call while they do not.
-One of which nothing is known answers "allowed" and changes nothing. (A ValidatingWebhook's conditions in CEL are not read.)
+Webhook configurations select the requests, and kchaos.yaml can specify the responses. A webhook backed by pods in the
+cluster allows requests by default while those pods serve, and its calls fail while they do not. An unknown webhook
+allows everything and changes nothing. CEL conditions are ignored.
+
+Source: staging/src/k8s.io/apiserver/pkg/admission/plugin/webhook/{generic,mutating,validating,predicates}.
 """
 
 from __future__ import annotations
@@ -23,39 +25,45 @@ from kchaos.models.security.rbac import Tables
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
-    """What a service says to objects of ``kind`` (empty: all) where every path of ``where`` has its value: a denial or a JSON patch."""
+class WebhookResponse:
+    """A webhook's response: a denial or a JSON patch.
+
+    It applies to objects of ``kind`` (empty for all) that have the given value at each path in ``where``.
+    """
 
     kind: str = ""
     where: tuple[tuple[tuple[str, ...], Any], ...] = ()
     deny: str = ""
     patch: tuple[Obj, ...] = ()
 
-    def meant(self, obj: Obj) -> bool:
-        """Tell whether the answer is for this object."""
+    def applies_to(self, obj: Obj) -> bool:
+        """Return whether this response applies to ``obj``."""
         return self.kind in ("", obj.get("kind")) and all(get(obj, *path) == value for path, value in self.where)
 
 
 @dataclass(slots=True)
 class Service:
-    """A simulated webhook server; the first answer that is meant counts. ``delay_s`` against the caller's time-out."""
+    """A simulated webhook server.
 
-    answers: tuple[Answer, ...] = ()
+    The first matching response is used. ``delay_s`` is compared with the caller's timeout.
+    """
+
+    answers: tuple[WebhookResponse, ...] = ()
     up: bool = True
     delay_s: float = 0.0
     asked: int = field(default=0)
     hung: int = 0
-    """Faults under which it does not answer in time."""
+    """The number of active faults that make it time out."""
     refusing: int = 0
-    """Faults under which nothing listens there."""
+    """The number of active faults that make it refuse connections."""
 
     @property
     def listens(self) -> bool:
-        """Tell whether a connection is taken."""
+        """Return whether the server accepts connections."""
         return self.up and not self.refusing
 
     def waits_s(self, timeout_s: float) -> float:
-        """Return how long its caller waits for an answer, or in vain."""
+        """Return how long a caller waits for a response or a failure."""
         return 0.0 if not self.listens else timeout_s if self.hung else min(self.delay_s, timeout_s)
 
 
@@ -67,48 +75,51 @@ def place_of(hook: Obj) -> str:
 
 
 def timeout_s(hook: Obj) -> float:
-    """Return how long a webhook's answer is waited for."""
+    """Return a webhook's timeout in seconds."""
     return float(hook.get("timeoutSeconds", 10))
 
 
-Answering = Literal["allow", "deny", "timeout"]
-ANSWERS: tuple[str, ...] = get_args(Answering)
+ResponseMode = Literal["allow", "deny", "timeout"]
+ANSWERS: tuple[str, ...] = get_args(ResponseMode)
 DENIAL = "denied, as kchaos.yaml says"
 
 
 class WebhookTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """What kchaos.yaml says of a webhook."""
+    """A webhook's settings in kchaos.yaml."""
 
-    answers: Answering = "allow"
+    answers: ResponseMode = "allow"
     latency_s: Annotated[float, msgspec.Meta(ge=0)] = 0.0
-    """How long it takes to answer; longer than its timeoutSeconds is no answer."""
+    """The response time. A value above the webhook's timeoutSeconds causes a timeout."""
     patch: tuple[dict[str, Any], ...] = ()
-    """Operations of a JSON patch (RFC 6902) on each object that it is asked about."""
+    """JSON patch operations (RFC 6902) to apply to each object that the webhook receives."""
     down_with: str = ""
-    """``Kind/namespace/name`` of the workload that answers it, if its Service does not tell."""
+    """``Kind/namespace/name`` of the workload behind the webhook, if its Service does not identify it."""
 
 
 class Backends:
-    """Who answers webhooks. This one knows nobody."""
+    """Looks up the pods behind webhooks. This default implementation knows none."""
 
     def reach(self, place: str, turn: int) -> str | None:
-        """Return how the ``turn``-th call of a Service (``namespace/name``) fares: "", refused, timeout; None if nothing is known of it."""
+        """Return the outcome of call number ``turn`` to a Service (``namespace/name``).
+
+        It is "" for success, "refused", "timeout", or None if the Service is unknown.
+        """
         return None
 
     def serves(self, workload: str) -> bool:
-        """Tell whether any pod of a workload (``Kind/namespace/name``) answers."""
+        """Return whether any pod of a workload (``Kind/namespace/name``) serves requests."""
         return False
 
 
 class Hook(NamedTuple):
-    """A webhook that is to be asked, and what the user says of it."""
+    """A webhook to call, with the user's settings for it."""
 
     spec: Obj
     table: WebhookTable | None
 
 
 def matches_rules(hook: Obj, resource: Resource, request: Request, operation: str) -> bool:
-    """Tell whether a webhook's rules select a request."""
+    """Return whether a webhook's rules select a request."""
     wanted = f"{resource.plural}/{request.subresource}" if request.subresource else resource.plural
     for rule in hook.get("rules") or ():
         names = rule.get("resources") or ()
@@ -134,7 +145,7 @@ _OPERATIONS = {"create": "CREATE", "update": "UPDATE", "patch": "UPDATE", "delet
 class Webhooks:
     """All configurations of the store, and the services behind them by ``namespace/name`` or URL.
 
-    ``said``: what the user says, by the name of a webhook or of its configuration.
+    ``said`` holds the user's settings, by the name of a webhook or of its configuration.
     """
 
     def __init__(self, tables: Tables) -> None:
@@ -142,11 +153,11 @@ class Webhooks:
         self.services: dict[str, Service] = {}
         self.said: Mapping[str, WebhookTable] = {}
         self.backends = Backends()
-        self._asked: dict[str, int] = {}
+        self._call_counts: dict[str, int] = {}
 
     @property
     def configured(self) -> bool:
-        """Tell whether there is any webhook."""
+        """Return whether there is any webhook."""
         return bool(self._tables("mutatingwebhookconfigurations") or self._tables("validatingwebhookconfigurations"))
 
     def _hooks(self, kind: str, resource: Resource, request: Request, obj: Obj, operation: str) -> Iterator[Hook]:
@@ -169,7 +180,7 @@ class Webhooks:
                 yield Hook(hook, self.said.get(hook["name"]) or self.said.get(key))
 
     def _service(self, hook: Hook) -> Service | None:
-        """Return who answers a webhook now, under the faults that there are; None if nothing is known of it."""
+        """Return the server behind a webhook with active faults applied, or None if it is unknown."""
         place = place_of(hook.spec)
         known, found = self.services.get(place), self._backing(place, hook.table)
         if known is None or found is None:
@@ -182,35 +193,38 @@ class Webhooks:
         )
 
     def _backing(self, place: str, table: WebhookTable | None) -> Service | None:
-        """Return what the pods behind a place and the user's table make of it, None if neither is there."""
+        """Build a server from the state of its pods and the user's settings. Return None if there are neither."""
         if table is not None and table.down_with:
-            how: str | None = "" if self.backends.serves(table.down_with) else "refused"
+            outcome: str | None = "" if self.backends.serves(table.down_with) else "refused"
         else:
-            how = self.backends.reach(place, self._asked.get(place, 0))
-        if table is None and how is None:
+            outcome = self.backends.reach(place, self._call_counts.get(place, 0))
+        if table is None and outcome is None:
             return None
         table = table or WebhookTable()
-        late = how == "timeout" or table.answers == "timeout"
-        answers = (Answer(deny=DENIAL),) if table.answers == "deny" else (Answer(patch=table.patch),)
-        return Service(answers, how != "refused", float("inf") if late else table.latency_s)
+        late = outcome == "timeout" or table.answers == "timeout"
+        answers = (WebhookResponse(deny=DENIAL),) if table.answers == "deny" else (WebhookResponse(patch=table.patch),)
+        return Service(answers, outcome != "refused", float("inf") if late else table.latency_s)
 
-    def _ask(self, hook: Hook, obj: Obj) -> Answer | None:
-        """Return the answer, None for none. Raises 500 if the call fails and the webhook's failurePolicy is Fail."""
+    def _ask(self, hook: Hook, obj: Obj) -> WebhookResponse | None:
+        """Call a webhook and return its response, if any. Raises 500 if the call fails with failurePolicy Fail."""
         spec, place = hook.spec, place_of(hook.spec)
         known = self._service(hook)
         if known is None:
             return None
-        self._asked[place] = self._asked.get(place, 0) + 1
+        self._call_counts[place] = self._call_counts.get(place, 0) + 1
         if place in self.services:
             self.services[place].asked += 1
         seconds = spec.get("timeoutSeconds", 10)
         if known.listens and known.waits_s(seconds) < seconds:
-            return next((one for one in known.answers if one.meant(obj)), None)
+            return next((one for one in known.answers if one.applies_to(obj)), None)
         if spec.get("failurePolicy", "Fail") == "Ignore":
             return None
         service = (spec.get("clientConfig") or {}).get("service")
         if service:
-            url = f"https://{service['name']}.{service['namespace']}.svc:{service.get('port', 443)}{service.get('path', '')}"
+            url = (
+                f"https://{service['name']}.{service['namespace']}.svc"
+                f":{service.get('port', 443)}{service.get('path', '')}"
+            )
         else:
             url = place
         why = "context deadline exceeded" if known.listens else "dial tcp: connect: connection refused"
@@ -226,9 +240,9 @@ class Webhooks:
         return list(dict.fromkeys(place_of(hook) for hook in hooks))
 
     def wait_s(self, request: Request) -> float:
-        """Return how long a request waits for webhooks: for mutating ones one after another, for validating ones at once.
+        """Return how long webhooks delay a request. Mutating ones run in sequence, validating ones in parallel.
 
-        Selectors are asked of what the request carries: of a patch or a deletion that is nothing.
+        Selectors are matched against the request body, which is not the full object for a patch or a deletion.
         """
         operation = _OPERATIONS.get(request.verb, "")
         resource = BY_PLURAL.get(request.resource)
@@ -247,36 +261,39 @@ class Webhooks:
         return sum(waits("mutatingwebhookconfigurations")) + max(waits("validatingwebhookconfigurations"), default=0.0)
 
     @staticmethod
-    def _denied(hook: Hook, answer: Answer) -> ApiError:
-        return ApiError("Forbidden", f'admission webhook "{hook.spec["name"]}" denied the request: {answer.deny}')
+    def _denied(hook: Hook, response: WebhookResponse) -> ApiError:
+        return ApiError("Forbidden", f'admission webhook "{hook.spec["name"]}" denied the request: {response.deny}')
 
     def mutate(self, resource: Resource, request: Request, obj: Obj, operation: str) -> Obj:
-        """Return the object after all mutating webhooks, one after another; those with IfNeeded once more if others changed it."""
+        """Return the object after calling each mutating webhook in turn.
+
+        A webhook with reinvocationPolicy IfNeeded is called again if others changed the object.
+        """
         if not self._tables("mutatingwebhookconfigurations"):
             return obj
-        again: list[tuple[Hook, Obj]] = []
+        called: list[tuple[Hook, Obj]] = []
         for hook in self._hooks("mutatingwebhookconfigurations", resource, request, obj, operation):
             obj = self._apply(hook, obj)
-            again.append((hook, obj))
-        for hook, after in again:
+            called.append((hook, obj))
+        for hook, after in called:
             if hook.spec.get("reinvocationPolicy") == "IfNeeded" and obj != after:
                 obj = self._apply(hook, obj)
         return obj
 
     def _apply(self, hook: Hook, obj: Obj) -> Obj:
-        answer = self._ask(hook, obj)
-        if answer is None:
+        response = self._ask(hook, obj)
+        if response is None:
             return obj
-        if answer.deny:
-            raise self._denied(hook, answer)
-        changed: Obj = json_patch(obj, list(answer.patch)) if answer.patch else obj
+        if response.deny:
+            raise self._denied(hook, response)
+        changed: Obj = json_patch(obj, list(response.patch)) if response.patch else obj
         return changed
 
     def validate(self, resource: Resource, request: Request, obj: Obj, operation: str) -> None:
-        """Ask all validating webhooks. Raises 403 or 500."""
+        """Call all validating webhooks. Raises 403 or 500."""
         if not self._tables("validatingwebhookconfigurations"):
             return
         for hook in self._hooks("validatingwebhookconfigurations", resource, request, obj, operation):
-            answer = self._ask(hook, obj)
-            if answer is not None and answer.deny:
-                raise self._denied(hook, answer)
+            response = self._ask(hook, obj)
+            if response is not None and response.deny:
+                raise self._denied(hook, response)

@@ -95,7 +95,7 @@ def _hook(errors: Errors, hook: Obj, path: str, mutating: bool) -> None:
 
 
 def check_webhooks(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a Mutating- or ValidatingWebhookConfiguration."""
+    """Validate a Mutating- or ValidatingWebhookConfiguration."""
     names: dict[str, None] = {}
     for index, hook in enumerate(obj.get("webhooks") or ()):
         path, versions = f"webhooks[{index}]", hook.get("admissionReviewVersions") or []
@@ -112,7 +112,7 @@ def check_webhooks(errors: Errors, obj: Obj) -> None:
 
 
 def check_policy(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a ValidatingAdmissionPolicy; its expressions are not compiled."""
+    """Validate a ValidatingAdmissionPolicy; its expressions are not compiled."""
     spec = obj.get("spec") or {}
     if spec.get("failurePolicy") not in ("Fail", "Ignore"):
         errors.append(unsupported("spec.failurePolicy", spec.get("failurePolicy"), ("Fail", "Ignore")))
@@ -144,7 +144,7 @@ def check_policy(errors: Errors, obj: Obj) -> None:
 
 
 def check_policy_binding(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a ValidatingAdmissionPolicyBinding."""
+    """Validate a ValidatingAdmissionPolicyBinding."""
     spec = obj.get("spec") or {}
     if not spec.get("policyName"):
         errors.append(required("spec.policyName"))

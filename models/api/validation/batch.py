@@ -7,7 +7,7 @@ from typing import Any
 
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, FieldError, Text, invalid, required, shown, unsupported
+from kchaos.models.api.validation.field import Errors, FieldError, Text, format_value, invalid, required, unsupported
 from kchaos.models.api.validation.names import (
     IMMUTABLE,
     check_selector,
@@ -140,7 +140,7 @@ def _success(errors: Errors, spec: Obj, path: str, mode: str) -> None:
     where, rules = f"{path}.successPolicy", policy.get("rules") or []
     if mode != "Indexed":
         parts = [
-            f'{{"SucceededIndexes":{shown(rule.get("succeededIndexes"))},"SucceededCount":{shown(rule.get("succeededCount"))}}}'
+            f'{{"SucceededIndexes":{format_value(rule.get("succeededIndexes"))},"SucceededCount":{format_value(rule.get("succeededCount"))}}}'
             for rule in rules
         ]
         errors.append(invalid(where, Text(f'{{"Rules":[{",".join(parts)}]}}'), "requires indexed completion mode"))
@@ -161,7 +161,7 @@ def _success(errors: Errors, spec: Obj, path: str, mode: str) -> None:
 
 
 def check_job(errors: Errors, job: Obj) -> None:
-    """Add what is wrong with a Job's spec."""
+    """Validate a Job's spec."""
     spec, meta = job.get("spec") or {}, job.get("metadata") or {}
     selector, template = spec.get("selector"), spec.get("template") or {}
     labels = (template.get("metadata") or {}).get("labels")
@@ -199,7 +199,7 @@ _DIRECTIVES = ("nodeSelector", "affinity", "tolerations", "schedulingGates")
 
 
 def check_job_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a Job has changed that may not (ValidateJobSpecUpdate)."""
+    """Reject changes to the immutable fields of a Job (ValidateJobSpecUpdate)."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     if spec.get("completionMode") == "Indexed":
         total = spec.get("completions")
@@ -241,7 +241,7 @@ _DESCRIPTORS = ("@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midni
 
 
 def schedule_error(schedule: str) -> str | None:
-    """Return what cron.ParseStandard says about a schedule, or None if it is good."""
+    """Return cron.ParseStandard's error for a schedule, or None if it is valid."""
     if schedule.startswith(("TZ=", "CRON_TZ=")):
         schedule = schedule.partition(" ")[2].strip()
     if schedule.startswith("@"):
@@ -249,7 +249,11 @@ def schedule_error(schedule: str) -> str | None:
             return None
         if schedule.startswith("@every "):
             ok = re.fullmatch(r"([0-9.]+(ns|us|µs|ms|s|m|h))+", schedule[7:])
-            return None if ok else f"failed to parse duration {schedule}: time: invalid duration {shown(schedule[7:])}"
+            return (
+                None
+                if ok
+                else f"failed to parse duration {schedule}: time: invalid duration {format_value(schedule[7:])}"
+            )
         return f"unrecognized descriptor: {schedule}"
     fields = schedule.split()
     if len(fields) != 5:
@@ -275,7 +279,7 @@ def _range_error(part: str, low: int, high: int, names: dict[str, int]) -> str |
                 numbers.append(names[one.lower()])
                 continue
             if not re.fullmatch(r"[+-]?[0-9]+", one):
-                return f"failed to parse int from {one}: strconv.Atoi: parsing {shown(one)}: invalid syntax"
+                return f"failed to parse int from {one}: strconv.Atoi: parsing {format_value(one)}: invalid syntax"
             if int(one) < 0:
                 return f"negative number ({int(one)}) not allowed: {one}"
             numbers.append(int(one))
@@ -289,7 +293,9 @@ def _range_error(part: str, low: int, high: int, names: dict[str, int]) -> str |
     step = 1
     if len(pieces) == 2:
         if not re.fullmatch(r"[0-9]+", pieces[1]):
-            return f"failed to parse int from {pieces[1]}: strconv.Atoi: parsing {shown(pieces[1])}: invalid syntax"
+            return (
+                f"failed to parse int from {pieces[1]}: strconv.Atoi: parsing {format_value(pieces[1])}: invalid syntax"
+            )
         step = int(pieces[1])
     if start < low:
         return f"beginning of range ({start}) below minimum ({low}): {part}"
@@ -301,7 +307,7 @@ def _range_error(part: str, low: int, high: int, names: dict[str, int]) -> str |
 
 
 def check_cronjob(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a CronJob's spec, and with a name too long for its Jobs."""
+    """Validate a CronJob's spec, and check that its name is short enough for its Jobs."""
     spec, name = obj.get("spec") or {}, (obj.get("metadata") or {}).get("name", "")
     schedule = spec.get("schedule", "")
     if not schedule:

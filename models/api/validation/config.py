@@ -27,7 +27,7 @@ _SECRET_KEYS: dict[str, tuple[str, ...]] = {
 
 
 def check_configmap(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a ConfigMap's keys and size."""
+    """Validate a ConfigMap's keys and size."""
     size, binary = 0, obj.get("binaryData") or {}
     for key, text in (obj.get("data") or {}).items():
         each_message(errors, f"data[{key}]", key, config_key(key))
@@ -42,7 +42,7 @@ def check_configmap(errors: Errors, obj: Obj) -> None:
 
 
 def check_secret(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a Secret: keys, size, what its type asks for."""
+    """Validate a Secret's keys, size and type-specific fields."""
     data, kind = obj.get("data") or {}, obj.get("type", "")
     for key in data:
         each_message(errors, f"data[{key}]", key, config_key(key))
@@ -65,7 +65,7 @@ def check_secret(errors: Errors, obj: Obj) -> None:
 
 
 def _json_error(text: str) -> str | None:
-    """Return what Go's JSON decoder says about base64 text that must hold an object."""
+    """Return Go's JSON decoding error, if any, for base64 text that must hold an object."""
     plain = b64decode(text or "").decode(errors="replace")
     try:
         found = json.loads(plain)
@@ -84,7 +84,7 @@ def _json_error(text: str) -> str | None:
 
 
 def check_frozen(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of an immutable ConfigMap or Secret has changed, and a Secret's type."""
+    """Reject changes to an immutable ConfigMap or Secret, and to a Secret's type."""
     if new.get("kind") == "Secret":
         unchanged(errors, new.get("type"), old.get("type"), "type")
     if not old.get("immutable"):
@@ -146,7 +146,7 @@ _SCOPES = (
 
 
 def _scope_fits(scope: str, name: str) -> bool:
-    """Tell whether a quota scope may go with a resource (helper.IsResourceQuotaScopeValidForResource)."""
+    """Return whether a quota scope may go with a resource (helper.IsResourceQuotaScopeValidForResource)."""
     if scope in ("Terminating", "NotTerminating", "NotBestEffort", "PriorityClass", "CrossNamespacePodAffinity"):
         return name in _COMPUTE or name in (
             "ephemeral-storage",
@@ -157,7 +157,7 @@ def _scope_fits(scope: str, name: str) -> bool:
 
 
 def check_quota(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a ResourceQuota."""
+    """Validate a ResourceQuota."""
     spec = obj.get("spec") or {}
     hard = spec.get("hard") or {}
     for name, amount in hard.items():
@@ -220,7 +220,7 @@ _LIMITS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
 
 
 def check_limitrange(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a LimitRange."""
+    """Validate a LimitRange."""
     seen: dict[str, None] = {}
     for index, item in enumerate((obj.get("spec") or {}).get("limits") or ()):
         path, kind = f"spec.limits[{index}]", item.get("type", "")
@@ -294,7 +294,7 @@ def _node_resources(errors: Errors, obj: Obj) -> None:
 
 
 def check_node(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a Node."""
+    """Validate a Node."""
     from kchaos.models.api.validation.services import legacy_cidr
 
     spec = obj.get("spec") or {}
@@ -309,7 +309,7 @@ def check_node(errors: Errors, obj: Obj) -> None:
 
 
 def check_node_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a Node has changed that may not."""
+    """Reject changes to the immutable fields of a Node."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     _node_resources(errors, new)
     now, was = spec.get("podCIDRs") or [], before.get("podCIDRs") or []
@@ -326,7 +326,7 @@ def check_node_update(errors: Errors, new: Obj, old: Obj) -> None:
 
 
 def check_namespace(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with the finalizers in a Namespace's spec."""
+    """Validate the finalizers in a Namespace's spec."""
     for one in (obj.get("spec") or {}).get("finalizers") or ():
         each_message(errors, "spec.finalizers", one, qualified_name(one))
         if "/" not in one and one not in ("kubernetes", "orphan", "foregroundDeletion"):
@@ -335,7 +335,7 @@ def check_namespace(errors: Errors, obj: Obj) -> None:
 
 
 def check_event(errors: Errors, obj: Obj) -> None:
-    """Add an error if an Event is not in the namespace of what it is about (pkg/apis/core/validation/events.go)."""
+    """Add an error if an Event is not in its object's namespace (pkg/apis/core/validation/events.go)."""
     about = (obj.get("involvedObject") or obj.get("regarding") or {}).get("namespace", "")
     namespace = (obj.get("metadata") or {}).get("namespace", "")
     if about != namespace and not (about == "" and namespace == "default"):
@@ -343,7 +343,7 @@ def check_event(errors: Errors, obj: Obj) -> None:
 
 
 def check_lease(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a Lease."""
+    """Validate a Lease."""
     spec = obj.get("spec") or {}
     seconds = spec.get("leaseDurationSeconds")
     if seconds is not None and seconds <= 0:
@@ -355,7 +355,7 @@ _SYSTEM = {"system-node-critical": 2000001000, "system-cluster-critical": 200000
 
 
 def check_priorityclass(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a PriorityClass."""
+    """Validate a PriorityClass."""
     name, number = (obj.get("metadata") or {}).get("name", ""), obj.get("value", 0)
     if name.startswith("system-"):
         if name not in _SYSTEM or number != _SYSTEM[name] or obj.get("globalDefault"):
@@ -376,14 +376,14 @@ def check_priorityclass(errors: Errors, obj: Obj) -> None:
 
 
 def check_priorityclass_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a PriorityClass has changed that may not."""
+    """Reject changes to the immutable fields of a PriorityClass."""
     if new.get("value", 0) != old.get("value", 0):
         errors.append(forbidden("value", "may not be changed in an update."))
     unchanged(errors, new.get("preemptionPolicy"), old.get("preemptionPolicy"), "preemptionPolicy")
 
 
 def check_revision(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a ControllerRevision."""
+    """Validate a ControllerRevision."""
     not_negative(errors, "revision", obj.get("revision"))
     if obj.get("data") is None:
         errors.append(required("data", "data is mandatory"))

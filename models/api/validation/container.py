@@ -11,10 +11,10 @@ from kchaos.models.api.validation.field import (
     Text,
     duplicate,
     forbidden,
+    format_value,
     invalid,
     not_found,
     required,
-    shown,
     unsupported,
 )
 from kchaos.models.api.validation.names import (
@@ -222,7 +222,7 @@ def _life(errors: Errors, one: Obj, path: str, grace: int | None, os: str) -> No
 
 
 def resource_name(errors: Errors, name: str, path: str) -> bool:
-    """Add what is wrong with the name of a resource in general; tell whether it is well-formed."""
+    """Validate a resource name, and return whether it is well-formed."""
     messages = qualified_name(name)
     each_message(errors, path, name, messages)
     if messages:
@@ -245,7 +245,7 @@ def _container_resource(errors: Errors, name: str, path: str) -> None:
 
 
 def resource_value(errors: Errors, name: str, amount: Any, path: str) -> None:
-    """Add an error if an amount is negative, or a fraction of what comes in wholes only."""
+    """Add an error if an amount is negative, or fractional for an integer-only resource."""
     if exact(amount) < 0:
         errors.append(invalid(path, str(amount), "must be greater than or equal to 0"))
     if "/" in name and "kubernetes.io/" not in name and milli(amount) % 1000:
@@ -253,14 +253,14 @@ def resource_value(errors: Errors, name: str, amount: Any, path: str) -> None:
 
 
 def overcommit(name: str) -> bool:
-    """Tell whether requests of a resource may be below its limit (helper.IsOvercommitAllowed)."""
+    """Return whether requests of a resource may be below its limit (helper.IsOvercommitAllowed)."""
     return ("/" not in name or "kubernetes.io/" in name) and not name.startswith("hugepages-")
 
 
 def check_resources(
     errors: Errors, resources: Obj, path: str, claims: dict[str, None], pod_level: bool = False
 ) -> None:
-    """Add what is wrong with requests and limits (validateResourceRequirements)."""
+    """Validate requests and limits (validateResourceRequirements)."""
     limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
     for side, amounts in (("limits", limits), ("requests", requests)):
         for name, amount in amounts.items():
@@ -304,7 +304,7 @@ def check_resources(
 
 
 def seccomp(errors: Errors, profile: Obj | None, path: str) -> None:
-    """Add what is wrong with a seccompProfile."""
+    """Validate a seccompProfile."""
     if profile is None:
         return
     kind, file = profile.get("type", ""), profile.get("localhostProfile")
@@ -317,7 +317,7 @@ def seccomp(errors: Errors, profile: Obj | None, path: str) -> None:
             errors.append(required(f"{path}.localhostProfile", "must be set when seccomp type is Localhost"))
     elif file is not None:
         text = "can only be set when seccomp type is Localhost"
-        sp = Text(f'{{"Type":{shown(kind)},"LocalhostProfile":{shown(file)}}}')
+        sp = Text(f'{{"Type":{format_value(kind)},"LocalhostProfile":{format_value(file)}}}')
         errors.append(invalid(f"{path}.localhostProfile", sp, text))
 
 
@@ -352,7 +352,7 @@ def _internal_context(context: Obj) -> Text:
         value = context.get(key)
         if key == "capabilities" and value is not None:
             value = {"Add": value.get("add"), "Drop": value.get("drop")}
-        parts.append(f'"{name}":{shown(value)}')
+        parts.append(f'"{name}":{format_value(value)}')
     return Text("{" + ",".join(parts) + "}")
 
 
@@ -377,7 +377,7 @@ def _security(errors: Errors, context: Obj, path: str, host_users: bool) -> None
 def check_container(
     errors: Errors, one: Obj, path: str, volumes: dict[str, Obj], spec: Obj, claims: dict[str, None]
 ) -> None:
-    """Add what is wrong with one container of any sort (validateContainerCommon)."""
+    """Validate the fields that all types of container share (validateContainerCommon)."""
     name = one.get("name", "")
     if not name:
         errors.append(required(f"{path}.name"))
@@ -435,7 +435,7 @@ def _host_ports(errors: Errors, containers: list[Obj], path: str) -> None:
 
 
 def check_containers(errors: Errors, spec: Obj, path: str, volumes: dict[str, Obj]) -> None:
-    """Add what is wrong with the containers, init containers and ephemeral containers of a pod spec."""
+    """Validate the containers, init containers and ephemeral containers of a pod spec."""
     grace, os = spec.get("terminationGracePeriodSeconds"), (spec.get("os") or {}).get("name", "")
     claims: dict[str, None] = {one.get("name", ""): None for one in spec.get("resourceClaims") or ()}
     names: dict[str, None] = {}

@@ -50,7 +50,7 @@ class Text:
 
 @dataclass(frozen=True, slots=True)
 class FieldError:
-    """One wrong field: ``type`` as the server words it (``Required value``), ``value`` the bad one."""
+    """One invalid field. ``type`` is the server's label, such as ``Required value``."""
 
     path: str
     type: str
@@ -59,7 +59,7 @@ class FieldError:
 
     def body(self) -> str:
         """Return the message without the path."""
-        head = self.type if self.type in _SILENT else f"{self.type}: {shown(self.value)}"
+        head = self.type if self.type in _SILENT else f"{self.type}: {format_value(self.value)}"
         return f"{head}: {self.detail}" if self.detail else head
 
     def message(self) -> str:
@@ -71,37 +71,37 @@ Errors = list[FieldError]
 
 
 def required(path: str, detail: str = "") -> FieldError:
-    """Return the error of a member that is missing."""
+    """Return the error for a missing field."""
     return FieldError(path, REQUIRED, detail)
 
 
 def invalid(path: str, value: Any, detail: str = "") -> FieldError:
-    """Return the error of a value that breaks a rule."""
+    """Return the error for a value that breaks a rule."""
     return FieldError(path, INVALID, detail, value)
 
 
 def duplicate(path: str, value: Any) -> FieldError:
-    """Return the error of a value that must be unique."""
+    """Return the error for a value that must be unique."""
     return FieldError(path, DUPLICATE, "", value)
 
 
 def forbidden(path: str, detail: str) -> FieldError:
-    """Return the error of a member that must not be there."""
+    """Return the error for a field that must not be set."""
     return FieldError(path, FORBIDDEN, detail)
 
 
 def not_found(path: str, value: Any) -> FieldError:
-    """Return the error of a reference to nothing."""
+    """Return the error for a reference whose target does not exist."""
     return FieldError(path, NOT_FOUND, "", value)
 
 
 def unsupported(path: str, value: Any, allowed: Iterable[str]) -> FieldError:
-    """Return the error of a value outside a fixed set; ``allowed`` in the order in which the server lists them."""
+    """Return the error for a value outside a fixed set; ``allowed`` in the order in which the server lists them."""
     return FieldError(path, UNSUPPORTED, "supported values: " + ", ".join(f'"{one}"' for one in allowed), value)
 
 
 def too_long(path: str, limit: int) -> FieldError:
-    """Return the error of too many bytes."""
+    """Return the error for a value that has too many bytes."""
     return FieldError(path, TOO_LONG, f"may not be more than {limit} byte{'' if limit == 1 else 's'}")
 
 
@@ -115,7 +115,7 @@ def _ordered(value: Any) -> Any:
     return value
 
 
-def shown(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Return a bad value as the server prints it: strings quoted as Go does, anything else as Go's JSON."""
     if isinstance(value, Text):
         return value.text

@@ -1,4 +1,4 @@
-"""Object metadata: names by kind, labels, annotations, owners, finalizers; and what of it may not change.
+"""Object metadata: names by kind, labels, annotations, owners, finalizers and immutable fields.
 
 Sources: k8s.io/apimachinery/pkg/api/validation/objectmeta.go, pkg/apis/core/validation/validation.go (finalizer names).
 """
@@ -73,7 +73,7 @@ _FROZEN = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriod
 
 
 def check_name(errors: Errors, meta: Obj, check: Check) -> None:
-    """Add what is wrong with generateName and name."""
+    """Validate generateName and name."""
     prefix, name = meta.get("generateName"), meta.get("name")
     if prefix:
         masked = f"{prefix[:-1]}a" if len(prefix) > 1 and prefix.endswith("-") and check is not path_segment else prefix
@@ -85,7 +85,7 @@ def check_name(errors: Errors, meta: Obj, check: Check) -> None:
 
 
 def check_metadata(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with the metadata of a new object."""
+    """Validate the metadata of a new object."""
     meta, kind = obj.get("metadata") or {}, obj.get("kind", "")
     check_name(errors, meta, _NAME_CHECKS.get(kind, dns_subdomain))
     if kind in _CLUSTER:
@@ -137,14 +137,17 @@ def _owners(errors: Errors, refs: list[Obj]) -> None:
         if ref.get("controller"):
             name = f"{ref.get('kind', '')}/{ref.get('name', '')}"
             if first:
-                text = f'Only one reference can have Controller set to true. Found "true" in references for {first} and {name}'
+                text = (
+                    f"Only one reference can have Controller set to true. "
+                    f'Found "true" in references for {first} and {name}'
+                )
                 errors.append(invalid(path, refs, text))
             else:
                 first = name
 
 
 def check_metadata_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what is wrong with the metadata of ``new`` as the successor of ``old``."""
+    """Validate a metadata update from ``old`` to ``new``."""
     meta, before = new.get("metadata") or {}, old.get("metadata") or {}
     if meta is before:
         return
@@ -154,7 +157,10 @@ def check_metadata_update(errors: Errors, new: Obj, old: Obj) -> None:
         added = sorted({one for one in finalizers if one not in had})
         if added:
             listed = ", ".join(f'"{one}"' for one in added)
-            text = f"no new finalizers can be added if the object is being deleted, found new finalizers []string{{{listed}}}"
+            text = (
+                f"no new finalizers can be added if the object is being deleted, "
+                f"found new finalizers []string{{{listed}}}"
+            )
             errors.append(forbidden("metadata.finalizers", text))
     for key in ("name", "namespace"):
         unchanged(errors, meta.get(key, ""), before.get(key, ""), f"metadata.{key}")

@@ -28,7 +28,7 @@ IMMUTABLE = "field is immutable"
 
 
 def regex_error(text: str, pattern: str, *examples: str) -> str:
-    """Return ``text`` with the examples and the pattern, as validation.RegexError words it."""
+    """Return ``text`` with the examples and the pattern, as validation.RegexError formats it."""
     shown = " or ".join(f"'{one}', " for one in examples)
     return f"{text} (e.g. {shown}regex used for validation is '{pattern}')"
 
@@ -89,11 +89,11 @@ def dns_subdomain(text: str) -> Messages:
 def dns_search(text: str) -> Messages:
     """Subdomain that may hold underscores (IsDNS1123SubdomainWithUnderscore)."""
     out = [_too_long(253)] if len(text) > 253 else []
-    words = (
+    explanation = (
         f"a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', {_ENDS}"
     )
     pattern = rf"{_UNDERSCORED}(\.{_UNDERSCORED})*"
-    return tuple(out) if _RE_UNDERSCORED.fullmatch(text) else (*out, regex_error(words, pattern, "example.com"))
+    return tuple(out) if _RE_UNDERSCORED.fullmatch(text) else (*out, regex_error(explanation, pattern, "example.com"))
 
 
 @lru_cache(maxsize=4096)
@@ -102,11 +102,11 @@ def dns_wildcard(text: str) -> Messages:
     out = [_too_long(253)] if len(text) > 253 else []
     if text.startswith("*.") and _RE_SUBDOMAIN.fullmatch(text[2:]):
         return tuple(out)
-    words = (
+    explanation = (
         "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, "
         "which must consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character"
     )
-    return (*out, regex_error(words, r"\*\." + _SUBDOMAIN, "*.example.com"))
+    return (*out, regex_error(explanation, r"\*\." + _SUBDOMAIN, "*.example.com"))
 
 
 @lru_cache(maxsize=65536)
@@ -118,7 +118,7 @@ def dns_1035(text: str) -> Messages:
 
 @lru_cache(maxsize=4096)
 def path_segment(text: str) -> Messages:
-    """A name that may stand in a URL path (IsValidPathSegmentName)."""
+    """A name that is valid in a URL path (IsValidPathSegmentName)."""
     if text in (".", ".."):
         return (f"may not be '{text}'",)
     return tuple(f"may not contain '{one}'" for one in ("/", "%") if one in text)
@@ -131,7 +131,8 @@ def qualified_name(text: str) -> Messages:
     out: list[str] = []
     if len(parts) > 2:
         return (
-            f"a qualified name {_QUALIFIED_TEXT} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')",
+            f"a qualified name {_QUALIFIED_TEXT} with an optional DNS subdomain prefix and '/' (e.g. "
+            f"'example.com/MyName')",
         )
     if len(parts) == 2:
         if not parts[0]:
@@ -160,8 +161,8 @@ def config_key(text: str) -> Messages:
     """Key of a ConfigMap or Secret (IsConfigMapKey)."""
     out = [_too_long(253)] if len(text) > 253 else []
     if not re.fullmatch(r"[-._a-zA-Z0-9]+", text):
-        words = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'"
-        out.append(regex_error(words, "[-._a-zA-Z0-9]+", "key.name", "KEY_NAME", "key-name"))
+        explanation = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'"
+        out.append(regex_error(explanation, "[-._a-zA-Z0-9]+", "key.name", "KEY_NAME", "key-name"))
     if text in (".", ".."):
         out.append(f"must not be '{text}'")
     elif text.startswith(".."):
@@ -197,7 +198,7 @@ def port_name(text: str) -> Messages:
 
 @lru_cache(maxsize=4096)
 def is_ip(text: str) -> bool:
-    """Tell whether ``text`` is an IP address as Go's net.ParseIP (lenient about leading zeros) reads it."""
+    """Return whether ``text`` is an IP address as Go's net.ParseIP (lenient about leading zeros) reads it."""
     try:
         ipaddress.ip_address(
             re.sub(r"(?<![0-9a-fA-F:.])0+(?=\d+\.)|(?<=\.)0+(?=\d)", "", text) if "." in text else text
@@ -238,7 +239,7 @@ def members_not_negative(errors: Errors, part: Obj, path: str, *names: str) -> N
 
 
 def check_labels(errors: Errors, labels: Obj | None, path: str) -> None:
-    """Add what is wrong with a map of labels (ValidateLabels)."""
+    """Validate a map of labels (ValidateLabels)."""
     for key, value in (labels or {}).items():
         each_message(errors, path, key, qualified_name(key))
         if value:
@@ -246,7 +247,7 @@ def check_labels(errors: Errors, labels: Obj | None, path: str) -> None:
 
 
 def check_annotations(errors: Errors, annotations: Obj | None, path: str) -> None:
-    """Add what is wrong with annotations: keys, and 256 KiB in all."""
+    """Validate annotation keys and the total size limit of 256 KiB."""
     if not annotations:
         return
     size = 0
@@ -260,7 +261,7 @@ def check_annotations(errors: Errors, annotations: Obj | None, path: str) -> Non
 
 
 def check_selector(errors: Errors, selector: Obj | None, path: str) -> None:
-    """Add what is wrong with a metav1.LabelSelector (ValidateLabelSelector)."""
+    """Validate a metav1.LabelSelector (ValidateLabelSelector)."""
     if not selector:
         return
     check_labels(errors, selector.get("matchLabels"), f"{path}.matchLabels")
@@ -282,7 +283,7 @@ def check_selector(errors: Errors, selector: Obj | None, path: str) -> None:
 
 
 def unchanged(errors: Errors, new: Any, old: Any, path: str) -> None:
-    """Add an error if a member that must stay has changed (ValidateImmutableField)."""
+    """Add an error if an immutable field has changed (ValidateImmutableField)."""
     if new is not old and new != old:
         errors.append(invalid(path, new, IMMUTABLE))
 

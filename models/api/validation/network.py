@@ -97,7 +97,7 @@ def _path(errors: Errors, one: Obj, path: str) -> None:
 
 
 def check_ingress(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with an Ingress."""
+    """Validate an Ingress."""
     spec = obj.get("spec") or {}
     rules, default = spec.get("rules") or [], spec.get("defaultBackend")
     if not rules and default is None:
@@ -142,7 +142,7 @@ def domain_path(errors: Errors, text: str, path: str) -> None:
 
 
 def check_ingressclass(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with an IngressClass."""
+    """Validate an IngressClass."""
     spec = obj.get("spec") or {}
     domain_path(errors, spec.get("controller", ""), "spec.controller")
     params, path = spec.get("parameters"), "spec.parameters"
@@ -224,7 +224,7 @@ def _peer(errors: Errors, peer: Obj, path: str) -> None:
 
 
 def check_networkpolicy(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a NetworkPolicy."""
+    """Validate a NetworkPolicy."""
     spec = obj.get("spec") or {}
     check_selector(errors, spec.get("podSelector"), "spec.podSelector")
     for key, peers in (("ingress", "from"), ("egress", "to")):
@@ -259,7 +259,7 @@ def _address(errors: Errors, text: str, kind: str, path: str, index: int) -> Non
 
 
 def check_endpointslice(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with an EndpointSlice."""
+    """Validate an EndpointSlice."""
     kind = obj.get("addressType", "")
     if not kind:
         errors.append(required("addressType"))
@@ -312,7 +312,7 @@ def check_endpointslice_update(errors: Errors, new: Obj, old: Obj) -> None:
 
 
 def check_endpoints(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with an Endpoints object."""
+    """Validate an Endpoints object."""
     for index, subset in enumerate(obj.get("subsets") or ()):
         where, ports = f"subsets[{index}]", subset.get("ports") or []
         if not subset.get("addresses") and not subset.get("notReadyAddresses"):

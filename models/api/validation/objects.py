@@ -18,7 +18,7 @@ Change = Callable[[Errors, Obj, Obj], None]
 
 
 def validate_create(obj: Obj) -> Errors:
-    """Return what is wrong with a new, defaulted object (with its namespace filled in); empty if nothing."""
+    """Return the validation errors of a new object, which must have its defaults and namespace set."""
     errors: Errors = []
     check_metadata(errors, obj)
     check = _CHECKS.get(obj.get("kind", ""))
@@ -28,7 +28,7 @@ def validate_create(obj: Obj) -> Errors:
 
 
 def validate_update(new: Obj, old: Obj) -> Errors:
-    """Return what is wrong with ``new``, defaulted, as the successor of ``old``."""
+    """Return the validation errors of an update from ``old`` to ``new``, which must have its defaults set."""
     errors: Errors = []
     if new is old:
         return errors
@@ -95,7 +95,7 @@ _CHECKS: dict[str, Check] = {
     "NetworkPolicy": network.check_networkpolicy,
     "EndpointSlice": network.check_endpointslice,
     "Endpoints": network.check_endpoints,
-    "PodDisruptionBudget": policies.check_budget,
+    "PodDisruptionBudget": policies.check_pdb,
     "HorizontalPodAutoscaler": policies.check_autoscaler,
     "Role": policies.check_role,
     "ClusterRole": policies.check_role,

@@ -63,7 +63,7 @@ def _node_term(errors: Errors, term: Obj, path: str, values_too: bool) -> None:
 
 
 def check_node_selector(errors: Errors, selector: Obj, path: str) -> None:
-    """Add what is wrong with a NodeSelector (required node affinity of pods and volumes)."""
+    """Validate a NodeSelector (required node affinity of pods and volumes)."""
     terms = selector.get("nodeSelectorTerms") or []
     if not terms:
         errors.append(required(f"{path}.nodeSelectorTerms", "must have at least one node selector term"))
@@ -106,7 +106,7 @@ def _weight(errors: Errors, one: Obj, path: str) -> None:
 
 
 def check_affinity(errors: Errors, affinity: Obj, path: str) -> None:
-    """Add what is wrong with an Affinity."""
+    """Validate an Affinity."""
     node = affinity.get("nodeAffinity")
     if node is not None:
         if node.get(_REQUIRED) is not None:
@@ -128,7 +128,7 @@ def check_affinity(errors: Errors, affinity: Obj, path: str) -> None:
 
 
 def check_tolerations(errors: Errors, tolerations: list[Obj], path: str) -> None:
-    """Add what is wrong with tolerations."""
+    """Validate tolerations."""
     for index, one in enumerate(tolerations):
         where = f"{path}[{index}]"
         key, operator, effect, value = (one.get(name, "") for name in ("key", "operator", "effect", "value"))
@@ -155,7 +155,7 @@ def check_tolerations(errors: Errors, tolerations: list[Obj], path: str) -> None
 
 
 def check_taints(errors: Errors, taints: list[Obj], path: str) -> None:
-    """Add what is wrong with the taints of a node."""
+    """Validate the taints of a node."""
     seen: dict[tuple[str, str], None] = {}
     for index, one in enumerate(taints):
         where, key, effect = f"{path}[{index}]", one.get("key", ""), one.get("effect", "")
@@ -173,7 +173,7 @@ def check_taints(errors: Errors, taints: list[Obj], path: str) -> None:
 
 
 def check_spread(errors: Errors, constraints: list[Obj], path: str) -> None:
-    """Add what is wrong with topologySpreadConstraints."""
+    """Validate topologySpreadConstraints."""
     actions = ("DoNotSchedule", "ScheduleAnyway")
     for index, one in enumerate(constraints):
         where = f"{path}[{index}]"

@@ -1,4 +1,4 @@
-"""Pods and pod templates: the spec as a whole, and what of a pod may change (pkg/apis/core/validation)."""
+"""Validation of pods, pod templates and pod updates (pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -120,7 +120,7 @@ def _host_network(errors: Errors, spec: Obj, path: str, is_pod: bool) -> None:
 
 
 def check_pod_spec(errors: Errors, spec: Obj, path: str, is_pod: bool = False) -> None:
-    """Add what is wrong with a defaulted PodSpec (ValidatePodSpec), in the server's order."""
+    """Validate a defaulted PodSpec (ValidatePodSpec), in the server's order."""
     volumes = check_volumes(errors, spec["volumes"], f"{path}.volumes") if spec.get("volumes") else {}
     check_containers(errors, spec, path, volumes)
     if spec.get("resources"):
@@ -202,7 +202,7 @@ def _scalars(errors: Errors, spec: Obj, path: str) -> None:
 
 
 def check_template(errors: Errors, template: Obj, path: str) -> None:
-    """Add what is wrong with a PodTemplateSpec (ValidatePodTemplateSpec)."""
+    """Validate a PodTemplateSpec (ValidatePodTemplateSpec)."""
     meta, spec = template.get("metadata") or {}, template.get("spec") or {}
     check_labels(errors, meta.get("labels"), f"{path}.labels")
     check_annotations(errors, meta.get("annotations"), f"{path}.annotations")
@@ -221,7 +221,7 @@ def _pod_only(errors: Errors, spec: Obj) -> None:
 
 
 def check_pod(errors: Errors, pod: Obj) -> None:
-    """Add what is wrong with a new pod, metadata aside (ValidatePodCreate)."""
+    """Validate a new pod, metadata aside (ValidatePodCreate)."""
     spec = pod.get("spec") or {}
     check_pod_spec(errors, spec, "spec", True)
     _pod_only(errors, spec)
@@ -233,7 +233,7 @@ def check_pod(errors: Errors, pod: Obj) -> None:
 
 
 def check_pod_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a pod has changed that may not (ValidatePodUpdate)."""
+    """Reject changes to the immutable fields of a pod (ValidatePodUpdate)."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     if spec is before or spec == before:
         return
@@ -291,7 +291,7 @@ def _tolerations(errors: Errors, new: list[Obj], old: list[Obj]) -> None:
 
 
 def _munged(spec: Obj, before: Obj) -> Obj:
-    """Return ``spec`` with everything that may change put back to what it was."""
+    """Return ``spec`` with all mutable fields reset to their previous values."""
     out: dict[str, Any] = dict(spec)
     for key in ("containers", "initContainers"):
         if out.get(key):

@@ -1,4 +1,4 @@
-"""Budgets, autoscalers, roles and bindings, runtime classes.
+"""PodDisruptionBudgets, autoscalers, roles and bindings, runtime classes.
 
 Source: pkg/apis/{policy,autoscaling,rbac,node}/validation/validation.go.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.container import check_resources
-from kchaos.models.api.validation.field import Errors, Text, forbidden, invalid, required, shown, unsupported
+from kchaos.models.api.validation.field import Errors, Text, forbidden, format_value, invalid, required, unsupported
 from kchaos.models.api.validation.names import (
     check_labels,
     check_selector,
@@ -31,13 +31,13 @@ _SOURCES = {
 }
 
 
-def check_budget(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a PodDisruptionBudget."""
+def check_pdb(errors: Errors, obj: Obj) -> None:
+    """Validate a PodDisruptionBudget."""
     spec = obj.get("spec") or {}
     low, high = spec.get("minAvailable"), spec.get("maxUnavailable")
     if low is not None and high is not None:
         parts = ",".join(
-            f'"{name[0].upper()}{name[1:]}":{shown(spec.get(name))}'
+            f'"{name[0].upper()}{name[1:]}":{format_value(spec.get(name))}'
             for name in ("minAvailable", "selector", "maxUnavailable", "unhealthyPodEvictionPolicy")
         )
         text = "minAvailable and maxUnavailable cannot be both set"
@@ -53,7 +53,7 @@ def check_budget(errors: Errors, obj: Obj) -> None:
 
 
 def _target_ref(errors: Errors, ref: Obj, path: str, core: bool) -> None:
-    """Add what is wrong with a reference. ``core``: it may lead to a kind of the core group (pkg/registry/autoscaling, strategy.go)."""
+    """Validate an object reference. ``core`` allows the core group (pkg/registry/autoscaling, strategy.go)."""
     for name in ("kind", "name"):
         if not ref.get(name):
             errors.append(required(f"{path}.{name}"))
@@ -166,7 +166,7 @@ def _rules(errors: Errors, rules: Obj, path: str) -> None:
 
 
 def check_autoscaler(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a HorizontalPodAutoscaler (autoscaling/v2 form)."""
+    """Validate a HorizontalPodAutoscaler (autoscaling/v2 form)."""
     spec = obj.get("spec") or {}
     low, high = spec.get("minReplicas"), spec.get("maxReplicas", 0)
     if low is not None and low < 1:
@@ -191,7 +191,7 @@ def check_autoscaler(errors: Errors, obj: Obj) -> None:
 
 
 def check_role(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with the rules of a Role or ClusterRole."""
+    """Validate the rules of a Role or ClusterRole."""
     namespaced = obj.get("kind") == "Role"
     for index, rule in enumerate(obj.get("rules") or ()):
         path, urls = f"rules[{index}]", rule.get("nonResourceURLs") or []
@@ -236,7 +236,7 @@ def _subject(errors: Errors, subject: Obj, path: str, namespaced: bool) -> None:
 
 
 def check_binding(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a RoleBinding or ClusterRoleBinding."""
+    """Validate a RoleBinding or ClusterRoleBinding."""
     ref, namespaced = obj.get("roleRef") or {}, obj.get("kind") == "RoleBinding"
     allowed = ("Role", "ClusterRole") if namespaced else ("ClusterRole",)
     if ref.get("apiGroup") != _RBAC:
@@ -255,7 +255,7 @@ def check_binding_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Add an error if the role has changed."""
     if new.get("roleRef") != old.get("roleRef"):
         ref = new.get("roleRef") or {}
-        value = Text("{" + ",".join(f'"{key}":{shown(ref.get(name, ""))}' for key, name in _REF) + "}")
+        value = Text("{" + ",".join(f'"{key}":{format_value(ref.get(name, ""))}' for key, name in _REF) + "}")
         errors.append(invalid("roleRef", value, "cannot change roleRef"))
 
 
@@ -263,7 +263,7 @@ _REF = (("APIGroup", "apiGroup"), ("Kind", "kind"), ("Name", "name"))
 
 
 def check_runtimeclass(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a RuntimeClass."""
+    """Validate a RuntimeClass."""
     each_message(errors, "handler", obj.get("handler", ""), dns_label(obj.get("handler", "")))
     fixed = (obj.get("overhead") or {}).get("podFixed")
     if fixed:

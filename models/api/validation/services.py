@@ -6,7 +6,16 @@ import ipaddress
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.container import port_or_name
-from kchaos.models.api.validation.field import Errors, Text, duplicate, forbidden, invalid, required, shown, unsupported
+from kchaos.models.api.validation.field import (
+    Errors,
+    Text,
+    duplicate,
+    forbidden,
+    format_value,
+    invalid,
+    required,
+    unsupported,
+)
 from kchaos.models.api.validation.names import (
     IMMUTABLE,
     check_labels,
@@ -136,7 +145,7 @@ def _unique_ports(errors: Errors, ports: list[Obj], kind: str) -> None:
         for index, port in enumerate(ports):
             one = (port.get("protocol", ""), port.get(key, 0))
             if one in seen and (key == "port" or one[1]):
-                protocol = shown(one[0])
+                protocol = format_value(one[0])
                 shape = f'{{"Name":"","Protocol":{protocol},"AppProtocol":null,"Port":{one[1]},'
                 value = Text(shape + '"TargetPort":0,"NodePort":0}') if key == "port" else one[1]
                 errors.append(duplicate(f"spec.ports[{index}]" + ("" if key == "port" else ".nodePort"), value))
@@ -181,7 +190,7 @@ def _traffic(errors: Errors, spec: Obj, kind: str) -> None:
 
 
 def check_service(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a Service, whether its addresses are allocated yet or not."""
+    """Validate a Service, whether its addresses are allocated yet or not."""
     spec = obj.get("spec") or {}
     kind, ports, headless = spec.get("type", ""), spec.get("ports") or [], spec.get("clusterIP") == "None"
     if not ports and not headless and kind != "ExternalName":
@@ -210,7 +219,7 @@ def check_service(errors: Errors, obj: Obj) -> None:
 
 
 def check_service_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a Service has changed that may not: its address, its family, its load balancer class."""
+    """Reject changes to the immutable fields of a Service: its address, its family, its load balancer class."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     kinds = (before.get("type"), spec.get("type"))
     if "ExternalName" not in kinds:

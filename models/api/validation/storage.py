@@ -58,7 +58,7 @@ def _source(errors: Errors, source: Obj, path: str) -> None:
 
 
 def check_claim_spec(errors: Errors, spec: Obj, path: str) -> None:
-    """Add what is wrong with a PersistentVolumeClaimSpec."""
+    """Validate a PersistentVolumeClaimSpec."""
     if not spec.get("accessModes"):
         errors.append(required(f"{path}.accessModes", "at least 1 access mode is required"))
     check_selector(errors, spec.get("selector"), f"{path}.selector")
@@ -82,12 +82,12 @@ def check_claim_spec(errors: Errors, spec: Obj, path: str) -> None:
 
 
 def check_claim(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a PersistentVolumeClaim."""
+    """Validate a PersistentVolumeClaim."""
     check_claim_spec(errors, obj.get("spec") or {}, "spec")
 
 
 def check_claim_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a claim has changed that may not (ValidatePersistentVolumeClaimUpdate)."""
+    """Reject changes to the immutable fields of a claim (ValidatePersistentVolumeClaimUpdate)."""
     spec, before = dict(new.get("spec") or {}), dict(old.get("spec") or {})
     size, was = get(spec, "resources", "requests", "storage"), get(before, "resources", "requests", "storage")
     bound = get(new, "status", "phase") == "Bound"
@@ -119,7 +119,7 @@ def _pv_source(spec: Obj) -> Obj:
 
 
 def check_volume(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a PersistentVolume."""
+    """Validate a PersistentVolume."""
     spec, path = obj.get("spec") or {}, "spec"
     if not spec.get("accessModes"):
         errors.append(required(f"{path}.accessModes"))
@@ -179,7 +179,7 @@ def _sources(errors: Errors, spec: Obj, path: str) -> None:
 
 
 def check_volume_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a volume has changed that may not."""
+    """Reject changes to the immutable fields of a volume."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     if _pv_source(spec) != _pv_source(before):
         text = "spec.persistentvolumesource is immutable after creation\n"
@@ -190,7 +190,7 @@ def check_volume_update(errors: Errors, new: Obj, old: Obj) -> None:
 
 
 def check_class(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a StorageClass."""
+    """Validate a StorageClass."""
     provisioner = obj.get("provisioner", "")
     if not provisioner:
         errors.append(required("provisioner"))
@@ -213,7 +213,7 @@ def check_class(errors: Errors, obj: Obj) -> None:
 
 
 def check_class_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add what of a class has changed that may not."""
+    """Reject changes to the immutable fields of a class."""
     if (new.get("parameters") or {}) != (old.get("parameters") or {}):
         errors.append(forbidden("parameters", "updates to parameters are forbidden."))
     if new.get("provisioner") != old.get("provisioner"):

@@ -117,7 +117,7 @@ def _empty_dir(errors: Errors, source: Obj, path: str) -> None:
 
 
 def field_selector(errors: Errors, ref: Obj, path: str, allowed: tuple[str, ...]) -> None:
-    """Add what is wrong with a fieldRef (validateObjectFieldSelector)."""
+    """Validate a fieldRef (validateObjectFieldSelector)."""
     label = ref.get("fieldPath", "")
     if not label:
         errors.append(required(f"{path}.fieldPath"))
@@ -154,7 +154,7 @@ def field_selector(errors: Errors, ref: Obj, path: str, allowed: tuple[str, ...]
 
 
 def resource_selector(errors: Errors, ref: Obj, path: str, in_volume: bool) -> None:
-    """Add what is wrong with a resourceFieldRef (validateContainerResourceFieldSelector)."""
+    """Validate a resourceFieldRef (validateContainerResourceFieldSelector)."""
     name = ref.get("resource", "")
     if in_volume and not ref.get("containerName"):
         errors.append(required(f"{path}.containerName"))
@@ -171,7 +171,10 @@ def resource_selector(errors: Errors, ref: Obj, path: str, in_volume: bool) -> N
             errors.append(invalid(f"{path}.divisor", name, text))
     elif divisor not in ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"):
         what = "memory" if name.endswith(".memory") else "local ephemeral storage"
-        text = f"only divisor's values 1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei are supported with the {what} resource"
+        text = (
+            f"only divisor's values 1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, "
+            f"1Ei are supported with the {what} resource"
+        )
         errors.append(invalid(f"{path}.divisor", name, text))
 
 
@@ -331,7 +334,7 @@ def _source(errors: Errors, volume: Obj, path: str) -> None:
 
 
 def check_volumes(errors: Errors, volumes: list[Obj], path: str) -> dict[str, Obj]:
-    """Add what is wrong with the volumes; return the good ones by name."""
+    """Validate a pod's volumes, and return the valid ones by name."""
     good: dict[str, Obj] = {}
     for index, volume in enumerate(volumes):
         where, before = f"{path}[{index}]", len(errors)
@@ -349,7 +352,7 @@ def check_volumes(errors: Errors, volumes: list[Obj], path: str) -> dict[str, Ob
 
 
 def check_mounts(errors: Errors, container: Obj, volumes: dict[str, Obj], path: str) -> None:
-    """Add what is wrong with volumeMounts and volumeDevices of a container."""
+    """Validate volumeMounts and volumeDevices of a container."""
     mounts: list[Any] = container.get("volumeMounts") or []
     devices: list[Any] = container.get("volumeDevices") or []
     seen: dict[str, None] = {}

@@ -7,7 +7,7 @@ from typing import Any
 
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, Text, forbidden, invalid, required, shown, unsupported
+from kchaos.models.api.validation.field import Errors, Text, forbidden, format_value, invalid, required, unsupported
 from kchaos.models.api.validation.names import (
     check_annotations,
     check_labels,
@@ -66,7 +66,7 @@ def not_over_100(errors: Errors, value: Any, path: str) -> None:
 
 
 def _selector(errors: Errors, spec: Obj, kind: str) -> bool:
-    """Check spec.selector; tell whether it can be compiled (a missing one can: it matches nothing)."""
+    """Validate spec.selector and return whether it compiles. A missing selector does, and matches nothing."""
     selector = spec.get("selector")
     if selector is None:
         errors.append(required("spec.selector"))
@@ -102,17 +102,17 @@ def _always(errors: Errors, spec: Obj, kind: str) -> None:
 
 
 def _usable(spec: Obj) -> bool:
-    """Tell whether the selector let the template be looked at."""
+    """Return whether the selector compiles, so that the template can be validated."""
     probe: Errors = []
     return _selector(probe, spec, "")
 
 
 def _strategy_text(strategy: Obj) -> Text:
-    return Text(f'{{"Type":{shown(strategy.get("type", ""))},"RollingUpdate":null}}')
+    return Text(f'{{"Type":{format_value(strategy.get("type", ""))},"RollingUpdate":null}}')
 
 
 def check_deployment(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a Deployment's spec."""
+    """Validate a Deployment's spec."""
     spec = obj.get("spec") or {}
     members_not_negative(errors, spec, "spec", "replicas")
     _template(errors, spec, "deployment")
@@ -144,7 +144,7 @@ def check_deployment(errors: Errors, obj: Obj) -> None:
 
 
 def check_replicaset(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a ReplicaSet's spec."""
+    """Validate a ReplicaSet's spec."""
     spec = obj.get("spec") or {}
     members_not_negative(errors, spec, "spec", "replicas", "minReadySeconds")
     # the real text says deployment here too
@@ -154,7 +154,7 @@ def check_replicaset(errors: Errors, obj: Obj) -> None:
 
 
 def check_daemonset(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a DaemonSet's spec (ValidateDaemonSetSpec)."""
+    """Validate a DaemonSet's spec (ValidateDaemonSetSpec)."""
     spec = obj.get("spec") or {}
     template, selector = spec.get("template") or {}, spec.get("selector")
     check_selector(errors, selector, "spec.selector")
@@ -190,7 +190,8 @@ def _update_strategy(errors: Errors, spec: Obj) -> None:
     if kind == "OnDelete":
         if rolling is not None:
             value = Text(
-                f'{{"Partition":{rolling.get("partition", 0)},"MaxUnavailable":{shown(rolling.get("maxUnavailable"))}}}'
+                f'{{"Partition":{rolling.get("partition", 0)},'
+                f'"MaxUnavailable":{format_value(rolling.get("maxUnavailable"))}}}'
             )
             text = "only allowed for updateStrategy 'RollingUpdate'"
             errors.append(invalid(f"{path}.rollingUpdate", value, text))
@@ -209,7 +210,7 @@ def _update_strategy(errors: Errors, spec: Obj) -> None:
 
 
 def _with_claims(template: Obj, spec: Obj) -> Obj:
-    """Return the template as its pods get it: claims are volumes, host name and subdomain are set by the controller."""
+    """Return the template as the controller uses it: PVCs added as volumes, hostname and subdomain overridden."""
     claims = spec.get("volumeClaimTemplates") or []
     pod = {key: value for key, value in (template.get("spec") or {}).items() if key not in ("subdomain", "hostname")}
     if claims:
@@ -220,7 +221,7 @@ def _with_claims(template: Obj, spec: Obj) -> Obj:
 
 
 def check_statefulset(errors: Errors, obj: Obj, updating: bool = False) -> None:
-    """Add what is wrong with a StatefulSet's spec."""
+    """Validate a StatefulSet's spec."""
     spec = obj.get("spec") or {}
     policy = spec.get("podManagementPolicy")
     if policy not in ("OrderedReady", "Parallel"):
@@ -247,7 +248,7 @@ def check_statefulset(errors: Errors, obj: Obj, updating: bool = False) -> None:
 
 
 def check_controller(errors: Errors, obj: Obj) -> None:
-    """Add what is wrong with a ReplicationController's spec."""
+    """Validate a ReplicationController's spec."""
     spec = obj.get("spec") or {}
     members_not_negative(errors, spec, "spec", "minReadySeconds")
     selector, template = spec.get("selector"), spec.get("template")
@@ -270,7 +271,7 @@ def check_selector_kept(errors: Errors, new: Obj, old: Obj) -> None:
 
 
 def check_statefulset_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add an error if a member of a StatefulSet's spec has changed that may not."""
+    """Add an error if an immutable field of a StatefulSet's spec has changed."""
     one = {key: value for key, value in (new.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
     two = {key: value for key, value in (old.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
     if one != two:

@@ -1,5 +1,4 @@
-"""Validation names the field, the rule and the value in the server's words."""
-# ruff: noqa: E501 (tables: one case a line)
+"""Validation reports the field, the rule and the value with the real server's messages."""
 
 from __future__ import annotations
 
@@ -17,12 +16,12 @@ CONTAINER = {"name": "c", "image": "i:1"}
 TEMPLATE = {"metadata": {"labels": {"app": "a"}}, "spec": {"containers": [CONTAINER]}}
 
 
-def thing(api_version: str, kind: str, **members: Any) -> dict[str, Any]:
+def manifest(api_version: str, kind: str, **members: Any) -> dict[str, Any]:
     return {"apiVersion": api_version, "kind": kind, "metadata": {"name": "x", "namespace": "n"}, **members}
 
 
 def pod(**spec: Any) -> dict[str, Any]:
-    return thing("v1", "Pod", spec={"containers": [CONTAINER], **spec})
+    return manifest("v1", "Pod", spec={"containers": [CONTAINER], **spec})
 
 
 def container(**members: Any) -> dict[str, Any]:
@@ -30,7 +29,7 @@ def container(**members: Any) -> dict[str, Any]:
 
 
 def deployment(**spec: Any) -> dict[str, Any]:
-    return thing(
+    return manifest(
         "apps/v1", "Deployment", spec={"selector": {"matchLabels": {"app": "a"}}, "template": TEMPLATE, **spec}
     )
 
@@ -48,10 +47,10 @@ CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage":
     [
         pod(),
         deployment(),
-        thing("v1", "Service", spec=SERVICE),
-        thing("v1", "PersistentVolumeClaim", spec=CLAIM),
-        thing("v1", "ConfigMap", data={"a": "b"}),
-        thing(
+        manifest("v1", "Service", spec=SERVICE),
+        manifest("v1", "PersistentVolumeClaim", spec=CLAIM),
+        manifest("v1", "ConfigMap", data={"a": "b"}),
+        manifest(
             "batch/v1",
             "CronJob",
             spec={
@@ -62,7 +61,7 @@ CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage":
     ],
 )
 def test_good_objects_pass(obj: dict[str, Any]) -> None:
-    """Nothing is wrong with a plain object."""
+    """A plain object has no errors."""
     assert messages(obj) == []
 
 
@@ -73,7 +72,8 @@ def test_good_objects_pass(obj: dict[str, Any]) -> None:
         (container(image=""), "spec.containers[0].image: Required value"),
         (
             container(imagePullPolicy="No"),
-            'spec.containers[0].imagePullPolicy: Unsupported value: "No": supported values: "Always", "IfNotPresent", "Never"',
+            'spec.containers[0].imagePullPolicy: Unsupported value: "No": supported values: "Always", "IfNotPresent", '
+            '"Never"',
         ),
         (
             container(volumeMounts=[{"name": "v", "mountPath": "/v"}]),
@@ -90,7 +90,8 @@ def test_good_objects_pass(obj: dict[str, Any]) -> None:
         (container(livenessProbe={}), "spec.containers[0].livenessProbe: Required value: must specify a handler type"),
         (
             pod(tolerations=[{"operator": "Equal"}]),
-            'spec.tolerations[0].operator: Invalid value: "Equal": operator must be Exists when `key` is empty, which means "match all values and all keys"',
+            'spec.tolerations[0].operator: Invalid value: "Equal": operator must be Exists when `key` is empty, '
+            'which means "match all values and all keys"',
         ),
         (deployment(selector=None), "spec.selector: Required value"),
         (deployment(replicas=-1), "spec.replicas: Invalid value: -1: must be greater than or equal to 0"),
@@ -102,36 +103,36 @@ def test_good_objects_pass(obj: dict[str, Any]) -> None:
             deployment(strategy={"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 0}}),
             "spec.strategy.rollingUpdate.maxUnavailable: Invalid value: 0: may not be 0 when `maxSurge` is 0",
         ),
-        (thing("v1", "Service", spec={"ports": []}), "spec.ports: Required value"),
+        (manifest("v1", "Service", spec={"ports": []}), "spec.ports: Required value"),
         (
-            thing("v1", "PersistentVolumeClaim", spec={**CLAIM, "accessModes": []}),
+            manifest("v1", "PersistentVolumeClaim", spec={**CLAIM, "accessModes": []}),
             "spec.accessModes: Required value: at least 1 access mode is required",
         ),
         (
-            thing("policy/v1", "PodDisruptionBudget", spec={"minAvailable": "200%"}),
+            manifest("policy/v1", "PodDisruptionBudget", spec={"minAvailable": "200%"}),
             'spec.minAvailable: Invalid value: "200%": must not be greater than 100%',
         ),
         (
-            thing("v1", "ConfigMap", data={"a": "b"}, binaryData={"a": "Yg=="}),
+            manifest("v1", "ConfigMap", data={"a": "b"}, binaryData={"a": "Yg=="}),
             'data[a]: Invalid value: "a": duplicate of key present in binaryData',
         ),
         (
-            thing("networking.k8s.io/v1", "Ingress", spec={}),
+            manifest("networking.k8s.io/v1", "Ingress", spec={}),
             "spec: Invalid value: null: either `defaultBackend` or `rules` must be specified",
         ),
         (
-            thing("rbac.authorization.k8s.io/v1", "Role", rules=[{"apiGroups": [""], "resources": ["pods"]}]),
+            manifest("rbac.authorization.k8s.io/v1", "Role", rules=[{"apiGroups": [""], "resources": ["pods"]}]),
             "rules[0].verbs: Required value: verbs must contain at least one value",
         ),
     ],
 )
 def test_one_wrong_field(obj: dict[str, Any], wanted: str) -> None:
-    """The one thing that is wrong is named as the real server names it."""
+    """An invalid field produces the real server's message."""
     assert wanted in messages(obj)
 
 
 def test_names() -> None:
-    """A name is checked by its kind's rule, and a missing one is said to be missing."""
+    """A name is checked by its kind's rule, and a missing name is reported."""
     bad = put(pod(), "Bad_Name", "metadata", "name")
     assert messages(bad)[0].startswith(
         'metadata.name: Invalid value: "Bad_Name": a lowercase RFC 1123 subdomain must consist of'
@@ -146,11 +147,11 @@ def updated(obj: dict[str, Any], value: Any, *path: str) -> list[str]:
     return [error.message() for error in validate_update(default_object(put(old, value, *path)), old)]
 
 
-def test_what_may_not_change() -> None:
+def test_immutable_fields() -> None:
     """Selectors, roles, frozen data and most of a pod's spec stay as they were created."""
     kept = updated(deployment(), {"matchLabels": {"app": "b"}}, "spec", "selector")
     assert kept[-1] == 'spec.selector: Invalid value: {"matchLabels":{"app":"b"}}: field is immutable'
-    frozen = thing("v1", "ConfigMap", data={"a": "b"}, immutable=True)
+    frozen = manifest("v1", "ConfigMap", data={"a": "b"}, immutable=True)
     assert updated(frozen, "c", "data", "a") == ["data: Forbidden: field is immutable when `immutable` is set"]
     assert updated(pod(), "other", "spec", "nodeName")[0].startswith(
         "spec: Forbidden: pod updates may not change fields other than"
@@ -179,7 +180,7 @@ def test_schedules(schedule: str, wanted: str | None) -> None:
 
 
 def test_the_status() -> None:
-    """One error stands alone, several in brackets; equal messages are said once."""
+    """Several errors are listed in brackets, and duplicate messages appear once."""
     one, two = FieldError("a", "Required value"), FieldError("b", "Invalid value", "is odd", 3)
     deployments = BY_PLURAL["deployments"]
     assert status_error(deployments, "x", [one])["message"] == 'Deployment.apps "x" is invalid: a: Required value'

@@ -1,4 +1,4 @@
-"""The controller of HorizontalPodAutoscalers: it lifts to the minimum while a cluster comes up, and again when somebody scales below."""
+"""The HPA controller scales up to the minimum during boot, and again after a manual scale-down."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def text(kind: str = "Deployment", replicas: str = "", api: str = "autoscaling/v
 
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "ReplicaSet", "ReplicationController"])
 @pytest.mark.parametrize(("replicas", "runs"), [("", 3), ("replicas: 1", 3), ("replicas: 4", 4), ("replicas: 9", 5)])
-def test_lifted_before_anything_else(kind: str, replicas: str, runs: int) -> None:
+def test_scaled_before_faults_begin(kind: str, replicas: str, runs: int) -> None:
     """When faults begin, as many pods run as the autoscaler wants, whatever the file says."""
     booted = boot(system_of(text(kind, replicas)))
     assert not booted.refused and booted.at_rest
@@ -58,7 +58,7 @@ def test_version_1() -> None:
     assert boot(system_of(text(api="autoscaling/v1"))).ready_before == {"Deployment/default/web": 3}
 
 
-def test_none_stays_none() -> None:
+def test_zero_replicas_stay_zero() -> None:
     """A target that is scaled to zero turns its autoscaler off."""
     booted = boot(system_of(text(replicas="replicas: 0")))
     assert booted.ready_before == {}
@@ -67,7 +67,7 @@ def test_none_stays_none() -> None:
 
 
 def test_scaled_below_the_minimum() -> None:
-    """What a user takes away comes back within 15 s; what a user adds stays."""
+    """Scaling below the minimum is undone within 15 s, but scaling up stays."""
     system = system_of(text())
     booted = boot(system)
     for replicas, comes_to in ((1, 3), (4, 4)):

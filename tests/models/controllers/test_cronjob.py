@@ -8,12 +8,19 @@ import pytest
 
 from kchaos.models.api.times import parse as at
 from kchaos.models.api.times import stamp
-from kchaos.models.controllers.cronjob_decide import job_name, most_recent, new_job, too_late, too_old, wait_s
+from kchaos.models.controllers.cronjob_decide import (
+    beyond_history_limit,
+    job_name,
+    most_recent,
+    new_job,
+    too_late,
+    wait_s,
+)
 from kchaos.models.controllers.cronjob_schedule import next_s, parse
 
 
 def cron(**spec: Any) -> dict[str, Any]:
-    """Return a CronJob made at 10:00:30 that fires each minute."""
+    """Return a CronJob created at 10:00:30 that fires each minute."""
     return {
         "apiVersion": "batch/v1",
         "kind": "CronJob",
@@ -58,7 +65,7 @@ def test_next(schedule: str, zone: str, after: str, expected: str) -> None:
     "text", ["* * * *", "60 * * * *", "* * * * 7", "*/0 * * * *", "5-1 * * * *", "@every x", "a * * * *"]
 )
 def test_refused(text: str) -> None:
-    """What the real parser refuses."""
+    """Schedules that the real parser rejects are rejected."""
     with pytest.raises(ValueError, match=r"."):
         parse(text)
 
@@ -78,7 +85,7 @@ def test_due() -> None:
 
 
 def test_deadline() -> None:
-    """A start older than startingDeadlineSeconds is not even looked for, and one that is too late is missed."""
+    """Starts older than startingDeadlineSeconds are ignored, and a late start is missed."""
     one = cron(startingDeadlineSeconds=10)
     assert most_recent(one, parse("* * * * *"), at("2026-03-01T10:05:20Z"), deadline=True).start_s is None
     assert too_late(one, at("2026-03-01T10:05:00Z"), at("2026-03-01T10:05:11Z"))
@@ -102,7 +109,7 @@ def test_job() -> None:
 
 
 def test_history() -> None:
-    """The oldest ended jobs beyond each limit go; the active ones never."""
+    """The oldest finished jobs beyond each limit are deleted. Active jobs never are."""
 
     def job(name: str, kind: str, minute: int) -> dict[str, Any]:
         conditions = [{"type": kind, "status": "True"}] if kind else []
@@ -118,12 +125,12 @@ def test_history() -> None:
         job("f4", "Failed", 4),
         job("a0", "", 0),
     ]
-    gone = too_old(cron(successfulJobsHistoryLimit=1, failedJobsHistoryLimit=0), jobs)
+    gone = beyond_history_limit(cron(successfulJobsHistoryLimit=1, failedJobsHistoryLimit=0), jobs)
     assert [one["metadata"]["name"] for one in gone] == ["c1", "f2", "f4"]
 
 
-def test_what_was_missed_is_looked_for_from_the_deadline_on() -> None:
-    """Of several missed starts the latest is due; none before the deadline; what is missed is counted."""
+def test_missed_starts_are_counted_within_the_deadline() -> None:
+    """Missed starts within the deadline are counted, and the latest one is due."""
     schedule = parse("*/10 * * * *", "")
     cron = {"metadata": {"name": "c", "creationTimestamp": "2026-01-01T00:00:00Z"}, "spec": {}, "status": {}}
     assert most_recent(cron, schedule, at("2026-01-01T00:09:00Z"), True) == (None, at("2026-01-01T00:00:00Z"), 0)
@@ -146,4 +153,4 @@ def test_jobs_that_have_not_started_go_last() -> None:
 
     jobs = [job("c", None), job("b", "2026-01-01T00:20:00Z"), job("a", "2026-01-01T00:10:00Z")]
     cron = {"metadata": {"name": "c"}, "spec": {"successfulJobsHistoryLimit": 1}}
-    assert [one["metadata"]["name"] for one in too_old(cron, jobs)] == ["a", "b"]
+    assert [one["metadata"]["name"] for one in beyond_history_limit(cron, jobs)] == ["a", "b"]

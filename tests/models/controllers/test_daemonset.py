@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from kchaos.models.controllers.daemonset_decide import (
+    GENERATION_ANNOTATION,
     GENERATION_LABEL,
-    GENERATION_NOTE,
     excess,
     for_node,
     limits,
@@ -78,7 +78,7 @@ def test_rolling_update_counts_unavailable_nodes() -> None:
     assert [pod["metadata"]["name"] for pod in roll(_set(0, 1), pods, "new", 3, 2e9)[0]] == ["b"]
 
 
-def test_surge_makes_the_new_pod_first() -> None:
+def test_surge_creates_the_new_pod_first() -> None:
     pods = {one: [_pod(one, "old")] for one in ("a", "b")}
     assert roll(_set(1, 0), pods, "new", 2, 2e9) == ([], ["a"])
     both = [_pod("a", "old"), _pod("a2", "new", ready=False)]
@@ -112,9 +112,9 @@ def test_node_affinity_and_names() -> None:
     ) == (False, False)
 
 
-def test_what_is_of_the_present_template() -> None:
-    """By the revision's hash, or by the generation that the annotation of the set tells."""
-    owner = {"metadata": {"name": "ds", "annotations": {GENERATION_NOTE: "7"}}}
+def test_up_to_date_pods() -> None:
+    """A pod is up to date if it has the revision's hash or the set's template generation."""
+    owner = {"metadata": {"name": "ds", "annotations": {GENERATION_ANNOTATION: "7"}}}
     by_generation = {"metadata": {"labels": {GENERATION_LABEL: "7"}}}
     assert updated(_pod("a", "new"), "new", {"metadata": {}})
     assert not updated(_pod("a", "old"), "new", owner)
@@ -128,7 +128,7 @@ def _names(pods: list[dict[str, Any]]) -> list[str]:
 
 
 def test_too_many_on_a_node() -> None:
-    """The oldest stays; with a surge one of each template, and the old one only until the new one is available."""
+    """The oldest pod stays. With surge, an old pod stays next to the new one until that is available."""
     assert excess(_set(0, 1), [_pod("a", "old")], "new", 2e9) == []
     assert _names(excess(_set(0, 1), [_pod("b", "old"), _pod("a", "new"), _pod("c", "new")], "new", 2e9)) == ["b", "c"]
     surging = _set(1, 0)
@@ -139,7 +139,7 @@ def test_too_many_on_a_node() -> None:
     assert _names(excess(surging, [_pod("a", "new"), _pod("b", "new")], "new", 2e9)) == ["b"]
 
 
-def test_a_surge_is_bounded_and_the_old_pod_goes_at_last() -> None:
+def test_surge_is_bounded_and_the_old_pod_is_deleted() -> None:
     pods = {one: [_pod(one, "old")] for one in ("a", "b", "c")}
     pods["a"] = [_pod("a", "old"), _pod("x", "new", ready=False)]
     assert roll(_set(1, 0), pods, "new", 3, 2e9) == ([], [])
@@ -151,12 +151,12 @@ def test_a_surge_is_bounded_and_the_old_pod_goes_at_last() -> None:
     )
     pods["c"] = [_pod("c", "old", ready=False)]
     assert roll(_set(1, 0), pods, "new", 3, 2e9)[1] == ["c", "b"]
-    pods["a"] = [_pod("a", "old"), _pod("y", "old")]  # two of one sort: the node counts as busy
+    pods["a"] = [_pod("a", "old"), _pod("y", "old")]  # two old pods, so the node counts as busy
     assert roll(_set(1, 0), pods, "new", 3, 2e9) == ([], ["c"])
 
 
 def test_status() -> None:
-    """Of each node the oldest pod counts; what was observed stays until a sync has acted."""
+    """Only each node's oldest pod counts. observedGeneration changes only after a sync has acted."""
     owner = {**_set(0, 1), "status": {"observedGeneration": 3, "collisionCount": 1}}
     owner["metadata"] = {"name": "ds", "generation": 4}
     nodes = [("a", True), ("b", True), ("c", True), ("d", False), ("e", False)]

@@ -29,7 +29,7 @@ def _delete(cluster: Cluster, called: str, policy: str) -> None:
     cluster.execute(Request("delete", "configmaps", "default", called, options=options, identity=USER))
 
 
-def test_dependents_go_wait_or_stay_as_asked() -> None:
+def test_propagation_policies() -> None:
     cluster = Cluster(spread_over_zones(1, 1), elect=False)
     cluster.run_for(5.0)
     for policy in ("Background", "Foreground", "Orphan"):
@@ -57,7 +57,7 @@ def test_an_owner_in_another_namespace_counts_as_absent() -> None:
     cluster.close()
 
 
-def test_graph_asks_only_for_owners_that_it_does_not_know() -> None:
+def test_graph_looks_up_only_unknown_owners() -> None:
     graph = OwnerGraph()
     owner = {**_map("owner"), "metadata": {"name": "owner", "namespace": "default", "uid": "u0"}}
     child = _map("child", owner=owner)

@@ -1,4 +1,4 @@
-"""What a Job decides."""
+"""The pure decisions of the Job controller."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from kchaos.models.controllers.job_decide import (
     Backoff,
     failed_indexes,
     finish_s,
+    format_indexes,
     index_verdict,
     inherited_failures,
     parse_indexes,
@@ -21,7 +22,6 @@ from kchaos.models.controllers.job_decide import (
     per_index,
     pod_failed,
     policy_match,
-    show_indexes,
     succeeded_indexes,
     success_policy,
     too_many_restarts,
@@ -46,8 +46,8 @@ def _job(**spec: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("text", ["", "0", "0,1", "0-2", "0,2-4,7"])
-def test_indexes_read_as_written(text: str) -> None:
-    assert show_indexes(parse_indexes(text, 10)) == text
+def test_indexes_round_trip(text: str) -> None:
+    assert format_indexes(parse_indexes(text, 10)) == text
 
 
 def test_indexes_done_and_pending() -> None:
@@ -101,7 +101,7 @@ def _restarted(phase: str, count: int) -> dict[str, Any]:
 
 
 def test_restarts_count_under_on_failure() -> None:
-    """Of pods that run or are to run; with no limit at all one is too many."""
+    """Restarts of running and pending pods count. With backoffLimit 0, one restart is too many."""
     template = {"spec": {"restartPolicy": "OnFailure"}}
     job = _job(template=template, backoffLimit=3)
     assert too_many_restarts(job, [_restarted("Running", 2), _restarted("Pending", 1)])
@@ -131,7 +131,7 @@ def test_the_limit_is_exceeded_by_one_more() -> None:
 
 
 def test_when_a_pod_ended() -> None:
-    """When its last container did; else when it ceased to be ready; else when its deletion was asked for; else now."""
+    """The finish time is the last container exit, else the loss of readiness, else the delete request, else now."""
     ended = _pod("Failed")
     other = {"name": "d", "state": {"terminated": {"exitCode": 0, "finishedAt": "1970-01-01T00:00:50Z"}}}
     first = {"name": "c", "state": {"terminated": {"exitCode": 0, "finishedAt": "1970-01-01T00:00:40Z"}}}
@@ -151,7 +151,7 @@ def _indexed(limit: int | None = 1, **spec: Any) -> dict[str, Any]:
 
 
 def test_limits_index_by_index() -> None:
-    """An index has failed when its pods failed more often than the limit, or the policy says so; who is counted already is not looked at."""
+    """An index fails by exceeding its limit or by policy. Pods that were already counted are ignored."""
 
     def failed(index: int, failures: int, **more: Any) -> dict[str, Any]:
         one = _pod("Failed", index, **more)
@@ -172,7 +172,7 @@ def test_limits_index_by_index() -> None:
 
 
 def test_failures_are_inherited() -> None:
-    """The pod that takes an index over counts one failure more, or one that the policy ignores."""
+    """A replacement pod's annotations count one more failure, or one more ignored failure."""
     rules = {"rules": [{"action": "Ignore", "onExitCodes": {"operator": "In", "values": [42]}}]}
     before = _pod("Failed", 0, code=1)
     before["metadata"]["annotations"] |= {FAILURES: "2", IGNORED: "1"}
@@ -183,7 +183,7 @@ def test_failures_are_inherited() -> None:
     assert inherited_failures(_job(), before) == {}
 
 
-def test_failures_after_a_success_count_alone() -> None:
+def test_only_failures_after_the_last_success_count() -> None:
     record = Backoff(5, 50.0)
     assert record.after([100.0], [90.0, 110.0, 120.0]) == Backoff(2, 120.0)
     assert record.after([100.0], [90.0]) == Backoff(0, 0.0)

@@ -37,7 +37,7 @@ def _lease(renewed: str) -> dict[str, Any]:
     return {"spec": {"renewTime": renewed}}
 
 
-def test_seen_in_passes() -> None:
+def test_heartbeats_are_observed_per_pass() -> None:
     """Only what changed between two passes is a sign of life, and it counts from the later pass."""
     first = observed(None, _node(), _lease("2026-01-01T00:00:01Z"), 5.0)
     assert first.probe_s == 5.0
@@ -51,7 +51,7 @@ def test_seen_in_passes() -> None:
 
 
 def test_swaps() -> None:
-    """The two NoExecute taints exclude each other; a ready node has none; conditions and cordon ask for NoSchedule."""
+    """The two NoExecute taints are exclusive, and a ready node has neither. Conditions and cordons add NoSchedule."""
     assert no_execute_swap(_node(), "Unknown") == Swap((UNREACHABLE,), ())
     assert no_execute_swap(_node(taints=((NOT_READY, "NoExecute"),)), "Unknown") == Swap((UNREACHABLE,), (NOT_READY,))
     assert no_execute_swap(_node(taints=((UNREACHABLE, "NoExecute"),)), "True") == Swap((), (UNREACHABLE,))
@@ -82,8 +82,8 @@ def test_excluded() -> None:
     assert excluded(node)
 
 
-def test_stay() -> None:
-    """Not tolerated is another thing than tolerated for no time: only the former is evicted without a timer."""
+def test_toleration_time() -> None:
+    """A toleration of zero seconds differs from none: only an untolerated taint evicts without a timer."""
     taint = {"key": "k", "effect": "NoExecute"}
     pod = {"spec": {"tolerations": [{"key": "k", "operator": "Exists", "tolerationSeconds": 0}]}}
     assert stay_s(pod, [taint]) == 0.0
@@ -114,7 +114,7 @@ def _tolerates(taint: tuple[str, str, str], **toleration: str) -> bool:
 
 
 def test_tolerations() -> None:
-    """Key, effect and value must be those of the taint; what is left out fits all, Exists every value."""
+    """Key, effect and value must match. An omitted key or effect matches any, and Exists matches any value."""
     taint = ("disk", "full", "NoExecute")
     assert _tolerates(taint, key="disk", value="full")
     assert _tolerates(taint, key="disk", value="full", effect="NoExecute", operator="Equal")

@@ -1,12 +1,12 @@
-"""Which Events are written, counted up, combined or dropped."""
+"""Which Events are written, deduplicated, combined or dropped."""
 
 from __future__ import annotations
 
 from kchaos.models.client.recorder import COMBINED, Correlator
 
 
-def test_counted_up() -> None:
-    """The same text a second time is no new Event."""
+def test_deduplicated() -> None:
+    """A repeated message creates no new Event."""
     one = Correlator()
     assert one.record("c", "u", "Normal", "Made", "x", 0.0) == "x"
     assert one.record("c", "u", "Normal", "Made", "x", 1.0) is None
@@ -14,24 +14,24 @@ def test_counted_up() -> None:
 
 
 def test_combined() -> None:
-    """The tenth text of one reason within ten minutes is the last Event; a later burst starts anew."""
+    """The tenth message with one reason in ten minutes is the last new Event. A later burst starts over."""
     one = Correlator()
-    told = [one.record("c", "u", "Normal", "Made", f"pod {i}", float(i)) for i in range(12)]
-    assert told[:9] == [f"pod {i}" for i in range(9)]
-    assert told[9:] == [COMBINED + "pod 9", None, None]
+    recorded = [one.record("c", "u", "Normal", "Made", f"pod {i}", float(i)) for i in range(12)]
+    assert recorded[:9] == [f"pod {i}" for i in range(9)]
+    assert recorded[9:] == [COMBINED + "pod 9", None, None]
     assert one.record("c", "u", "Normal", "Made", "later", 700.0) == "later"
 
 
 def test_dropped() -> None:
-    """One source tells at most 25 Events about one object at once, and one more in five minutes."""
+    """A source records a burst of at most 25 Events per object, and one more every five minutes."""
     one = Correlator()
-    told = [one.record("c", "u", "Normal", f"Reason{i}", "x", 0.0) for i in range(30)]
-    assert [bool(text) for text in told] == [True] * 25 + [False] * 5
+    recorded = [one.record("c", "u", "Normal", f"Reason{i}", "x", 0.0) for i in range(30)]
+    assert [bool(text) for text in recorded] == [True] * 25 + [False] * 5
     assert one.record("c", "u", "Normal", "Later", "x", 301.0) == "x"
 
 
 def test_series() -> None:
-    """The scheduler's Events are told by what happened: another message makes no new one."""
+    """Scheduler Events that differ only in their message form one series."""
     one = Correlator()
     assert one.record("kube-scheduler", "u", "Warning", "FailedScheduling", "0/3", 0.0) == "0/3"
     assert one.record("kube-scheduler", "u", "Warning", "FailedScheduling", "0/2", 1.0) is None

@@ -1,4 +1,4 @@
-"""How a Deployment sizes its ReplicaSets and what it says of itself, case by case (pkg/controller/deployment: rolling, sync, progress, util)."""
+"""A Deployment's ReplicaSet sizes and status (pkg/controller/deployment: rolling, sync, progress, util)."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def _sizes(plan: rolling.Plan) -> dict[str, int]:
     ],
 )
 def test_bounds(replicas: int, surge: Any, unavailable: Any, expected: tuple[int, int]) -> None:
-    """A surge rounds up, what may be unavailable down; both 0 means one unavailable, and never more than there are."""
+    """maxSurge rounds up. maxUnavailable rounds down, is at most replicas, and is 1 if both are 0."""
     assert rolling.bounds(_deployment(replicas, surge, unavailable)) == expected
     recreate = _deployment(replicas, surge, unavailable)
     recreate["spec"]["strategy"] = {"type": "Recreate"}
@@ -62,9 +62,9 @@ def test_bounds(replicas: int, surge: Any, unavailable: Any, expected: tuple[int
     [(0, 3, 1, 1), (0, 4, 1, 0), (0, 6, 1, 0), (2, 2, 2, 3), (1, 0, 3, 3), (None, 2, 0, 1)],
 )
 def test_size_of_the_new_set(new: int | None, old: int, surge: int, expected: int) -> None:
-    """It grows into the room below replicas + maxSurge, to replicas at most, and never shrinks for others that are too many."""
-    made = _set("new", new) if new is not None else None
-    assert rolling.new_size(_deployment(3, surge), made, [_set("old", old)]) == expected
+    """The new set grows up to replicas within maxSurge, and never shrinks because old sets are too large."""
+    new_set = _set("new", new) if new is not None else None
+    assert rolling.new_size(_deployment(3, surge), new_set, [_set("old", old)]) == expected
 
 
 def test_the_new_set_is_right_too_large_or_grows() -> None:
@@ -75,7 +75,7 @@ def test_the_new_set_is_right_too_large_or_grows() -> None:
 
 
 def test_old_sets_shrink_by_what_can_be_spared() -> None:
-    """Nothing while no new pod is available beyond the floor; then the oldest set first."""
+    """Old sets shrink only while availability is above the minimum, the oldest first."""
     olds = [_set("older", 1, minute=1), _set("old", 2, minute=2)]
     assert rolling.plan_olds(_deployment(3), _set("new", 1, up=0, minute=3), olds) == []
     assert _sizes(rolling.plan_olds(_deployment(3), _set("new", 1, minute=3), olds)) == {"older": 0}
@@ -89,7 +89,7 @@ def test_recreate_takes_all_old_pods() -> None:
 
 
 def test_a_change_of_replicas_is_noticed() -> None:
-    """By the annotation of any set that has pods."""
+    """A scaling event is detected from the annotation of any set that has pods."""
     assert rolling.is_scaling_event(_deployment(5), [_set("old", 3, desired=3)])
     assert not rolling.is_scaling_event(
         _deployment(3), [_set("old", 3, desired=3), _set("older", 0, desired=7), _set("mine", 1)]
@@ -98,7 +98,7 @@ def test_a_change_of_replicas_is_noticed() -> None:
 
 
 def test_one_set_is_scaled_as_a_whole() -> None:
-    """The only active one; else the new one; else the newest."""
+    """The only active set is scaled, else the new one, else the newest."""
     assert _sizes(rolling.plan_scale(_deployment(5), _set("new", 3), [_set("old", 0)])) == {"new": 5}
     assert _sizes(rolling.plan_scale(_deployment(5), _set("new", 0), [_set("old", 1)])) == {"old": 5}
     assert _sizes(rolling.plan_scale(_deployment(5), None, [_set("a", 0, minute=1), _set("b", 0, minute=2)])) == {
@@ -119,7 +119,7 @@ def test_old_sets_go_when_the_new_one_serves_alone() -> None:
 
 
 def test_several_sets_are_scaled_in_proportion() -> None:
-    """What rounding leaves goes to the largest; a Recreate rollout is not scaled in parts."""
+    """The rounding remainder goes to the largest set. Recreate does not scale proportionally."""
     sets = {"new": _set("new", 3, most=12, minute=2), "old": _set("old", 9, most=12, minute=1)}
     assert _sizes(rolling.plan_scale(_deployment(20, 2), sets["new"], [sets["old"]])) == {"old": 17, "new": 5}
     assert _sizes(rolling.plan_scale(_deployment(4, 0), sets["new"], [sets["old"]])) == {"old": 3, "new": 1}
@@ -136,14 +136,14 @@ def test_equal_sets_the_newer_grows_first_and_the_older_shrinks_first() -> None:
     assert _sizes(rolling.plan_scale(_deployment(3, 0), new, [old])) == {"old": 1, "new": 2}
 
 
-def test_without_a_note_the_size_before_is_that_of_the_status() -> None:
+def test_previous_size_falls_back_to_the_status() -> None:
     new, old = _set("new", 1), _set("old", 3)
     assert _sizes(rolling.plan_scale(_deployment(8, 0, status={"replicas": 4}), new, [old])) == {"old": 6, "new": 2}
     assert _sizes(rolling.plan_scale(_deployment(8, 0), new, [old])) == {"old": 7, "new": 1}
 
 
 def test_history_keeps_the_newest_revisions() -> None:
-    """What still has pods is left, whatever its age; no limit keeps all."""
+    """Sets that still have pods are always kept. Without a limit, all sets are kept."""
     olds = [_set(f"r{n}", 0, revision=n, minute=9 - n) for n in range(1, 5)]
     names = [rs["metadata"]["name"] for rs in rolling.stale_history(_deployment(3, revisionHistoryLimit=2), olds)]
     assert names == ["r1", "r2"]
@@ -177,11 +177,11 @@ def _progress(reason: str = "ReplicaSetUpdated", status: str = "True", at: str =
     return {"conditions": [_condition("Progressing", status, reason, at)]}
 
 
-def _of(conditions: list[Obj], kind: str) -> Obj | None:
+def _find(conditions: list[Obj], kind: str) -> Obj | None:
     return next((one for one in conditions if one["type"] == kind), None)
 
 
-def test_a_condition_keeps_its_times_while_it_says_the_same() -> None:
+def test_unchanged_condition_keeps_its_timestamps() -> None:
     old = _condition("Available", "True", "MinimumReplicasAvailable")
     same = progress.new_condition("Available", "True", "MinimumReplicasAvailable", "other words", NOW)
     assert progress.with_condition([old], same) == [old]
@@ -203,7 +203,7 @@ def test_complete_means_all_and_only_updated() -> None:
 
 
 def test_counts() -> None:
-    """Zeros are left out, but for what was observed; of the collisions nothing is forgotten."""
+    """Zero counts are omitted, except observedGeneration. collisionCount is kept."""
     web = _deployment(4, 1, 1, status={"collisionCount": 2})
     status = progress.calculate(web, _set("new", 2, up=1), [_set("new", 2, up=1), _set("old", 3, up=2)], NOW)
     counts = {key: value for key, value in status.items() if key != "conditions"}
@@ -228,20 +228,20 @@ def _rolled(before: Obj, sets: list[Obj], deadline: int | None = 600, replicas: 
     return list(progress.rollout_status(web, sets[0], sets, NOW, parse(NOW))["conditions"])
 
 
-def test_progress_is_what_grows() -> None:
-    """More updated, ready or available pods, or fewer old ones; the transition stays where it was."""
+def test_progress_is_detected() -> None:
+    """More updated, ready or available pods, or fewer old ones, are progress. lastTransitionTime is kept."""
     before = {**_progress(), "replicas": 3, "updatedReplicas": 1, "readyReplicas": 3, "availableReplicas": 3}
-    found = _of(_rolled(before, [_set("new", 2), _set("old", 1)]), "Progressing")
+    found = _find(_rolled(before, [_set("new", 2), _set("old", 1)]), "Progressing")
     assert found is not None
     assert (found["reason"], found["lastUpdateTime"], found["lastTransitionTime"]) == (
         "ReplicaSetUpdated",
         NOW,
         "2026-01-01T00:00:00Z",
     )
-    same = _of(_rolled(before, [_set("new", 1), _set("old", 2)], deadline=36000), "Progressing")
+    same = _find(_rolled(before, [_set("new", 1), _set("old", 2)], deadline=36000), "Progressing")
     assert same is not None
     assert same["lastUpdateTime"] == "2026-01-01T00:00:00Z"
-    again = _of(
+    again = _find(
         _rolled(
             {**_progress(status="False", reason="ProgressDeadlineExceeded"), "updatedReplicas": 1}, [_set("new", 2)]
         ),
@@ -251,19 +251,19 @@ def test_progress_is_what_grows() -> None:
     assert (again["status"], again["lastTransitionTime"]) == ("True", NOW)
 
 
-def test_no_progress_for_too_long_is_told() -> None:
+def test_progress_deadline_is_reported() -> None:
     before = {**_progress(), "replicas": 3, "updatedReplicas": 1, "readyReplicas": 3, "availableReplicas": 3}
-    late = _of(_rolled(before, [_set("new", 1), _set("old", 2)]), "Progressing")
+    late = _find(_rolled(before, [_set("new", 1), _set("old", 2)]), "Progressing")
     assert late is not None
     assert (late["status"], late["reason"]) == ("False", "ProgressDeadlineExceeded")
-    assert _of(_rolled(before, [_set("new", 1), _set("old", 2)], deadline=None), "Progressing") is None
-    done = _of(_rolled(before, [_set("new", 3)]), "Progressing")
+    assert _find(_rolled(before, [_set("new", 1), _set("old", 2)], deadline=None), "Progressing") is None
+    done = _find(_rolled(before, [_set("new", 3)]), "Progressing")
     assert done is not None
     assert done["reason"] == "NewReplicaSetAvailable"
 
 
-def test_what_is_done_stays_done() -> None:
-    """A rollout that is over does not begin anew when pods are lost or added."""
+def test_finished_rollout_stays_finished() -> None:
+    """A finished rollout does not restart when pods are lost or added."""
     before = {
         **_progress("NewReplicaSetAvailable"),
         "replicas": 3,
@@ -271,39 +271,42 @@ def test_what_is_done_stays_done() -> None:
         "readyReplicas": 2,
         "availableReplicas": 2,
     }
-    found = _of(_rolled(before, [_set("new", 3, up=3)]), "Progressing")
+    found = _find(_rolled(before, [_set("new", 3, up=3)]), "Progressing")
     assert found is not None
     assert found["lastUpdateTime"] == "2026-01-01T00:00:00Z"
 
 
-def test_a_sets_failure_is_the_deployments() -> None:
+def test_replica_failure_is_copied_to_the_deployment() -> None:
     bad = _set("new", 1)
     bad["status"]["conditions"] = [
         _condition("Other", "True", "x"),
         _condition("ReplicaFailure", "True", "FailedCreate"),
     ]
-    found = _of(_rolled(_progress(), [bad]), "ReplicaFailure")
+    found = _find(_rolled(_progress(), [bad]), "ReplicaFailure")
     assert found is not None
     assert found["reason"] == "FailedCreate"
     gone = {"conditions": [*_progress()["conditions"], _condition("ReplicaFailure", "True", "FailedCreate")]}
-    assert _of(_rolled(gone, [_set("new", 1)]), "ReplicaFailure") is None
+    assert _find(_rolled(gone, [_set("new", 1)]), "ReplicaFailure") is None
 
 
-def test_when_to_look_again() -> None:
-    """One second after the deadline; never once it is over, done or has no deadline."""
+def test_deadline_check_delay() -> None:
+    """The check runs one second after the deadline, unless it has timed out, is complete or has no deadline."""
     status = {**_progress(), "replicas": 1}
     web = _deployment(3, progressDeadlineSeconds=600)
-    assert progress.stuck_for_s(web, status, parse("2026-01-01T00:05:00Z")) == 301.0
-    assert progress.stuck_for_s(web, status, parse(NOW)) == 1.0
-    assert progress.stuck_for_s(_deployment(3), status, parse(NOW)) is None
-    assert progress.stuck_for_s(web, {**_progress("ProgressDeadlineExceeded"), "replicas": 1}, parse(NOW)) is None
+    assert progress.deadline_check_delay_s(web, status, parse("2026-01-01T00:05:00Z")) == 301.0
+    assert progress.deadline_check_delay_s(web, status, parse(NOW)) == 1.0
+    assert progress.deadline_check_delay_s(_deployment(3), status, parse(NOW)) is None
+    assert (
+        progress.deadline_check_delay_s(web, {**_progress("ProgressDeadlineExceeded"), "replicas": 1}, parse(NOW))
+        is None
+    )
     assert progress.timed_out(web, status["conditions"], parse(NOW))
     assert not progress.timed_out(web, status["conditions"], parse("2026-01-01T00:10:00Z"))
     assert not progress.timed_out(web, _progress("NewReplicaSetAvailable")["conditions"], parse(NOW))
 
 
-def test_statuses_that_lag_take_nothing() -> None:
-    """A set that was just emptied holds nobody up; and what a set no longer has can't be spared."""
+def test_stale_statuses_cause_no_extra_scale_down() -> None:
+    """A set that was just emptied blocks nothing, and its former pods do not count as spare."""
     emptied, old = _set("emptied", 0, up=1, minute=1), _set("old", 1, minute=2)
     assert _sizes(rolling.plan_olds(_deployment(3, 1, 1), _set("new", 3), [emptied, old])) == {"old": 0}
     assert rolling.plan_olds(_deployment(3), _set("new", 2), [_set("old", 1, up=2)]) == []
@@ -316,10 +319,10 @@ def test_the_newest_of_several_empty_sets_is_scaled() -> None:
 
 def test_conditions_name_the_set_or_the_deployment() -> None:
     before = {**_progress(), "replicas": 3, "updatedReplicas": 1, "readyReplicas": 3, "availableReplicas": 3}
-    found = _of(_rolled(before, [_set("new", 2), _set("old", 1)]), "Progressing")
+    found = _find(_rolled(before, [_set("new", 2), _set("old", 1)]), "Progressing")
     assert found is not None
     assert found["message"] == 'ReplicaSet "new" is progressing.'
     web = _deployment(3, status=before, progressDeadlineSeconds=600)
-    alone = _of(progress.rollout_status(web, None, [_set("old", 2)], NOW, parse(NOW))["conditions"], "Progressing")
+    alone = _find(progress.rollout_status(web, None, [_set("old", 2)], NOW, parse(NOW))["conditions"], "Progressing")
     assert alone is not None
     assert alone["message"].startswith('Deployment "web"')

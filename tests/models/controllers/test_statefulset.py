@@ -26,7 +26,7 @@ def _pod(
     phase: str = "Running",
     ready: bool = True,
     revision: str = "r1",
-    going: bool = False,
+    terminating: bool = False,
     since: str = "2026-01-01T00:00:00Z",
 ) -> Obj:
     meta: Obj = {
@@ -35,14 +35,14 @@ def _pod(
         "uid": f"p{ordinal}",
         "labels": {"controller-revision-hash": revision},
     }
-    if going:
+    if terminating:
         meta["deletionTimestamp"] = since
     conditions = [{"type": "Ready", "status": str(ready and phase == "Running"), "lastTransitionTime": since}]
     return {"metadata": meta, "spec": {}, "status": {"phase": phase, "conditions": conditions}}
 
 
-def _does(owner: Obj, *pods: Obj, update: str = "r1", wall_s: float = 2e9) -> list[str]:
-    """Return the actions in words: ``+1`` and ``+1new``, ``-2``, ``=0``."""
+def _actions(owner: Obj, *pods: Obj, update: str = "r1", wall_s: float = 2e9) -> list[str]:
+    """Return the actions in short form: ``+1`` or ``+1new`` (create), ``-2`` (delete), ``=0`` (repair)."""
     out = []
     for one in decide(owner, list(pods), "r1", update, 0, wall_s).actions:
         if isinstance(one, Create):
@@ -62,44 +62,44 @@ def test_ordinals_in_names(name: str, expected: int) -> None:
     assert ordinal_of(_set(), {"metadata": {"name": name}}) == expected
 
 
-def test_one_is_made_after_the_other() -> None:
-    """From the update revision unless the status says that pods of the current one are needed."""
-    assert _does(_set()) == ["+0new"]
-    assert _does(_set(status={"currentReplicas": 1})) == ["+0"]
-    assert _does(_set(status={"currentReplicas": 1}), _pod(0)) == ["=0", "+1new"]
-    assert _does(_set(), _pod(0, ready=False)) == []
-    assert _does(_set(), _pod(0, phase="Pending")) == ["=0"]
-    assert _does(_set(), _pod(0, going=True)) == []
-    assert _does(_set(minReadySeconds=30), _pod(0), wall_s=0.0) == []
-    assert _does(_set(ordinals={"start": 5}), _pod(5)) == ["=5", "+6new"]
+def test_pods_are_created_in_order() -> None:
+    """New pods use the update revision, unless the status requires the current one."""
+    assert _actions(_set()) == ["+0new"]
+    assert _actions(_set(status={"currentReplicas": 1})) == ["+0"]
+    assert _actions(_set(status={"currentReplicas": 1}), _pod(0)) == ["=0", "+1new"]
+    assert _actions(_set(), _pod(0, ready=False)) == []
+    assert _actions(_set(), _pod(0, phase="Pending")) == ["=0"]
+    assert _actions(_set(), _pod(0, terminating=True)) == []
+    assert _actions(_set(minReadySeconds=30), _pod(0), wall_s=0.0) == []
+    assert _actions(_set(ordinals={"start": 5}), _pod(5)) == ["=5", "+6new"]
 
 
-def test_a_parallel_set_makes_all_at_once() -> None:
+def test_a_parallel_set_creates_all_pods_at_once() -> None:
     owner = _set(policy="Parallel", updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"partition": 2}})
-    assert _does(owner, update="r2") == ["+0", "+1", "+2new"]
-    assert _does(_set(policy="Parallel", updateStrategy={"type": "OnDelete"})) == ["+0new", "+1new", "+2new"]
+    assert _actions(owner, update="r2") == ["+0", "+1", "+2new"]
+    assert _actions(_set(policy="Parallel", updateStrategy={"type": "OnDelete"})) == ["+0new", "+1new", "+2new"]
 
 
 def test_a_pod_that_has_ended_is_deleted_first() -> None:
-    assert _does(_set(), _pod(0), _pod(1, phase="Failed"), _pod(2)) == ["=0", "-1"]
-    assert _does(_set(), _pod(0), _pod(1, phase="Succeeded", going=True), _pod(2)) == ["=0"]
+    assert _actions(_set(), _pod(0), _pod(1, phase="Failed"), _pod(2)) == ["=0", "-1"]
+    assert _actions(_set(), _pod(0), _pod(1, phase="Succeeded", terminating=True), _pod(2)) == ["=0"]
 
 
 def test_scaling_down_waits() -> None:
-    """The largest first, one at a time; a pod that is not ready stops it unless it is the first that is not."""
-    assert _does(_set(1), _pod(0), _pod(1), _pod(2)) == ["=0", "-2"]
-    assert _does(_set(1), _pod(0), _pod(1), _pod(2, going=True)) == ["=0"]
-    assert _does(_set(1), _pod(0), _pod(1), _pod(2, ready=False)) == ["=0", "-2"]
-    assert _does(_set(1), _pod(0), _pod(1, ready=False), _pod(2, ready=False)) == ["=0"]
-    assert _does(_set(1, "Parallel"), _pod(0), _pod(1), _pod(2)) == ["=0", "-2", "-1"]
-    assert _does(_set(1, "Parallel"), _pod(0), _pod(1), _pod(2, going=True)) == ["=0", "-1"]
+    """Pods are deleted one at a time, highest first. An unready pod blocks this unless it is the first such pod."""
+    assert _actions(_set(1), _pod(0), _pod(1), _pod(2)) == ["=0", "-2"]
+    assert _actions(_set(1), _pod(0), _pod(1), _pod(2, terminating=True)) == ["=0"]
+    assert _actions(_set(1), _pod(0), _pod(1), _pod(2, ready=False)) == ["=0", "-2"]
+    assert _actions(_set(1), _pod(0), _pod(1, ready=False), _pod(2, ready=False)) == ["=0"]
+    assert _actions(_set(1, "Parallel"), _pod(0), _pod(1), _pod(2)) == ["=0", "-2", "-1"]
+    assert _actions(_set(1, "Parallel"), _pod(0), _pod(1), _pod(2, terminating=True)) == ["=0", "-1"]
 
 
 def _rolls(*pods: Obj, partition: int = 0, kind: str = "RollingUpdate") -> list[str]:
     strategy = {"type": kind, "rollingUpdate": {"partition": partition}}
     return [
         one
-        for one in _does(_set(updateStrategy=strategy, policy="Parallel"), *pods, update="r2")
+        for one in _actions(_set(updateStrategy=strategy, policy="Parallel"), *pods, update="r2")
         if one.startswith("-")
     ]
 
@@ -108,7 +108,7 @@ def test_an_update_goes_from_the_largest_down() -> None:
     assert _rolls(_pod(0), _pod(1), _pod(2)) == ["-2"]
     assert _rolls(_pod(0), _pod(1), _pod(2, revision="r2")) == ["-1"]
     assert _rolls(_pod(0), _pod(1), _pod(2, revision="r2", ready=False)) == []
-    assert _rolls(_pod(0), _pod(1), _pod(2, going=True)) == []
+    assert _rolls(_pod(0), _pod(1), _pod(2, terminating=True)) == []
     assert _rolls(_pod(0), _pod(1, revision="r2"), _pod(2, revision="r2")) == ["-0"]
     assert _rolls(_pod(0), _pod(1, revision="r2"), _pod(2, revision="r2"), partition=1) == []
     assert _rolls(_pod(0), _pod(1), _pod(2, revision="r2"), partition=1) == ["-1"]
@@ -117,7 +117,7 @@ def test_an_update_goes_from_the_largest_down() -> None:
 
 
 def test_an_update_waits_for_min_ready_seconds() -> None:
-    """Of a Parallel set since 1.34 only."""
+    """A Parallel set waits only since 1.34."""
     owner, pods = _set(policy="Parallel", minReadySeconds=60), [_pod(0), _pod(1), _pod(2, revision="r2")]
     since = parse("2026-01-01T00:00:00Z")
 
@@ -131,13 +131,13 @@ def test_an_update_waits_for_min_ready_seconds() -> None:
 def test_nothing_is_done_for_a_set_under_deletion() -> None:
     owner = _set()
     owner["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    assert _does(owner, _pod(0)) == []
+    assert _actions(owner, _pod(0)) == []
 
 
 def test_counts() -> None:
-    """Of a pod that is going no revision is counted; conditions stay."""
+    """A terminating pod counts for no revision. Conditions are kept."""
     owner = _set(status={"conditions": [{"type": "Mine"}]}, minReadySeconds=10)
-    pods = [_pod(0), _pod(1, revision="r2", ready=False), _pod(2, going=True, revision="r2")]
+    pods = [_pod(0), _pod(1, revision="r2", ready=False), _pod(2, terminating=True, revision="r2")]
     status = decide(owner, pods, "r1", "r2", 7, 2e9).status
     assert status == {
         "replicas": 3,

@@ -1,4 +1,4 @@
-"""Which pods go first when a ReplicaSet scales down: each rule decides only where all before it are equal (ActivePodsWithRanks.Less)."""
+"""The scale-down order of a ReplicaSet, where each rule breaks the ties of earlier ones (ActivePodsWithRanks.Less)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _pod(
 
 
 def _first(*pods: Obj, related: list[Obj] | None = None) -> str:
-    """Return who goes first; the order in which they are given changes nothing."""
+    """Return the uid of the first victim, which must not depend on the input order."""
     beside = list(pods) if related is None else related
     names = [pod["metadata"]["uid"] for pod in rank(pods, beside, NOW_S)]
     assert names == [pod["metadata"]["uid"] for pod in rank(reversed(pods), beside, NOW_S)]
@@ -64,12 +64,12 @@ RULES = [
 
 
 @pytest.mark.parametrize(("victim", "kept"), [rule[1:] for rule in RULES], ids=[rule[0] for rule in RULES])
-def test_who_goes_first(victim: Obj, kept: Obj) -> None:
+def test_first_victim(victim: Obj, kept: Obj) -> None:
     assert _first(victim, kept) == victim["metadata"]["uid"]
 
 
-def test_who_shares_a_node_goes_first() -> None:
-    """With pods of all sets of the same owner, before the age of readiness counts."""
+def test_pods_that_share_a_node_are_deleted_first() -> None:
+    """Pods of all the owner's sets count, and this rule comes before the time since readiness."""
     one, two = _pod("b", node="n1", ready_for_s=1000), _pod("a", node="n2", ready_for_s=1)
     assert _first(one, two, related=[one, two, _pod("c", node="n1")]) == "b"
     assert _first(one, two, related=[one, two]) == "a"

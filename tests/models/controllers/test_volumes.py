@@ -53,7 +53,7 @@ def _claim_of(cluster: Cluster) -> dict[str, Any]:
     return found
 
 
-def test_disk_is_made_in_the_zone_of_the_chosen_node_and_attached() -> None:
+def test_disk_is_created_in_the_zone_of_the_chosen_node_and_attached() -> None:
     cluster = _cluster()
     assert _claim_of(cluster)["spec"]["storageClassName"] == "standard"
     assert _claim_of(cluster)["status"]["phase"] == "Pending"
@@ -73,7 +73,7 @@ def test_disk_is_made_in_the_zone_of_the_chosen_node_and_attached() -> None:
     cluster.close()
 
 
-def test_disk_moves_only_after_the_first_node_let_go_and_goes_with_its_claim() -> None:
+def test_disk_moves_only_after_detach_and_is_deleted_with_its_pvc() -> None:
     cluster = _cluster()
     _select(cluster, "node-1")
     cluster.control.create(_pod("node-1"))
@@ -96,8 +96,8 @@ def test_disk_moves_only_after_the_first_node_let_go_and_goes_with_its_claim() -
     cluster.close()
 
 
-def test_disk_of_a_dead_node_stays_until_its_pod_is_taken_away() -> None:
-    """The pod is deleted after five minutes and stays Terminating, last reported as running: its disk counts as used (kubernetes#65392)."""
+def test_disk_of_a_dead_node_stays_until_its_pod_is_removed() -> None:
+    """The pod is deleted after five minutes but stays Terminating, so its disk counts as used (kubernetes#65392)."""
     cluster = _cluster()
     _select(cluster, "node-1")
     cluster.control.create(_pod("node-1"))
@@ -118,7 +118,7 @@ def test_disk_of_a_dead_node_stays_until_its_pod_is_taken_away() -> None:
     cluster.close()
 
 
-def test_disk_of_a_lost_node_is_taken_six_minutes_after_its_pod_has_gone() -> None:
+def test_disk_of_a_lost_node_is_detached_six_minutes_after_its_pod_is_removed() -> None:
     """A force deletion frees it, but not at once."""
     cluster = _cluster()
     _select(cluster, "node-1")

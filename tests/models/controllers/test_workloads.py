@@ -27,7 +27,7 @@ def test_unhealthy_then_spare() -> None:
 
 
 def test_a_status_that_lags_stops_the_shrinking() -> None:
-    """An old set that was just sized still counts its former pods as available: nothing more is taken for it."""
+    """An old set that was just scaled down still reports its former pods as available, so scaling pauses."""
     deployment = {"metadata": {"name": "d"}, "spec": {"replicas": 3, "strategy": {"type": "RollingUpdate"}}}
     new, old = _replicas("new", 2, 2, 2), _replicas("old", 2, 3, 1)
     assert plan_olds(deployment, new, [old]) == []
@@ -67,7 +67,7 @@ def test_parallel_goes_on() -> None:
 
 
 def test_claims_before_deletion() -> None:
-    """The claims of all pods beyond the replicas are put right before the first of them goes, and only when nothing else is to be done."""
+    """The PVCs of all surplus pods are updated before the first deletion, and only when no other work is pending."""
     owner = _stateful("OrderedReady", 1, volumeClaimTemplates=[{"metadata": {"name": "data"}, "spec": {}}])
     actions = decide(owner, [_pod(0), _pod(1), _pod(2)], "r1", "r1", 0, 0.0).actions
     kinds = [type(one).__name__ for one in actions]
@@ -89,7 +89,7 @@ def test_deployment_counted_once() -> None:
 
 
 def test_unmanaged() -> None:
-    """Pods without a controller are passed over and told of; what can't be scaled fails the sync."""
+    """Pods without a controller are skipped and reported. An owner without a scale subresource fails the sync."""
 
     def scale(pod: dict[str, Any]) -> tuple[str, int]:
         raise ValueError("jobs.batch does not implement the scale subresource")
@@ -104,7 +104,7 @@ def test_unmanaged() -> None:
 
 
 def test_aggregated() -> None:
-    """Rules come by name, each once, never a role's own."""
+    """Rules are ordered by role name, without duplicates or the role's own rules."""
     pods, nodes = {"resources": ["pods"]}, {"resources": ["nodes"]}
     marked = {"agg": "x"}
     role = {
@@ -122,8 +122,8 @@ def test_aggregated() -> None:
     ]
 
 
-def test_healthy_pods_of_a_budget() -> None:
-    """Ready, not going, and not among those whose eviction was granted less than two minutes ago."""
+def test_healthy_pods_of_a_pdb() -> None:
+    """Healthy pods are ready, not terminating, and were not evicted in the last two minutes."""
 
     def pod(name: str, ready: bool = True, **meta: str) -> dict[str, Any]:
         return {"metadata": {"name": name, **meta}, "status": {"conditions": [{"type": "Ready", "status": str(ready)}]}}

@@ -1,4 +1,4 @@
-"""A laboratory for the placement engine: objects go in directly, without API server or time."""
+"""A test harness that feeds objects directly to the placement engine, without an API server or a clock."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ Obj = dict[str, Any]
 ZONE, HOST = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
 
 
-class Listed:
-    """Stands in for an informer."""
+class FakeInformer:
+    """A fake informer."""
 
     def __init__(self) -> None:
         self.items: dict[str, Obj] = {}
@@ -29,17 +29,17 @@ class Listed:
         self.handler = handler
 
 
-class Lists:
+class FakeInformers:
     def __init__(self) -> None:
-        self._by: dict[str, Listed] = {}
+        self._by: dict[str, FakeInformer] = {}
 
-    def of(self, resource: str) -> Listed:
-        return self._by.setdefault(resource, Listed())
+    def of(self, resource: str) -> FakeInformer:
+        return self._by.setdefault(resource, FakeInformer())
 
 
 class Lab:
     def __init__(self, seed: int = 0) -> None:
-        self.lists = Lists()
+        self.lists = FakeInformers()
         self.engine = Engine(self.lists, random.Random(seed))  # type: ignore[arg-type]
         self._number = 0
 
@@ -92,7 +92,7 @@ class Lab:
         return found
 
     def why(self, pod: Obj) -> str:
-        """Return the reasons only, without what is said about preemption."""
+        """Return why the pod is unschedulable, without the part about preemption."""
         decision = self.decide(pod)
         assert decision.node is None
         return decision.message.split(" no new claims")[0]

@@ -107,7 +107,8 @@ def test_bound_volumes_tie_to_node_and_zone(lab: Any) -> None:
     _volume(lab, "z", "1Gi", "n1", labels={ZONE: "c"})
     _claim(lab, "d", volumeName="z")
     assert lab.why(_pod(lab, "d")) == (
-        "0/2 nodes are available: 1 node(s) didn't match PersistentVolume's node affinity, 1 node(s) had no available volume zone."
+        "0/2 nodes are available: 1 node(s) didn't match PersistentVolume's node affinity, "
+        "1 node(s) had no available volume zone."
     )
 
 

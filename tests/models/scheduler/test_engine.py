@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kchaos.models.conform.scheduling import run_scheduler_story
-from kchaos.models.scheduler.cycle import enough
+from kchaos.models.scheduler.cycle import nodes_to_find
 from kchaos.models.scheduler.nodeinfo import NodeInfo, interleaved
 from tests.support import ROOT
 
@@ -24,7 +24,7 @@ def test_least_allocated_and_balanced(lab: Any) -> None:
 
 
 def test_search_size_and_zone_order() -> None:
-    assert [enough(n) for n in (5, 99, 100, 1000, 5000, 10_000)] == [5, 99, 100, 420, 500, 500]
+    assert [nodes_to_find(n) for n in (5, 99, 100, 1000, 5000, 10_000)] == [5, 99, 100, 420, 500, 500]
     nodes = []
     for called, zone in (("a1", "a"), ("a2", "a"), ("a3", "a"), ("b1", "b")):
         info = NodeInfo(called)
@@ -36,7 +36,7 @@ def test_search_size_and_zone_order() -> None:
 def test_large_clusters_are_searched_in_turn(lab: Any) -> None:
     for i in range(200):
         lab.node(f"n{i}")
-    assert enough(200) == 100
+    assert nodes_to_find(200) == 100
     placed = [lab.run(lab.pod()) for _ in range(2)]
     assert int(placed[0][1:]) < 100 <= int(placed[1][1:])  # type: ignore[index]
 
@@ -52,8 +52,8 @@ def test_the_seed_decides_ties(make_lab: Any) -> None:
     assert _sequence(make_lab(1)) != _sequence(make_lab(2))
 
 
-def test_cached_rows_equal_a_fresh_look(make_lab: Any) -> None:
-    """What was followed change by change must equal what an engine works out that sees the same cluster for the first time."""
+def test_cached_rows_equal_recomputed_rows(make_lab: Any) -> None:
+    """Incrementally updated rows equal those that a new engine computes for the same cluster."""
     lab = make_lab(1)
     for i in range(12):
         lab.node(f"n{i}", labels={ZONE: f"z{i % 3}"}, cpu=str(2 + i % 4))

@@ -1,4 +1,4 @@
-"""Each filter: one pod that fits and one that does not, in the words of the real scheduler."""
+"""Each filter: one pod that fits and one that does not, with the real scheduler's message."""
 
 from __future__ import annotations
 
@@ -107,8 +107,10 @@ def test_several_reasons_are_sorted_as_text(lab: Any) -> None:
     lab.node("n4", pods="0")
     message = lab.decide(lab.pod(cpu="2")).message
     assert message == (
-        "0/4 nodes are available: 1 Insufficient cpu, 1 Too many pods, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable. "
-        "no new claims to deallocate, preemption: 0/4 nodes are available: 1 No preemption victims found for incoming pod, "
+        "0/4 nodes are available: 1 Insufficient cpu, 1 Too many pods, 1 node(s) had untolerated taint(s), "
+        "1 node(s) were unschedulable. "
+        "no new claims to deallocate, preemption: 0/4 nodes are available: "
+        "1 No preemption victims found for incoming pod, "
         "3 Preemption is not helpful for scheduling."
     )
 
@@ -117,7 +119,7 @@ def test_without_nodes(lab: Any) -> None:
     assert lab.decide(lab.pod()).message == "no nodes available to schedule pods"
 
 
-def test_a_node_that_changes_is_looked_at_again(lab: Any) -> None:
+def test_a_changed_node_is_checked_again(lab: Any) -> None:
     lab.node("n1", unschedulable=True)
     pod = lab.pod()
     assert lab.decide(pod).node is None

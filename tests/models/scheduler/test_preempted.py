@@ -1,4 +1,4 @@
-"""Whom preemption takes first, and from which node: the pure choices (pkg/scheduler/framework/preemption, util)."""
+"""The pure functions that choose preemption victims and their node (pkg/scheduler/framework/preemption, util)."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import random
 from types import SimpleNamespace
 from typing import Any
 
-from kchaos.models.scheduler.podinfo import LATE
-from kchaos.models.scheduler.preemption import Candidate, by_importance, pick, split_by_budget
+from kchaos.models.scheduler.podinfo import NOT_STARTED
+from kchaos.models.scheduler.preemption import Candidate, by_importance, pick, split_by_pdb
 
 
 def _pod(name: str, priority: int = 0, started: str = "2026-01-01T00:00:00Z", app: str = "web") -> Any:
@@ -27,8 +27,8 @@ def test_the_more_important_come_first() -> None:
         _pod("low", 1),
         _pod("young", 5, "2026-01-02T00:00:00Z"),
         _pod("old", 5),
-        _pod("x", 5, LATE),
-        _pod("y", 5, LATE),
+        _pod("x", 5, NOT_STARTED),
+        _pod("y", 5, NOT_STARTED),
     ]
     assert _names(by_importance(pods)) == ["old", "young", "y", "x", "low"]
 
@@ -39,26 +39,26 @@ def _budget(allowed: int, disrupted: tuple[str, ...] = (), app: str = "web") -> 
     return {"metadata": meta, "spec": {"selector": {"matchLabels": {"app": app}}}, "status": status}
 
 
-def test_pods_beyond_a_budget_are_told_apart() -> None:
-    """Each takes one of what is allowed, but for those that are going already; who is not selected takes none."""
+def test_pods_are_split_by_pdb_violation() -> None:
+    """Each selected pod uses one allowed disruption, unless it is already being disrupted."""
     pods = [_pod("a"), _pod("b"), _pod("c"), _pod("d", app="other")]
-    breaking, others = split_by_budget(pods, [_budget(2)])
+    breaking, others = split_by_pdb(pods, [_budget(2)])
     assert (_names(breaking), _names(others)) == (["c"], ["a", "b", "d"])
-    breaking, others = split_by_budget(pods, [_budget(1, disrupted=("a",))])
+    breaking, others = split_by_pdb(pods, [_budget(1, disrupted=("a",))])
     assert (_names(breaking), _names(others)) == (["c"], ["a", "b", "d"])
-    assert _names(split_by_budget(pods, [_budget(2), _budget(0)])[0]) == ["a", "b", "c"]
+    assert _names(split_by_pdb(pods, [_budget(2), _budget(0)])[0]) == ["a", "b", "c"]
 
 
 def _candidate(name: str, *victims: Any, violations: int = 0) -> Candidate:
-    return Candidate(SimpleNamespace(name=name), list(victims), violations)  # type: ignore[arg-type]  # only its name is looked at
+    return Candidate(SimpleNamespace(name=name), list(victims), violations)  # type: ignore[arg-type]  # fake node
 
 
 def _picked(*candidates: Candidate) -> str:
     return str(pick(list(candidates), random.Random(0)).node.name)
 
 
-def test_the_node_that_loses_least() -> None:
-    """Fewest budgets broken, lowest first victim, smallest sum of priorities, fewest victims, latest start: in this order."""
+def test_least_disruptive_node_is_picked() -> None:
+    """Ranking: fewest PDB violations, lowest top priority, smallest priority sum, fewest victims, latest start."""
     assert _picked(_candidate("a", _pod("x", 1), violations=1), _candidate("b", _pod("x", 9))) == "b"
     assert _picked(_candidate("a", _pod("x", 9)), _candidate("b", _pod("x", 1), _pod("y", 1))) == "b"
     assert _picked(_candidate("a", _pod("x", 5), _pod("y", 5)), _candidate("b", _pod("x", 5), _pod("y", 1))) == "b"

@@ -1,4 +1,4 @@
-"""Preemption: whom it costs, whom it spares, and when it is no use."""
+"""Which pods preemption evicts or spares, and when it cannot help."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ def test_never_equal_and_not_helpful(lab: Any) -> None:
     equal = lab.decide(lab.pod("2", priority=1))
     assert equal.message.endswith(
         tail
-        + "0/2 nodes are available: 1 No preemption victims found for incoming pod, 1 Preemption is not helpful for scheduling."
+        + (
+            "0/2 nodes are available: 1 No preemption victims found for incoming pod, "
+            "1 Preemption is not helpful for scheduling."
+        )
     )
     assert (equal.nominated, equal.victims) == (None, ())
     wrong = lab.decide(lab.pod("2", priority=9, nodeSelector={"d": "x"}))

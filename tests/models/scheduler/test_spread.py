@@ -86,7 +86,7 @@ def test_default_constraints_spread_what_a_controller_or_service_selects(lab: An
     assert lab.decide(lab.pod(labels=WEB)).node == "n3"
 
 
-def test_anti_affinity_of_the_pod_and_of_those_there(lab: Any) -> None:
+def test_anti_affinity_of_new_and_existing_pods(lab: Any) -> None:
     _zones(lab, "a", "b")
     lab.place(lab.pod(labels=WEB, affinity=_anti()), "n1")
     assert lab.decide(lab.pod(labels=WEB, affinity=_anti())).node == "n2"

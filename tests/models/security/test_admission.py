@@ -10,7 +10,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Identity, Request
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.security.podsecurity import Level, evaluate
-from kchaos.models.security.webhooks import Answer, Service
+from kchaos.models.security.webhooks import Service, WebhookResponse
 from kchaos.sim.world import World
 
 Obj = dict[str, Any]
@@ -69,15 +69,18 @@ def pod(
 
 
 RESTRICTED = (
-    'pods "web" is forbidden: violates PodSecurity "restricted:latest": allowPrivilegeEscalation != false (container "c" must set '
+    'pods "web" is forbidden: violates PodSecurity "restricted:latest": '
+    'allowPrivilegeEscalation != false (container "c" must set '
     'securityContext.allowPrivilegeEscalation=false), unrestricted capabilities (container "c" must set '
-    'securityContext.capabilities.drop=["ALL"]), runAsNonRoot != true (pod or container "c" must set securityContext.runAsNonRoot=true), '
-    'seccompProfile (pod or container "c" must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost")'
+    'securityContext.capabilities.drop=["ALL"]), runAsNonRoot != true (pod or container "c" must set '
+    "securityContext.runAsNonRoot=true), "
+    'seccompProfile (pod or container "c" must set securityContext.seccompProfile.type to "RuntimeDefault" or '
+    '"Localhost")'
 )
 
 
 def test_restricted_pods() -> None:
-    """All that is wrong is told at once; a pod that keeps the rules passes, and what is only changed in metadata is not looked at."""
+    """All violations are reported together. A compliant pod passes, and metadata updates are not checked."""
     server = Server({"pod-security.kubernetes.io/enforce": "restricted"})
     assert server.refused("create", "pods", body=pod()) == RESTRICTED
     server.ask("create", "pods", body=pod("safe", SAFE))
@@ -89,7 +92,7 @@ def test_restricted_pods() -> None:
 
 
 def test_baseline_pods() -> None:
-    """Host namespaces, paths, capabilities and processes of other kinds are refused, in a version's sense."""
+    """Baseline violations, such as host namespaces, host paths and capabilities, are rejected per version."""
     server = Server(
         {"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/enforce-version": "v1.24"}
     )
@@ -117,11 +120,11 @@ def test_baseline_pods() -> None:
 
 
 def test_warnings() -> None:
-    """The level ``warn`` stores the pod and tells; workloads are warned of, never refused."""
+    """``warn`` stores the pod with a warning. Workloads get warnings but are never rejected."""
     server = Server({"pod-security.kubernetes.io/warn": "baseline"})
-    told: list[str] = []
-    server.ask("create", "pods", body=pod(hostPID=True), options={"warnings": told})
-    assert told == ['would violate PodSecurity "baseline:latest": host namespaces (hostPID=true)']
+    warnings: list[str] = []
+    server.ask("create", "pods", body=pod(hostPID=True), options={"warnings": warnings})
+    assert warnings == ['would violate PodSecurity "baseline:latest": host namespaces (hostPID=true)']
 
 
 def test_levels_are_ordered() -> None:
@@ -192,11 +195,12 @@ def _nodes() -> Server:
 
 
 def test_nodes_read_what_their_pods_need() -> None:
-    """The Node authoriser: a secret while a pod of the node refers to it, no other, and no longer."""
+    """A node can read a Secret only while one of its pods references it."""
     server = _nodes()
     server.ask("get", "secrets", "used", who=N1)
     assert server.refused("get", "secrets", "unused", who=N1) == (
-        'secrets "unused" is forbidden: User "system:node:n1" cannot get resource "secrets" in API group "" in the namespace "shop": '
+        'secrets "unused" is forbidden: User "system:node:n1" cannot get resource "secrets" in API group "" in the '
+        'namespace "shop": '
         "no relationship found between node 'n1' and this object"
     )
     assert server.refused("list", "secrets", who=N1).endswith("No Object name found")
@@ -212,7 +216,7 @@ def test_nodes_read_what_their_pods_need() -> None:
 
 
 def test_nodes_write_what_is_theirs() -> None:
-    """NodeRestriction: its own Node, lease and pods; no labels of Kubernetes, no taints, no pods but mirrors."""
+    """A node writes only its own Node, lease and pods, sets no reserved labels or taints, and creates only mirrors."""
     server = _nodes()
     status = {"status": {"phase": "Running"}}
     merge = {"patch_type": "merge"}
@@ -276,11 +280,11 @@ def config(name: str, **data: str) -> Obj:
 
 
 def test_validating_webhooks() -> None:
-    """A denial is told in its words; a service that is down or slow fails the request, or is passed over, by failurePolicy."""
+    """A denial returns the webhook's message. If the webhook is down or slow, failurePolicy decides."""
     server = Server({"watched": "yes"})
     server.ask("create", "validatingwebhookconfigurations", body=hook("ValidatingWebhookConfiguration"), space="")
     server.ask("create", "configmaps", body=config("unknown-service", bad="yes"))
-    service = Service((Answer("ConfigMap", ((("data", "bad"), "yes"),), deny="no bad data"),))
+    service = Service((WebhookResponse("ConfigMap", ((("data", "bad"), "yes"),), deny="no bad data"),))
     server.control.security.webhooks.services["shop/hook"] = service
     server.ask("create", "configmaps", body=config("good"))
     denied = 'admission webhook "check.example.com" denied the request: no bad data'
@@ -312,12 +316,12 @@ def test_mutating_webhooks() -> None:
     server = Server()
     server.ask("create", "mutatingwebhookconfigurations", body=hook("MutatingWebhookConfiguration"), space="")
     patch = ({"op": "add", "path": "/metadata/labels", "value": {"seen": "yes"}},)
-    server.control.security.webhooks.services["shop/hook"] = Service((Answer(patch=patch),))
+    server.control.security.webhooks.services["shop/hook"] = Service((WebhookResponse(patch=patch),))
     assert server.ask("create", "configmaps", body=config("one"))["metadata"]["labels"] == {"seen": "yes"}
 
 
 def test_a_namespace_that_goes_takes_nothing_new() -> None:
-    """NamespaceLifecycle."""
+    """The NamespaceLifecycle plugin rejects new objects in a terminating namespace."""
     server = Server()
     server.ask("delete", "namespaces", "shop", space="")
     assert server.refused("create", "configmaps", body=config("late")) == (

@@ -1,4 +1,4 @@
-"""Certificates, tokens, anonymous, impersonation: who somebody is, and who is nobody."""
+"""Authentication by certificate and token, anonymous access, and impersonation."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def refused(action: Callable[[], object]) -> str:
 
 
 def test_certificates() -> None:
-    """CN is the user, O the groups; outside validity, authority or usage it is nobody's."""
+    """CN is the user and O the groups. A wrong validity period, authority or usage is rejected."""
     good = Certificate("ann", ("red", "blue"), not_before=10.0, not_after=20.0)
     assert WHO.authenticate(good, 15.0) == Identity("ann", ("red", "blue", "system:authenticated"), "ann")
     assert WHO.authenticate(good, 10.0).user == WHO.authenticate(good, 20.0).user == "ann"
@@ -74,7 +74,7 @@ def test_bearer_tokens() -> None:
 
 
 def test_bootstrap_tokens() -> None:
-    """They name a bootstrapper, in groups of bootstrappers only, until they expire."""
+    """A bootstrap token is valid until it expires, and grants only bootstrapper groups."""
     token = Bearer("abcdef.0123456789abcdef")
     who = WHO.authenticate(token, 0.0)
     assert who.user == "system:bootstrap:abcdef"
@@ -84,7 +84,7 @@ def test_bootstrap_tokens() -> None:
 
 
 def test_service_account_tokens() -> None:
-    """Bound to time, audience, account and pod: a pod of the same name is another one."""
+    """A token is bound to a time, audience, account and pod. A recreated pod with the same name does not count."""
     token = ServiceAccountToken("shop", "robot", "u-1", jti="j", expires=100.0, pod=("web", "p-1"))
     who = WHO.authenticate(token, 99.0)
     assert who.user == "system:serviceaccount:shop:robot" and who.uid == "u-1"
@@ -111,7 +111,7 @@ def test_service_account_tokens() -> None:
 
 
 def test_impersonation_asks_for_each_part() -> None:
-    """User, groups, extra and uid are asked for one by one; a service account by its namespace."""
+    """User, groups, extras and uid are authorised separately. A service account is authorised in its namespace."""
     ann = Identity("ann", ("system:authenticated",), "ann")
     wanted = Impersonation("ben", ("red", "blue"), "u-7", (("scopes", ("view",)),))
     asked = [(one.group, one.combined, one.namespace, one.name) for one in questions(ann, wanted)]

@@ -1,4 +1,4 @@
-"""Ordinary users on a whole cluster: the history tells of their requests, and the properties judge them."""
+"""Requests from ordinary users are recorded in the history and checked by the properties."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def _story() -> tuple[list[int], set[str]]:
 
 
 def test_a_user_has_what_a_role_gives_it() -> None:
-    """Nothing before the binding, nothing beyond it, nothing after; and the properties agree."""
+    """Access is denied before the binding, beyond it and after its removal, and no property fails."""
     assert _story() == ([403, 200, 403, 403, 403], set())
 
 
@@ -80,15 +80,13 @@ def test_a_user_has_what_a_role_gives_it() -> None:
     [("authorise", {"KC057"}), ("confirm", {"KC056"})],
     ids=["not authorised", "escalation not checked"],
 )
-def test_a_server_without_a_safeguard_is_found_out(
-    safeguard: str, found: set[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_missing_safeguard_is_detected(safeguard: str, found: set[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Security, safeguard, lambda *_: None)
     assert _story()[1] == found
 
 
 def test_components_need_their_roles() -> None:
-    """Without its binding the controller can't work: nothing in the cluster is allowed for nothing."""
+    """A controller cannot work without its binding, because components are authorised too."""
     cluster = Cluster(spread_over_zones(1, 1), elect=False)
     cluster.run_for(5.0)
     cluster.execute(

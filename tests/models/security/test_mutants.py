@@ -1,4 +1,4 @@
-"""Mutants of the security layer: each takes one safeguard away, and the walk or one of the other tests must fail."""
+"""Each mutant removes one security safeguard, and the random walk or another test must then fail."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _walk() -> None:
 
 
 class Mutant(NamedTuple):
-    """What is replaced by what, and the test that must notice."""
+    """An attribute to patch, its replacement, and the test that must fail."""
 
     name: str
     owner: Any
@@ -130,12 +130,12 @@ def _first_only(held: Any, wanted: Any) -> list[Rule]:
     return _uncovered(held, list(wanted)[:1])
 
 
-def _only_users(asker: Identity, wanted: Impersonation) -> list[Attributes]:
-    return _questions(asker, wanted)[:1]
+def _only_users(requester: Identity, wanted: Impersonation) -> list[Attributes]:
+    return _questions(requester, wanted)[:1]
 
 
-def _masters_for_all(self: seams.Security, asked: Attributes) -> tuple[bool, str]:
-    return (True, "") if asked.identity.groups else _decide(self, asked)
+def _masters_for_all(self: seams.Security, attrs: Attributes) -> tuple[bool, str]:
+    return (True, "") if attrs.identity.groups else _decide(self, attrs)
 
 
 def _bind_anything(self: seams.Security, request: Any, new: Any, old: Any) -> None:
@@ -194,7 +194,7 @@ MUTANTS = (
         "impersonation is not asked for",
         seams,
         "impersonated",
-        lambda asker, wanted, decide: Identity(wanted.user, (*wanted.groups, "system:authenticated"), ""),
+        lambda requester, wanted, decide: Identity(wanted.user, (*wanted.groups, "system:authenticated"), ""),
     ),
     Mutant(
         "an invalid token is anonymous",
@@ -282,6 +282,6 @@ def test_killed(mutant: Mutant, monkeypatch: pytest.MonkeyPatch) -> None:
         mutant.killer()
 
 
-def test_names_are_the_mutants_own() -> None:
+def test_mutant_names_are_unique() -> None:
     assert len({one.name for one in MUTANTS}) == len(MUTANTS) >= 15
     assert bootstrap.is_bootstrap(bootstrap.bootstrap_objects()[0][1])

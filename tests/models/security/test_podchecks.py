@@ -1,4 +1,4 @@
-"""Each check of Pod Security on the smallest pod that misses it, and on one that just does not; the texts count one and several."""
+"""Each Pod Security check with a minimal failing and a passing pod, including singular and plural messages."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ def _pod(*containers: Obj, **spec: Any) -> Obj:
     return {"metadata": {"name": "web"}, "spec": {"containers": list(containers) or [_container()], **spec}}
 
 
-def _told(pod: Obj, reason: str, level: str = "baseline", version: str = "latest") -> str | None:
-    """Return the detail of a reason, None if the pod does not miss that check."""
+def _violation(pod: Obj, reason: str, level: str = "baseline", version: str = "latest") -> str | None:
+    """Return the detail of a violation, or None if the pod passes that check."""
     return dict(evaluate(pod, Level(level, version))).get(reason)
 
 
@@ -87,16 +87,19 @@ BASELINE = [
 ]
 
 
-@pytest.mark.parametrize(("reason", "pod", "told"), BASELINE)
-def test_baseline(reason: str, pod: Obj, told: str | None) -> None:
-    assert _told(pod, reason) == told
+@pytest.mark.parametrize(("reason", "pod", "detail"), BASELINE)
+def test_baseline(reason: str, pod: Obj, detail: str | None) -> None:
+    assert _violation(pod, reason) == detail
 
 
 def test_what_newer_versions_allow_or_forbid() -> None:
     engine = _pod(_context(seLinuxOptions={"type": "container_engine_t"}))
-    assert (_told(engine, "seLinuxOptions"), _told(engine, "seLinuxOptions", version="v1.30") is None) == (None, False)
+    assert (_violation(engine, "seLinuxOptions"), _violation(engine, "seLinuxOptions", version="v1.30") is None) == (
+        None,
+        False,
+    )
     probed = _pod(_container(readinessProbe={"httpGet": {"host": "x"}}))
-    assert _told(probed, "probe or lifecycle host", version="v1.33") is None
+    assert _violation(probed, "probe or lifecycle host", version="v1.33") is None
 
 
 NOT_FALSE = "must not set securityContext.runAsNonRoot=false"
@@ -115,26 +118,32 @@ NON_ROOT = [
 ]
 
 
-@pytest.mark.parametrize(("pod", "told"), NON_ROOT)
-def test_not_as_root(pod: Obj, told: str | None) -> None:
-    """A container's own word counts before the pod's."""
-    assert _told(pod, "runAsNonRoot != true", "restricted") == told
+@pytest.mark.parametrize(("pod", "detail"), NON_ROOT)
+def test_not_as_root(pod: Obj, detail: str | None) -> None:
+    """A container's setting overrides the pod's."""
+    assert _violation(pod, "runAsNonRoot != true", "restricted") == detail
 
 
 def test_volumes_of_restricted_pods() -> None:
-    """What is left out of them is told by the volume and by its type."""
+    """A forbidden volume is reported with its name and type."""
 
-    def told(*kinds: str) -> str | None:
+    def detail(*kinds: str) -> str | None:
         volumes = [{"name": f"v{index}", kind: {}} for index, kind in enumerate(kinds)]
-        return _told(_pod(volumes=volumes), "restricted volume types", "restricted")
+        return _violation(_pod(volumes=volumes), "restricted volume types", "restricted")
 
-    assert told("emptyDir", "secret") is None
-    assert told("emptyDir", "nfs") == 'volume "v1" uses restricted volume type "nfs"'
-    assert told("nfs", "nfs") == 'volumes "v0", "v1" use restricted volume type "nfs"'
-    assert told("nfs", "iscsi") == 'volumes "v0", "v1" use restricted volume types "iscsi", "nfs"'
+    assert detail("emptyDir", "secret") is None
+    assert detail("emptyDir", "nfs") == 'volume "v1" uses restricted volume type "nfs"'
+    assert detail("nfs", "nfs") == 'volumes "v0", "v1" use restricted volume type "nfs"'
+    assert detail("nfs", "iscsi") == 'volumes "v0", "v1" use restricted volume types "iscsi", "nfs"'
 
 
 def test_uids_of_restricted_pods() -> None:
-    assert _told(_pod(_context(runAsUser=0)), "runAsUser=0", "restricted") == 'container "app" must not set runAsUser=0'
-    assert _told(_pod(securityContext={"runAsUser": 0}), "runAsUser=0", "restricted") == "pod must not set runAsUser=0"
-    assert _told(_pod(_context(runAsUser=1)), "runAsUser=0", "restricted") is None
+    assert (
+        _violation(_pod(_context(runAsUser=0)), "runAsUser=0", "restricted")
+        == 'container "app" must not set runAsUser=0'
+    )
+    assert (
+        _violation(_pod(securityContext={"runAsUser": 0}), "runAsUser=0", "restricted")
+        == "pod must not set runAsUser=0"
+    )
+    assert _violation(_pod(_context(runAsUser=1)), "runAsUser=0", "restricted") is None

@@ -19,7 +19,7 @@ def test_what_a_rule_covers() -> None:
 
 
 def test_missing_rules_are_put_together() -> None:
-    """As the server shows them."""
+    """Missing rules are merged and formatted as the real server does it."""
     missing = uncovered([], [Rule(("get", "list"), ("",), ("pods", "secrets"))])
     assert [str(one) for one in compacted(missing)] == [
         '{APIGroups:[""], Resources:["pods"], Verbs:["get" "list"]}',
@@ -28,6 +28,6 @@ def test_missing_rules_are_put_together() -> None:
 
 
 def test_paths() -> None:
-    """A suffix of * is a prefix of paths."""
+    """A pattern that ends in * matches by prefix."""
     assert url_fits("/healthz/*", "/healthz/etcd") and url_fits("*", "/x") and url_fits("/x", "/x")
     assert not url_fits("/healthz/*", "/healthz") and not url_fits("/x", "/x/y")
