@@ -43,7 +43,8 @@ PLAIN = frozenset(
 )
 """Kustomization keys that do not change how objects behave, apart from their namespace."""
 _PODS = re.compile(
-    rb"^\s*[\"']?kind[\"']?:\s*[\"']?(?:Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job|CronJob|Pod)\b",
+    rb"^\s*[\"']?kind[\"']?:\s*[\"']?"
+    rb"(?:Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Job|CronJob|Pod)\b",
     re.MULTILINE,
 )
 """Rendering takes a second and there may be hundreds of folders, so only those with pods are rendered."""

@@ -16,7 +16,8 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.redact import hashed
 
 _HOST = re.compile(
-    r"(?P<scheme>://(?:[^/@\s]*@)?)?(?<![\w.-])(?P<name>[a-z0-9](?:[-a-z0-9.]*[a-z0-9])?)(?::(?P<port>\d{1,5}))?(?![\w.-])"
+    r"(?P<scheme>://(?:[^/@\s]*@)?)?(?<![\w.-])(?P<name>[a-z0-9](?:[-a-z0-9.]*[a-z0-9])?)"
+    r"(?::(?P<port>\d{1,5}))?(?![\w.-])"
 )
 _HOST_VARIABLE = re.compile(r"(HOST|HOSTNAME|ADDR|ADDRESS|SERVER|ENDPOINT|SERVICE)$", re.IGNORECASE)
 SCHEMES = ("http", "https", "tcp", "udp", "grpc", "redis", "amqp", "mongodb", "mysql", "postgres", "postgresql", "nats")

@@ -112,7 +112,7 @@ def test_local_disks() -> None:
 
 
 @pytest.mark.parametrize(
-    ("asks", "volume", "why"),
+    ("fields", "volume", "why"),
     [
         (
             'storageClassName: ""',

@@ -31,12 +31,12 @@ def _app(name: str, replicas: int = 1, kind: str = "Deployment") -> str:
 
 def test_another_pod_leads_when_the_leader_is_lost() -> None:
     """One pod has the leader labels. Another gets them ``takeover_s`` after it stops serving."""
-    own: dict[str, Any] = {
+    overrides: dict[str, Any] = {
         "leader_labels": {"role": "master"},
         "follower_labels": {"role": "replica"},
         "takeover_s": 30,
     }
-    system = system_of(_app("db", 3, "StatefulSet"), settings=Settings(workloads={"default/db": own}))
+    system = system_of(_app("db", 3, "StatefulSet"), settings=Settings(workloads={"default/db": overrides}))
     booted = boot(system, 0)
     pods = booted.image.store.tables["pods"]
     assert sorted((key, labels(pod)["role"]) for key, pod in pods.items()) == [

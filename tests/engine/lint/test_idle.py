@@ -37,7 +37,7 @@ def test_a_workload_without_pods(text: str, level: str, line: int, expected_text
 def test_an_export_of_another_cluster() -> None:
     """A deleted ReplicaSet is not a finding if a Deployment in the input recreates it."""
     owner = "ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: web, uid: a-b, controller: true}]"
-    old = APP.replace("kind: Deployment", "kind: ReplicaSet").replace("{name: web}", "{name: web-abc, %s}" % owner)  # noqa: UP031
+    old = APP.replace("kind: Deployment", "kind: ReplicaSet").replace("{name: web}", f"{{name: web-abc, {owner}}}")
     result = result_of(APP + "---\n" + old)
     assert [(n.rule, n.level) for n in result.notes] == [("KC323", "info")]
     assert [f.id for f in result.findings] == [] and result.verdict == "pass"

@@ -288,7 +288,7 @@ def test_settings_that_fit_nothing() -> None:
     settings = Settings(workloads={"default/web": {"quorum": 99}}, accept=tuple(accept))
     found = [(f.id, f.severity.value, f.file, f.summary, f.advice) for f in result_of(APP, settings=settings).findings]
     assert [one[:3] for one in found] == [("KC315", "warning", "kchaos.yaml")] * 2
-    assert "a quorum of 99 of default/web, which has 1 replica" in str(found)
+    assert "a quorum of 99 for default/web, which has 1 replica" in str(found)
     assert "accepts findings of Deployment/default/wbe" in str(found) and "did you mean Deployment/default/web?" in str(
         found
     )

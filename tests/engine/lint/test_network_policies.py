@@ -173,7 +173,7 @@ def test_labels_that_the_files_give_a_namespace() -> None:
 
 
 @pytest.mark.parametrize(
-    ("container", "mute"),
+    ("container", "source"),
     [
         ("env: [{name: DB_URL, value: 'postgres://u:secret@db.example.com/x'}]", "DB_URL"),
         ("env: [{name: DB_HOST, value: db.example.com}]", "DB_HOST"),

@@ -9,21 +9,22 @@ from tests.support import loaded
 
 RBAC = "apiVersion: rbac.authorization.k8s.io/v1\n"
 ROLE = (
-    RBAC
-    + 'kind: Role\nmetadata: {name: reader, namespace: shop}\nrules:\n- apiGroups: [""]\n  resources: [pods]\n  verbs: [list]\n---\n'
+    RBAC + "kind: Role\nmetadata: {name: reader, namespace: shop}\n"
+    'rules:\n- apiGroups: [""]\n  resources: [pods]\n  verbs: [list]\n---\n'
 )
 ACCOUNT = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: robot, namespace: shop}\n---\n"
 BINDING = (
     RBAC + "kind: RoleBinding\nmetadata: {name: b, namespace: shop}\n"
-    "roleRef:\n  apiGroup: rbac.authorization.k8s.io\n  kind: Role\n  name: reader\nsubjects:\n- kind: ServiceAccount\n  name: robot\n"
+    "roleRef:\n  apiGroup: rbac.authorization.k8s.io\n  kind: Role\n  name: reader\n"
+    "subjects:\n- kind: ServiceAccount\n  name: robot\n"
 )
 GOOD = ROLE + ACCOUNT + BINDING
 WIDE = (
-    ACCOUNT
-    + RBAC
-    + "kind: ClusterRoleBinding\nmetadata: {name: b}\nroleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}\n"
+    ACCOUNT + RBAC + "kind: ClusterRoleBinding\nmetadata: {name: b}\n"
+    "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}\n"
     "subjects: [{kind: ServiceAccount, name: robot, namespace: shop}]\n---\n"
-    "apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: shop}\nspec: {serviceAccountName: %s, containers: [{name: c, image: i}]}\n"
+    "apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: shop}\n"
+    "spec: {serviceAccountName: %s, containers: [{name: c, image: i}]}\n"
 )
 
 
