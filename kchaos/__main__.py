@@ -1,4 +1,4 @@
-"""The command's first moment, also as `python -m kchaos`: what it writes fits any code page, and Ctrl-C while Python still loads is no traceback."""
+"""The entry point, also for `python -m kchaos`. Makes output safe for any code page and handles an early Ctrl-C."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import io
 import sys
 
 INTERRUPTED = 130
-"""As a shell tells of a process that Ctrl-C ended."""
+"""The exit code that a shell reports after Ctrl-C."""
 PLAIN = {
     "→": "->",
     "←": "<-",
@@ -33,11 +33,11 @@ PLAIN = {
     "✗": "x",
     "µ": "u",
 }
-"""How signs are written where the code page of the output has none for them; all others become a question mark."""
+"""Replacements for characters that the output's code page lacks. Any other missing character becomes ``?``."""
 
 
 class _Ascii(io.TextIOWrapper):
-    """ASCII under another name: click takes a stream that calls itself so for a mistake, and writes UTF-8 into it."""
+    """An ASCII stream that reports another encoding: click treats "ascii" as a misconfiguration and writes UTF-8."""
 
     def write(self, text: str) -> int:
         """Write text in ASCII."""
@@ -46,18 +46,18 @@ class _Ascii(io.TextIOWrapper):
 
 
 def _plain(error: UnicodeError) -> tuple[str, int]:
-    """Return what stands for signs that can't be written (an error handler of `codecs`)."""
+    """Return replacements for characters that cannot be encoded (a `codecs` error handler)."""
     if not isinstance(error, UnicodeEncodeError):
         raise error
     return "".join(PLAIN.get(sign, "?") for sign in error.object[error.start : error.end]), error.end
 
 
-def write_anywhere() -> None:
-    """Let standard output and standard error take every text, whatever their code page: on Windows that of a pipe is no UTF-8."""
+def configure_streams() -> None:
+    """Make standard output and standard error accept any text. On Windows, a pipe's code page is not UTF-8."""
     codecs.register_error("plain", _plain)
     for name in ("stdout", "stderr"):
         stream = getattr(sys, name)
-        if not isinstance(stream, io.TextIOWrapper):  # closed, or somebody else's
+        if not isinstance(stream, io.TextIOWrapper):  # closed or replaced
             continue
         if codecs.lookup(stream.encoding).name == "ascii":
             lines = stream.line_buffering
@@ -69,11 +69,11 @@ def write_anywhere() -> None:
 def main() -> None:
     """Load the command line, run it and exit."""
     try:
-        write_anywhere()
+        configure_streams()
         from kchaos.cli import main as command
 
         command()
-    except KeyboardInterrupt:  # before the command line listens to signals, or after: nothing has begun, or all is said
+    except KeyboardInterrupt:  # outside the command's signal handling: nothing has started, or all is printed
         sys.stderr.write("interrupted\n")
         sys.exit(INTERRUPTED)
 

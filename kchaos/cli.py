@@ -1,4 +1,4 @@
-"""The command line. Each command is a thin shell: options in, one engine call, output and an exit code out."""
+"""The command line: declares commands and options, and maps errors to exit codes. ``kchaos.commands`` does the work."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ from kchaos import __version__
 from kchaos.engine.support.output import mute
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, deaf, listening
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
+from kchaos.reports.formats import FORMATS
 
 
-class _Named(click.Path):
-    """A path that says something: an empty one, as of a variable that is not set, would mean the current folder."""
+class _NonEmptyPath(click.Path):
+    """A path that must not be empty: an unset shell variable would otherwise mean the current folder."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         """Return the path (a callback of click)."""
@@ -26,7 +27,7 @@ class _Named(click.Path):
         return super().convert(value, param, ctx)
 
 
-PATH = _Named(path_type=Path)
+PATH = _NonEmptyPath(path_type=Path)
 
 
 APPLICATION = (
@@ -35,7 +36,9 @@ APPLICATION = (
     ),
     click.option("--zones", type=click.IntRange(1, 100), help="Number of zones they are spread over. Default: 3."),
     click.option(
-        "--topology", type=PATH, help="Machines: a file, or the output of kubectl get nodes,sc,pc,pv,quota -o yaml."
+        "--topology",
+        type=PATH,
+        help="Nodes: a topology file, or the output of kubectl get nodes,sc,pc,pv,quota -o yaml.",
     ),
     click.option(
         "--context",
@@ -55,7 +58,7 @@ APPLICATION = (
         multiple=True,
         type=PATH,
         metavar="FILE.py",
-        help="Properties of your own in Python. Repeatable.",
+        help="Your own properties, in Python. Repeatable.",
     ),
     click.option(
         "--kubernetes",
@@ -65,7 +68,7 @@ APPLICATION = (
         help="Kubernetes version to model. Default: 1.34.",
     ),
     click.option(
-        "-n", "--namespace", default="default", show_default=True, help="Namespace of objects that name none."
+        "-n", "--namespace", default="default", show_default=True, help="Namespace of objects that do not set one."
     ),
     click.option(
         "-f", "--values", "values", multiple=True, metavar="FILE", help="Values file for a Helm chart. Repeatable."
@@ -73,7 +76,17 @@ APPLICATION = (
     click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="Value for a Helm chart. Repeatable."),
     click.option("--release-name", default="release", show_default=True, help="Release name for a Helm chart."),
 )
-"""What is said of the files of an application, its machines and assumptions, by all commands that read them."""
+"""Options for an application's files, nodes and assumptions, shared by all commands that read them."""
+
+_formats = click.option(
+    "-o",
+    "--output",
+    "formats",
+    default="html",
+    show_default=True,
+    metavar=",".join(FORMATS),
+    help="Reports to write.",
+)
 
 
 def _application(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -85,14 +98,14 @@ def _application(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.group(context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.version_option(__version__, prog_name="kchaos")
 def cli() -> None:
-    """Does this survive? Ask it of Kubernetes manifests, in seconds, without a cluster; or of a real etcd.
+    """Test whether Kubernetes manifests survive faults, in seconds and without a cluster. Or test a real etcd.
 
     \b
       kchaos run DIR            run an application through every single fault
       kchaos etcd               run a real etcd cluster under faults
-      kchaos replay FILE        the same failure again
-      kchaos shrink FILE        its smallest form
-      kchaos explain FILE       its story; or `kchaos explain KC202`: the rule
+      kchaos replay FILE        reproduce a failure
+      kchaos shrink FILE        reduce it to the smallest scenario
+      kchaos explain FILE       show what happened (`kchaos explain KC202` describes a rule)
     """
 
 
@@ -109,13 +122,13 @@ def cli() -> None:
     type=click.Choice(["faults", "writes", "stale", "triggers"]),
     default="faults",
     show_default=True,
-    help="writes, stale: instead, at each single write of each operation, the control plane crashes or sees what was before; "
-    "the end states must be equal. triggers: instead, every fault of the control plane at each event of each operation.",
+    help="What to sweep. writes, stale: the control plane crashes, or gets a stale view, at each write of each "
+    "operation; the end states must be equal. triggers: every control plane fault at each event of each operation.",
 )
 @click.option(
     "--budget",
     metavar="200|10s",
-    help="Number of examples, or a time. Default: all single faults, 40 pairs, 20 drawn scenarios.",
+    help="Number of examples, or a time. Default: all single faults, 40 pairs, 20 random scenarios.",
 )
 @click.option(
     "--corpus",
@@ -123,47 +136,39 @@ def cli() -> None:
     help="Failures of earlier runs, tried first; new ones are added. Default: kchaos-corpus.",
 )
 @click.option(
-    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: what it has found does not fail."
+    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
 )
 @click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
-@click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed of everything random.")
+@click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")
 @click.option(
     "--fail-on",
     type=click.Choice(["error", "warning"]),
     default="error",
     show_default=True,
-    help="From which severity on to exit 1.",
+    help="Lowest severity that gives exit code 1.",
 )
 @click.option(
     "-j",
     "--jobs",
     type=click.IntRange(1, 256),
-    help="Processes; they change nothing in what is found. Default: one for each processor, if the run is long enough to pay for them.",
+    help="Number of processes; does not affect the result. Default: one per CPU, if the run is long enough.",
 )
-@click.option(
-    "-o",
-    "--output",
-    "formats",
-    default="html",
-    show_default=True,
-    metavar="html,junit,json,sarif,md",
-    help="Reports to write.",
-)
+@_formats
 @click.option("--out", type=PATH, help="Folder for reports and replays. Default: .kchaos/NAME.")
 @click.option(
     "--fix",
     is_flag=True,
-    help="Search what to change: small edits, each simulated; written as fix.patch, never into your files.",
+    help="Search for a fix by simulating small edits. Writes fix.patch and never changes your files.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/result.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def run(paths: tuple[str, ...], **options: Any) -> int:
-    """Run manifests, a chart or a kustomization through every single fault, then pairs and drawn scenarios.
+    """Run manifests, a chart or a kustomization through every single fault, then pairs and random scenarios.
 
     PATH is a file, a folder, a glob, or - for standard input.
 
     \b
-    Exit codes: 0 pass, 1 a finding of level error, 2 nothing runnable or wrong usage, 3 unknown, 4 kchaos could not run.
+    Exit codes: 0 pass, 1 an error was found, 2 nothing to run or wrong usage, 3 unknown, 4 kchaos could not run.
     """
     from kchaos.commands.run import run as do
 
@@ -177,18 +182,18 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
     "paths",
     multiple=True,
     metavar="PATH",
-    help="Try it on these files as they are today: a file, folder, chart or glob. Repeatable.",
+    help="Run it on the current version of these files: a file, folder, chart or glob. Repeatable.",
 )
 @_application
 @click.option("--json", "as_json", is_flag=True, help="Print digest and violations as JSON.")
 @click.option("--save", type=PATH, help="Write the run (JSON Lines) to this file.")
 def replay(file: Path, paths: tuple[str, ...], as_json: bool, save: Path | None, **options: Any) -> int:
-    """Run a saved scenario again: the same failure, the same digest. With --with on today's files: is it mended?
+    """Reproduce a saved scenario with the same digest, or use --with to check whether your current files fix it.
 
-    Without --with it runs on the objects, machines and assumptions that FILE holds, and the options about them are refused.
+    Without --with it runs on the objects, nodes and assumptions saved in FILE; options that set them are rejected.
 
     \b
-    Exit codes: 0 nothing of level error, 1 an error, 2 wrong usage, 3 unknown: no step had an effect on today's files.
+    Exit codes: 0 no error, 1 an error, 2 wrong usage, 3 unknown: no step had an effect on the current files.
     """
     from kchaos.commands.replay import replay as do
 
@@ -212,7 +217,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
 @cli.command()
 @click.argument("what")
 def explain(what: str) -> int:
-    """Tell the story of a saved scenario or run, or the rule behind an id such as KC202 and its source."""
+    """Show what happened in a saved scenario or run, or describe a rule such as KC202 and its source."""
     from kchaos.commands.replay import explain as do
 
     return do(what)
@@ -230,49 +235,52 @@ def explain(what: str) -> int:
 @click.option(
     "--members", type=click.Choice(["1", "3", "5"]), default="3", show_default=True, help="Members of the cluster."
 )
-@click.option("--binary", type=_Named(), metavar="PATH", help="The etcd to run as processes. Default: etcd on PATH.")
+@click.option(
+    "--binary", type=_NonEmptyPath(), metavar="PATH", help="The etcd to run as processes. Default: etcd on PATH."
+)
 @click.option("--image", metavar="NAME", help="The image to run in containers. Default: the official one.")
 @click.option(
     "--faults",
     metavar="LIST",
-    help="Only these faults, separated by commas (`kchaos faults --of etcd`; `none` for none); if one never bites, the verdict is unknown. Default: all.",
+    help="Only these faults, separated by commas (`kchaos faults --of etcd`; `none` for none); "
+    "if one never has an effect, the verdict is unknown. Default: all.",
 )
 @click.option(
     "--budget",
     default="60s",
     show_default=True,
     metavar="60s|10m",
-    help="How long faults come; boot, settling and final reads come on top.",
+    help="How long to inject faults. Startup, settling and final reads take extra time.",
 )
 @click.option(
     "--seed",
     type=click.IntRange(0),
     default=0,
     show_default=True,
-    help="Seed of operations and faults; what the cluster makes of them is its own.",
+    help="Seed for operations and faults. The real cluster's behaviour still varies.",
 )
 @click.option(
-    "--clients", type=click.IntRange(1, 1000), default=24, show_default=True, help="Clients that ask at the same time."
+    "--clients", type=click.IntRange(1, 1000), default=24, show_default=True, help="Number of concurrent clients."
 )
 @click.option(
     "--rate",
     type=click.FloatRange(0, min_open=True),
-    help="Operations per second at most, in all. Default: as many as are answered.",
+    help="Maximum operations per second over all clients. Default: unlimited.",
 )
-@click.option("--keep", is_flag=True, help="Keep the members' logs also when nothing is wrong.")
+@click.option("--keep", is_flag=True, help="Keep the members' logs even when nothing is wrong.")
 @click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd.md).")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def etcd(context: click.Context, /, **options: Any) -> int:
-    """Run a real etcd cluster under faults, and judge it: linearizable, durable, watches whole, members agree.
+    """Run a real etcd cluster under faults. Check linearizability, durability, watches and that members agree.
 
     \b
     kchaos etcd --budget 30s          three local processes, Toxiproxy between them
     kchaos etcd --backend containers  the same with the official images
-    kchaos etcd check RUN             judge a saved run again
+    kchaos etcd check RUN             check a saved run again
 
     \b
-    Exit codes: 0 pass, 1 a property is broken, 2 wrong usage, 3 unknown, 4 kchaos could not run.
+    Exit codes: 0 pass, 1 a property is violated, 2 wrong usage, 3 unknown, 4 kchaos could not run.
     """
     if context.invoked_subcommand is not None:
         given = [
@@ -281,7 +289,8 @@ def etcd(context: click.Context, /, **options: Any) -> int:
         if given:
             flag = f"--{given[0].replace('_', '-')}"
             raise click.UsageError(
-                f"{flag} stands before {context.invoked_subcommand}, which would not heed it: write it after, if it is one of its own"
+                f"{flag} has no effect before {context.invoked_subcommand}: "
+                "put it after, if the subcommand has that option"
             )
         return 0
     from kchaos.commands.etcd import etcd as do
@@ -295,7 +304,7 @@ def etcd(context: click.Context, /, **options: Any) -> int:
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
-    """Judge a saved run (etcd.run.jsonl) again."""
+    """Check a saved run (etcd.run.jsonl) again."""
     from kchaos.commands.etcd import check as do
 
     return do(file, out, as_json, quiet)
@@ -309,10 +318,10 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
     type=click.Choice(["kubernetes", "etcd"]),
     default="kubernetes",
     show_default=True,
-    help="Whose faults.",
+    help="The system whose faults to list.",
 )
 def faults(as_json: bool, system: str) -> int:
-    """List the faults and steps of users that exist."""
+    """List all faults and user operations."""
     from kchaos.commands.lists import faults as do
 
     return do(as_json, system)
@@ -320,9 +329,9 @@ def faults(as_json: bool, system: str) -> int:
 
 @cli.command()
 @click.option("--json", "as_json", is_flag=True)
-@click.option("--config", type=PATH, help="A kchaos.yaml that declares some. Default: kchaos.yaml here.")
+@click.option("--config", type=PATH, help="A kchaos.yaml that declares properties. Default: kchaos.yaml here.")
 def properties(as_json: bool, config: Path | None) -> int:
-    """List the properties that judge a run, those of kchaos.yaml first, and the rules of the loader."""
+    """List the properties that are checked (those in kchaos.yaml first) and the rules for input files."""
     from kchaos.commands.lists import properties as do
 
     return do(as_json, config)
@@ -330,18 +339,10 @@ def properties(as_json: bool, config: Path | None) -> int:
 
 @cli.command()
 @click.argument("files", nargs=-1, required=True, type=PATH, metavar="FILE...")
-@click.option(
-    "-o",
-    "--output",
-    "formats",
-    default="html",
-    show_default=True,
-    metavar="html,junit,json,sarif,md",
-    help="Reports to write.",
-)
+@_formats
 @click.option("--out", type=PATH, help="Folder to write to. Default: beside the (first) file.")
 @click.option(
-    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: what it has found does not fail."
+    "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
 )
 @click.option(
     "--before", type=PATH, metavar="FILE", help="result.json of an earlier run: the HTML report compares the two."
@@ -349,7 +350,8 @@ def properties(as_json: bool, config: Path | None) -> int:
 def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Path | None, before: Path | None) -> int:
     """Write reports from a result that `kchaos run -o json` saved, or from those of all shards of one run.
 
-    Of shards, or with --baseline, the verdict is printed and decides the exit code, as in `kchaos run`; a missing shard makes it unknown.
+    For shards, or with --baseline, the verdict is printed and decides the exit code, as in `kchaos run`; a missing
+    shard makes it unknown.
     """
     from kchaos.commands.report import report as do
 
@@ -361,7 +363,7 @@ def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Pa
 @click.option("--json", "as_json", is_flag=True, help='Print {"stories", "facts": {"held", "of"}, "groups"}.')
 @click.option("-v", "--verbose", is_flag=True, help="Print every fact that does not hold.")
 def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
-    """Judge recordings of real controllers and of nodes' networks: count the facts that hold here too."""
+    """Compare the models with recordings of real controllers and node networks, and count the facts that hold."""
     from kchaos.commands.conform import conform as do
 
     return do(paths, as_json, verbose)
@@ -409,7 +411,7 @@ def _run_cli(arguments: list[str] | None) -> int:
         if sys.stdout is not None:
             sys.stdout.flush()
         return int(code or 0)
-    except SystemExit as stop:  # click and rich end so when nobody reads standard output any more
+    except SystemExit as stop:  # click and rich exit this way on a broken pipe
         return int(ExitCode.HARNESS) if stop.code == 1 else int(stop.code or 0)
     except click.exceptions.Exit as stop:
         return int(stop.exit_code)
@@ -417,16 +419,16 @@ def _run_cli(arguments: list[str] | None) -> int:
         error.show()
         return int(ExitCode.INVALID)
     except KchaosError as error:
-        _say(error)
+        _print_error(error)
         return int(error.exit_code)
-    except (KeyboardInterrupt, click.Abort) as stop:  # click makes an Abort of the first
+    except (KeyboardInterrupt, click.Abort) as stop:  # click converts KeyboardInterrupt to Abort
         terminated = isinstance(stop, Terminated) or isinstance(stop.__cause__, Terminated)
         click.echo("terminated" if terminated else "interrupted", err=True)
         return TERMINATED if terminated else INTERRUPTED
     except BrokenPipeError:
         mute()
         return int(ExitCode.HARNESS)
-    except Exception as error:  # our own fault: say so, with all that helps to mend it
+    except Exception as error:  # a bug in kchaos: print everything needed to fix it
         if (
             isinstance(error, OSError)
             and error.filename is None
@@ -439,13 +441,14 @@ def _run_cli(arguments: list[str] | None) -> int:
 
         traceback.print_exc()
         click.echo(
-            f"kchaos failed ({type(error).__name__}): this is a defect of kchaos, not of your files. Please report the lines above.",
+            f"kchaos failed ({type(error).__name__}): this is a bug in kchaos, not in your files. "
+            "Please report the lines above.",
             err=True,
         )
         return int(ExitCode.HARNESS)
 
 
-def _say(error: KchaosError) -> None:
+def _print_error(error: KchaosError) -> None:
     from kchaos.engine.support.output import harmless
 
     for note in getattr(error, "notes", ()):

@@ -1,4 +1,7 @@
-"""From a judged campaign to HTML, JUnit, JSON and the terminal."""
+"""Renders results for the terminal and as HTML, Markdown, JUnit, SARIF and JSON.
+
+May import the engine and the layers below it, but not the commands, ``kchaos.testing`` or ``kchaos.fix``.
+"""
 
 if __name__ != "kchaos.reports":
     raise ImportError(

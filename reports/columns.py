@@ -1,10 +1,8 @@
-"""How faults are put together into the few columns that a person reads."""
+"""The table of workloads and faults: groups faults into a few columns and formats the cells."""
 
 from __future__ import annotations
 
-import re
-
-from kchaos.engine.results.result import BaselineResult, Cell, Result, WorkloadResult
+from kchaos.engine.results.result import Cell, Result, WorkloadResult
 from kchaos.models.faults.catalog import catalog
 
 _FIRST = ("node lost", "zone lost", "drain", "rollout", "bad image", "slow start", "scaling", "network", "crash")
@@ -12,23 +10,23 @@ COLUMNS = tuple(
     (column, tuple(kind.name for kind in catalog() if kind.column == column))
     for column in dict.fromkeys((*_FIRST, *(kind.column for kind in catalog() if kind.column)))
 )
-"""Each column with its faults. A column that only a new fault names comes last."""
+"""Each column with its faults. Columns that ``_FIRST`` does not list come last."""
 ENDLESS = {
     "KC203": "never ends",
     "KC204": "never ends",
-    "KC201": "no place",
-    "KC069": "not again",
+    "KC201": "pending",
+    "KC069": "stays broken",
     "KC210": "never up",
     "KC212": "no room",
 }
-"""What a cell says of violations that are not seconds without an answer."""
+"""Cell text for violations that are not measured in seconds of outage."""
 _RANK = {"error": 0, "warning": 1, "info": 2, "": 3}
 
 
 def worst(workload: WorkloadResult, faults: tuple[str, ...]) -> Cell | None:
-    """Return the worst of some faults' cells; None if none of them was exercised on the workload."""
+    """Return the workload's worst cell among these faults, or None if none of them was exercised on it."""
     if not workload.ready:
-        return None  # it never came up: faults show nothing
+        return None  # it never became ready, so faults prove nothing
     cells = [workload.faults[name] for name in faults if name in workload.faults and workload.faults[name].examples]
     if not cells:
         return None
@@ -36,7 +34,7 @@ def worst(workload: WorkloadResult, faults: tuple[str, ...]) -> Cell | None:
 
 
 def pods(workload: WorkloadResult) -> str:
-    """Return how many pods: ``3``; ``2/3`` if not all were ready without any fault."""
+    """Return the number of pods: ``3``, or ``2/3`` if not all were ready before any fault."""
     return str(workload.replicas) if workload.ready >= workload.replicas else f"{workload.ready}/{workload.replicas}"
 
 
@@ -65,7 +63,7 @@ def seconds(value: float) -> str:
 
 
 def ranked(result: Result) -> list[WorkloadResult]:
-    """Return the workloads, those with the most trouble first."""
+    """Return the workloads, worst first."""
 
     def key(one: WorkloadResult) -> tuple[int, float, str]:
         cells = list(one.faults.values())
@@ -76,38 +74,3 @@ def ranked(result: Result) -> list[WorkloadResult]:
         )
 
     return sorted(result.workloads, key=key)
-
-
-HEADLINES = {"pass": "PASS", "fail": "FAIL", "unknown": "UNKNOWN"}
-
-
-def new(found: str) -> str:
-    """Return ``no new finding``, ``2 new errors and 1 new warning``."""
-    return re.sub(r"\b(finding|error|warning)", r"new \1", found)
-
-
-def _compared(baseline: BaselineResult) -> str:
-    return f"{baseline.known} known, {len(baseline.mended)} mended"
-
-
-def headline(result: Result) -> str:
-    """Return the verdict in one sentence."""
-    open_ = [f for f in result.findings if not f.accepted and not f.known]
-    counts = {level: sum(1 for f in open_ if f.severity.value == level) for level in ("error", "warning")}
-    found = " and ".join(f"{n} {level}{'s' if n > 1 else ''}" for level, n in counts.items() if n) or "no finding"
-    if result.baseline is not None:
-        found = f"{new(found)} ({_compared(result.baseline)})"
-    tried = f"{found} in {result.examples.run} examples ({result.examples.words()})"
-    if result.examples.level1 <= 1 and result.examples.run <= 1 and not result.examples.corpus:
-        tried = f"{found}, and no fault was tried"
-    shard = f" (shard {result.shard})" if result.shard else ""
-    word = HEADLINES[result.verdict] + shard + (" (interrupted)" if result.examples.interrupted else "")
-    if result.verdict in ("pass", "fail"):
-        return f"{word}: {tried}"
-    why = f": {result.reasons[0]}" if result.reasons else ""
-    more = (
-        f" (and {len(result.reasons) - 1} more reason{'s' if len(result.reasons) > 2 else ''})"
-        if len(result.reasons) > 1
-        else ""
-    )
-    return f"{word}{why}{more}; {tried}"

@@ -1,4 +1,4 @@
-"""A timeline as shapes with places: what the template draws as SVG. Widths and heights are those of the picture's own units."""
+"""Lays out a timeline as shapes for the SVG template. All sizes are in SVG units."""
 
 from __future__ import annotations
 
@@ -10,27 +10,27 @@ from kchaos.engine.story.timeline import CONTROL, UNPLACED, Band, Curve, Lane, T
 
 WIDTH = 960
 LEFT = 132
-"""Where time begins; lanes have their names before it."""
+"""Where the time axis starts. Lane names are to its left."""
 RIGHT = WIDTH - 18
 ROW = 23
-"""A pod: its name, its bar below it."""
+"""Height of a pod's row: its name, and its bar below."""
 BAR = 8
 THIN = 5
-"""A pod that is not ready: not told by its colour alone."""
+"""Bar height of a pod that is not ready, so that colour is not the only cue."""
 BAND = 20
 CURVE = 66
 HEAD = 24
-"""For the moment of the violation, in words."""
+"""Height of the header, which labels the time of the violation."""
 LETTER = 6.7
-"""About the width of a letter, to see what fits."""
+"""Approximate width of a character, used to fit text."""
 
 
-_NOTES = {ANSWERING: "pods answering", LOST: "requests lost/s"}
-"""What stands below a curve's name, short."""
+_NOTES = {ANSWERING: "pods serving", LOST: "requests lost/s"}
+"""Short captions shown below a curve's name."""
 
 
 class Rect(NamedTuple):
-    """A rectangle; ``kind`` is its class, ``title`` its words."""
+    """A rectangle. ``kind`` is its CSS class and ``title`` its tooltip."""
 
     x: float
     y: float
@@ -41,7 +41,11 @@ class Rect(NamedTuple):
 
 
 class Label(NamedTuple):
-    """A text at a place; ``anchor``: start, middle or end; ``at``: the x of the time that it stands at, if not ``x``; ``full``: what was cut."""
+    """Positioned text.
+
+    ``anchor`` is start, middle or end. ``at`` is the x of the time it refers to, if not ``x``. ``full`` is the text
+    before shortening.
+    """
 
     x: float
     y: float
@@ -62,8 +66,8 @@ class Line(NamedTuple):
     kind: str
 
 
-class Picture(NamedTuple):
-    """What is drawn, the first first; ``words`` says the same to those who can't see it; ``caption`` what is left out."""
+class Diagram(NamedTuple):
+    """The shapes in drawing order, a ``description`` for screen readers, and a ``caption`` that lists omissions."""
 
     height: float
     rects: list[Rect]
@@ -72,14 +76,14 @@ class Picture(NamedTuple):
     labels: list[Label]
     curves: list[tuple[str, str]]
     """Paths of the line, and of the area below it."""
-    words: str
+    description: str
     caption: str
     states: list[str]
 
 
 class _Drawing:
     def __init__(self, timeline: Timeline) -> None:
-        self._of = timeline
+        self._timeline = timeline
         self._scale = (RIGHT - LEFT) / max(0.001, timeline.end_s - timeline.start_s)
         self._y = float(HEAD)
         self._rects: list[Rect] = []
@@ -92,34 +96,36 @@ class _Drawing:
         self._tops: dict[str, tuple[float, float]] = {}
 
     def x(self, t: float) -> float:
-        """Return where a time is."""
-        return round(LEFT + (min(max(t, self._of.start_s), self._of.end_s) - self._of.start_s) * self._scale, 1)
+        """Return the x coordinate of a time."""
+        return round(
+            LEFT + (min(max(t, self._timeline.start_s), self._timeline.end_s) - self._timeline.start_s) * self._scale, 1
+        )
 
-    def picture(self) -> Picture:
+    def draw(self) -> Diagram:
         top = self._y
-        for band in self._of.bands:
+        for band in self._timeline.bands:
             self._band(band)
         self._control()
-        for lane in self._of.lanes:
+        for lane in self._timeline.lanes:
             self._lane(lane)
         self._shade()
-        for curve in self._of.curves:
+        for curve in self._timeline.curves:
             self._draw_curve(curve)
         self._axis(top)
         self._violation()
         caption = (
-            f"Put together or left out: {'; '.join(self._of.left_out)}."
-            if self._of.left_out
-            else "Nothing is left out."
+            f"Merged or omitted: {'; '.join(self._timeline.left_out)}."
+            if self._timeline.left_out
+            else "Nothing is omitted."
         )
-        return Picture(
+        return Diagram(
             self._y + 22,
             [*self._shades, *self._rects],
             self._lines,
             self._marks,
             self._labels,
             self._curves,
-            words(self._of),
+            describe(self._timeline),
             caption,
             list(self._states),
         )
@@ -139,22 +145,22 @@ class _Drawing:
             self._labels.append(Label(x + 5, self._y + 14.5, cut(band.label, int(room / LETTER)), "on", at=x))
         else:
             self._labels.append(Label(x - 5, self._y + 14.5, cut(band.label, int((x - LEFT) / LETTER)), "on", "end", x))
-        if band is self._of.bands[0]:
+        if band is self._timeline.bands[0]:
             self._name("faults", self._y + BAND / 2)
         self._y += BAND
 
     def _control(self) -> None:
-        if self._of.bands:
+        if self._timeline.bands:
             self._y += 6
         height = 24
         self._rule(self._y)
         self._name(CONTROL, self._y + height / 2)
-        for tick in self._of.ticks:
+        for tick in self._timeline.ticks:
             kind = "tick refused" if tick.refused else "tick"
             self._marks.append(
                 Rect(self.x(tick.t) - 1.5, self._y + 5, 3, height - 10, kind, f"{tick.t:.1f} s: {tick.text}")
             )
-            later = [self.x(other.t) for other in self._of.ticks if other.t > tick.t]
+            later = [self.x(other.t) for other in self._timeline.ticks if other.t > tick.t]
             room = int((min(later, default=float(RIGHT)) - self.x(tick.t) - 10) / LETTER)
             if tick.refused and room >= 16:
                 self._labels.append(
@@ -205,8 +211,8 @@ class _Drawing:
         self._y += height
 
     def _shade(self) -> None:
-        """Show on the lanes that were hit how long a fault lasts."""
-        for band in self._of.bands:
+        """Shade the affected lanes for the duration of each fault."""
+        for band in self._timeline.bands:
             for name in dict.fromkeys(band.lanes):
                 if name in self._tops:
                     y, height = self._tops[name]
@@ -241,22 +247,22 @@ class _Drawing:
 
     def _axis(self, top: float) -> None:
         self._rule(self._y)
-        gap = step_of(self._of.end_s - self._of.start_s)
+        gap = step_of(self._timeline.end_s - self._timeline.start_s)
         t = 0.0
-        while t <= self._of.end_s:
+        while t <= self._timeline.end_s:
             self._lines.append(Line(self.x(t), top, self.x(t), self._y + 4, "grid"))
             self._labels.append(Label(self.x(t), self._y + 17, f"{t:g} s", "note", "middle"))
             t += gap
 
     def _violation(self) -> None:
-        x = self.x(self._of.violated_s)
+        x = self.x(self._timeline.violated_s)
         self._lines.append(Line(x, HEAD - 6, x, self._y, "violation"))
         right = x > WIDTH * 0.7
         self._labels.append(
             Label(
                 x + (-4 if right else 4),
                 HEAD - 9,
-                f"✗ violated from {self._of.violated_s:.1f} s",
+                f"✗ violated from {self._timeline.violated_s:.1f} s",
                 "violation",
                 "end" if right else "start",
                 x,
@@ -264,15 +270,15 @@ class _Drawing:
         )
 
 
-def diagram(timeline: Timeline) -> Picture:
-    """Return the picture of a timeline."""
-    return _Drawing(timeline).picture()
+def diagram(timeline: Timeline) -> Diagram:
+    """Lay out the diagram of a timeline."""
+    return _Drawing(timeline).draw()
 
 
-def words(timeline: Timeline) -> str:
-    """Return in sentences what the picture shows."""
-    told = [f"{one.label} from {one.start:.1f} s to {one.end:.1f} s" for one in timeline.bands]
-    out = [f"Faults: {'; '.join(told)}." if told else "No fault."]
+def describe(timeline: Timeline) -> str:
+    """Describe the diagram in sentences."""
+    faults = [f"{one.label} from {one.start:.1f} s to {one.end:.1f} s" for one in timeline.bands]
+    out = [f"Faults: {'; '.join(faults)}." if faults else "No fault."]
     for lane in timeline.lanes:
         pods = [
             f"{bar.pod} {', '.join(f'{part.state} until {part.end:.0f} s' for part in bar.parts[:5])}"
@@ -304,16 +310,16 @@ def _rows(lane: Lane) -> list[list[int]]:
 
 
 def step_of(span: float) -> float:
-    """Return the time between two marks of the axis: a round number that gives six to twelve of them."""
+    """Return a round interval between axis ticks that gives six to twelve ticks."""
     steps: Sequence[float] = (0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800)
     return next((one for one in steps if span / one <= 12), span / 8)
 
 
 def cut(text: str, room: int) -> str:
-    """Return a text's begin in so many letters."""
+    """Shorten text to ``room`` characters, keeping its start."""
     return text if len(text) <= room else f"{text[: max(1, room - 1)]}…"
 
 
 def tail(text: str, room: int) -> str:
-    """Return a pod's name in so many letters: its end tells it from the others."""
+    """Shorten a pod's name to ``room`` characters, keeping the end, which distinguishes it."""
     return text if len(text) <= room else f"…{text[-max(1, room - 1) :]}"

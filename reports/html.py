@@ -1,4 +1,4 @@
-"""The result as one HTML file: offline, readable without scripts, in the dark and in print. Names from manifests are escaped."""
+"""The result as one HTML file that works offline, without scripts, in dark mode and in print."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, recovery
-from kchaos.reports.columns import COLUMNS, count, headline, pods, ranked, seconds, text, worst
+from kchaos.reports import change, recovery, summary
+from kchaos.reports.columns import COLUMNS, count, pods, ranked, seconds, text, worst
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.matrix import table
 from kchaos.reports.offline import MOST, fill
@@ -22,42 +22,42 @@ from kchaos.reports.topology import states, topologies
 
 
 class Limits(NamedTuple):
-    """How many of each sort a page shows, the worst first; it says how many it leaves out, and result.json has all."""
+    """Maximum lengths of the page's lists. The page says how many entries it omits; result.json has them all."""
 
     glance: int = 10
     """Findings in the list at the top."""
     findings: int = 100
     remarks: int = 40
     full: int = 25
-    """Findings whose own lists are long; those of the others are shorter."""
-    pictures: int = TIMELINES
+    """Findings with long lists of objects and faults. Later findings get shorter lists."""
+    diagrams: int = TIMELINES
     rows: int = 200
     """Workloads in the table."""
     detailed: int = 50
-    """Workloads in the table of each fault by itself."""
+    """Workloads in the table with one column per fault."""
     recoveries: int = 15
-    """Rows of recovery times that are not folded away."""
+    """Rows of recovery times that are not collapsed."""
     broken: int = 40
     """Properties in the matrix that were violated."""
     listed: int = 250
-    """Entries of lists of what was assumed, and of what is not modelled."""
+    """Entries in other lists, such as assumptions and what is not modelled."""
     notes: int = 200
     inputs: int = 500
 
-    def times(self, share: float) -> Limits:
-        """Return a share of them."""
+    def scaled(self, share: float) -> Limits:
+        """Return all limits multiplied by ``share``."""
         return Limits(*(int(one * share) for one in self))
 
 
 _NUMBERED = re.compile(r"\d+\. ([^:]*): ")
-"""What a story's sentence begins with."""
+"""The number and time at the start of a story's sentence."""
 
 
 def html(result: Result) -> str:
     """Return the page, of at most :data:`MOST` bytes."""
     page = ""
     for share in (1.0, 0.5, 0.2, 0.05, 0.01):
-        page = _page(result, Limits().times(share))
+        page = _page(result, Limits().scaled(share))
         if len(page.encode("utf-8")) <= MOST:
             break
     return page
@@ -68,17 +68,16 @@ def _page(result: Result, limits: Limits) -> str:
     open_ = [f for f in result.findings if not f.accepted and not f.please_report]
     values = {
         "r": result,
-        "headline": headline(result),
         "rows": ranked(result),
         "columns": columns,
         "matrix": table(result.matrix, [one.id for one in result.properties]),
-        "sorts": [(name, faults) for name, faults in COLUMNS if any(fault in columns for fault in faults)],
-        "loud": [f for f in open_ if f.severity.value != "info"],
-        "quiet": [f for f in open_ if f.severity.value == "info"],
+        "groups": [(name, faults) for name, faults in COLUMNS if any(fault in columns for fault in faults)],
+        "causes": summary.by_cause(f for f in open_ if f.severity.value != "info"),
+        "remarks": [f for f in open_ if f.severity.value == "info"],
         "accepted": [f for f in result.findings if f.accepted and not f.please_report],
-        "ours": [f for f in result.findings if f.please_report],
+        "model_bugs": [f for f in result.findings if f.please_report],
         "please_report": PLEASE_REPORT,
-        "timelines": dict(list(result.timelines.items())[: limits.pictures]),
+        "timelines": dict(list(result.timelines.items())[: limits.diagrams]),
     }
     return fill(
         "report.html.j2", {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}, values
@@ -86,7 +85,7 @@ def _page(result: Result, limits: Limits) -> str:
 
 
 def sentence(text: str, moment: Moment) -> str:
-    """Return a story's sentence without its number, which the list has, and without the time that stands above it."""
+    """Strip a story sentence of its number, and of its time if the heading already shows it."""
     found = _NUMBERED.match(text)
     if found is None:
         return text
@@ -104,10 +103,11 @@ _HELPERS: dict[str, Any] = {
     "diagram": diagram,
     "frame": (WIDTH, LEFT, RIGHT),
     "change": change,
+    "summary": summary,
     "topologies": topologies,
     "recoveries": recovery.rows,
     "states": states,
     "topology_width": TOPOLOGY,
     "replay_command": replay_command,
 }
-"""What templates may call."""
+"""Functions and constants available to the templates."""

@@ -1,7 +1,7 @@
-"""The result as JUnit XML: a test case for each finding, and one for each rule that has none.
+"""The result as JUnit XML: one test case per finding, and one per rule without findings.
 
-A finding as bad as the bar is a failure. GitLab shows the text of that element, and nothing of its attributes; Jenkins shows both. Each knows a case
-again by its class and name, so no name holds what changes from run to run:
+A finding at or above ``--fail-on`` is a failure. GitLab shows only that element's text; Jenkins also shows its
+attributes. Both identify a case by class and name, so names contain nothing that changes between runs:
 https://docs.gitlab.com/ci/testing/unit_test_reports/, https://plugins.jenkins.io/junit/
 """
 
@@ -18,8 +18,8 @@ from kchaos.engine.results.result import Result
 from kchaos.properties.catalog import CATALOG
 
 NAME = 250
-"""Characters of a case's name before it is cut."""
-UNJUDGED = "never judged: nothing is known of it"
+"""Maximum characters of a test case's name."""
+NEVER_CHECKED = "never checked, so nothing is known about it"
 _FORBIDDEN = re.compile("[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
@@ -27,7 +27,7 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
     """Return the document."""
     suite = ElementTree.Element("testsuite", name="kchaos")
     findings = [one for one in result.findings if not one.please_report]
-    idle = {one.id for one in result.properties if not one.exercised}
+    unchecked = {one.id for one in result.properties if not one.exercised}
     names: Counter[str] = Counter()
     for finding in findings:
         name = _name(finding)
@@ -36,14 +36,14 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
             _case(suite, name if names[name] == 1 else f"{name} ({names[name]})"),
             finding,
             fail_on,
-            finding.id in idle,
+            finding.id in unchecked,
             result.again,
         )
     rules = {**{ident: prop.name for ident, prop in CATALOG.items()}, **{one.id: one.name for one in result.properties}}
     for ident in sorted(rules.keys() - {one.id for one in findings}):
         case = _case(suite, f"{ident} {rules[ident]}")
-        if ident in idle:
-            ElementTree.SubElement(case, "skipped", message=UNJUDGED)
+        if ident in unchecked:
+            ElementTree.SubElement(case, "skipped", message=NEVER_CHECKED)
     if result.verdict == "unknown":
         why = "; ".join(result.reasons)
         ElementTree.SubElement(
@@ -60,13 +60,13 @@ def _case(suite: ElementTree.Element, name: str) -> ElementTree.Element:
 
 
 def _name(finding: Finding) -> str:
-    """Return the rule, the object and the fault that shows it: the same in each run that finds it."""
+    """Return a name that is stable across runs: the rule, the object and the fault."""
     under = f" under {finding.fault}" if finding.fault else ""
     return f"{finding.id} {finding.property}: {finding.object}{under}"[:NAME]
 
 
-def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, idle: bool, again: str) -> None:
-    """Say in a case what was found: as a failure, as skipped if it was known, accepted or only says what can't be told, or beside a case that passes."""
+def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, unchecked: bool, again: str) -> None:
+    """Add a finding to its case: as a failure, as skipped (known, accepted or never checked), or as plain output."""
     if finding.file:
         case.set("file", _clean(finding.file))
     title = _clean(f"{finding.object}: {finding.summary}" if finding.object else finding.summary)
@@ -77,18 +77,18 @@ def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, idl
         *([f"→ {finding.advice}"] if finding.advice else []),
         *finding.story,
     ]
-    told = _clean(
-        "\n".join([*lines, *([f"The same again: {replay_command(finding.replay, again)}"] if finding.replay else [])])
+    details = _clean(
+        "\n".join([*lines, *([f"Reproduce: {replay_command(finding.replay, again)}"] if finding.replay else [])])
     )
     if finding.fails(fail_on):
-        ElementTree.SubElement(case, "failure", message=title[:500], type=finding.severity.value).text = told
+        ElementTree.SubElement(case, "failure", message=title[:500], type=finding.severity.value).text = details
     elif finding.accepted or finding.known:
         why = f"accepted in kchaos.yaml: {finding.accepted}" if finding.accepted else "known: in the baseline"
-        ElementTree.SubElement(case, "skipped", message=_clean(why)[:500]).text = told
-    elif idle:
-        ElementTree.SubElement(case, "skipped", message=UNJUDGED).text = told
+        ElementTree.SubElement(case, "skipped", message=_clean(why)[:500]).text = details
+    elif unchecked:
+        ElementTree.SubElement(case, "skipped", message=NEVER_CHECKED).text = details
     else:
-        ElementTree.SubElement(case, "system-out").text = told
+        ElementTree.SubElement(case, "system-out").text = details
 
 
 def _clean(text: str) -> str:

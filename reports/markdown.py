@@ -1,7 +1,7 @@
-"""The result as Markdown for a pull-request comment or a step summary: verdict, findings, one story folded away, how to see it again.
+"""The result as Markdown, for a pull request comment or a step summary.
 
-GitHub refuses comments over 65,536 characters. Names come from the user's files: none becomes markup, a link, a mention or a reference.
-Source: https://github.github.com/gfm/
+GitHub rejects comments over 65,536 characters. Names come from the user's files, so they are escaped: none may become
+markup, a link, a mention or a reference. Source: https://github.github.com/gfm/
 """
 
 from __future__ import annotations
@@ -11,76 +11,99 @@ import re
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
+from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.models.manifests.load import visible
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports.change import markdown as change_of
-from kchaos.reports.columns import headline
+from kchaos.reports import change
+from kchaos.reports.summary import by_cause, headline, object_label, open_findings, tone, what_ran
 
 LIMIT = 60_000
 TABLE = 35_000
-"""Characters that the table of findings may take."""
+"""Maximum characters for the table of findings."""
 CELL = 300
-"""Characters of a name or sentence before it is cut."""
+"""Maximum characters of a name or a detail."""
+SENTENCE = 2_000
+"""Maximum escaped characters of a headline, reason, summary or advice. Only absurdly long names reach it."""
+DIFF = 10_000
+"""Maximum characters of a diff. A longer one is replaced by a list of edits."""
 REASONS = 5
 LISTED = 5
-"""Known and mended findings that are named."""
-ICONS = {"pass": "✅", "fail": "❌", "unknown": "❔"}
+"""Maximum entries in the lists of known and fixed findings."""
+ICONS = {"pass": "✅", "warning": "⚠️", "fail": "❌", "unknown": "❔"}
 _MARKUP = re.compile(r"([\\`*_\[\]#|~$])")
 _FIRST = re.compile(r"^([-+=:])|^(\d+)(?=[.)](?:\s|$))")
-"""What begins a list, a rule or a heading, if it comes first."""
+"""Characters that start a list, a rule or a heading at the beginning of a line."""
 _NUMBERED = re.compile(r"^\d+\. ")
-_UNFIT = re.compile("[\ud800-\udfff\ufffe\uffff]")
+_INVALID_CHARACTERS = re.compile("[\ud800-\udfff\ufffe\uffff]")
 _BREAKS = (("@", "@\u200b"), ("://", ":\u200b//"), ("www.", "www\u200b."), ("WWW.", "WWW\u200b."))
-"""A space of no width keeps names from being mentions and links: these are made of plain text too."""
+"""GitHub turns plain text into mentions and links too. A zero-width space prevents that."""
 
 
 def markdown(result: Result) -> str:
     """Return the document, under ``LIMIT`` characters."""
-    parts = [f"### {ICONS[result.verdict]} {prose(headline(result))}", ""]
-    if result.verdict != "pass":
-        parts += [*(f"- {prose(one)}" for one in result.reasons[:REASONS]), ""]
-    parts.append(f"{prose(f'On {result.topology}; Kubernetes {result.kubernetes}, seed {result.seed}.')}\n")
+    parts = [f"### {ICONS[tone(result)]} {_sentence(headline(result))}", ""]
+    if result.verdict != "pass" and result.reasons:
+        parts += [*(f"- {_sentence(one)}" for one in result.reasons[:REASONS]), ""]
     judged = [f for f in result.findings if not f.please_report]
-    loud = [f for f in judged if not f.accepted and not f.known and f.severity.value != "info"]
-    parts += _table(loud)
-    parts += _compared(result)
-    quiet = sum(f.severity.value == "info" and not f.accepted and not f.known for f in judged)
+    findings = open_findings(result)
+    parts += _table(findings)
+    parts += _baseline(result)
+    remarks = sum(f.severity.value == "info" and not f.accepted and not f.known for f in judged)
     accepted = sum(bool(f.accepted) for f in judged)
-    beside = [
-        f"{count} {word}" for count, word in ((quiet, "of level info"), (accepted, "accepted in kchaos.yaml")) if count
+    omitted = [
+        f"{count} {word}"
+        for count, word in ((remarks, "of level info"), (accepted, "accepted in kchaos.yaml"))
+        if count
     ]
-    if beside:
-        parts.append(f"Not in the table: {', '.join(beside)}.\n")
-    parts += _to_report([f for f in result.findings if f.please_report])
-    first = next((f for f in loud if f.story), None)
+    if omitted:
+        parts.append(f"Not in the table: {', '.join(omitted)}.\n")
+    parts += _please_report([f for f in result.findings if f.please_report])
+    parts += change_section(result.change, DIFF)
+    footer = [f"{_sentence(what_ran(result))}.\n", *([f"Command: {code(result.command)}\n"] if result.command else [])]
+    first = next((f for f in findings if f.story), None)
     if first is not None:
-        parts += _story(first, result)
-    parts += change_of(result.change, LIMIT - TABLE - 15_000 - len("\n".join(parts[-1:])))
-    if result.command:
-        parts.append(f"Run by {code(result.command)}\n")
-    return "\n".join(parts)
+        # Reserve room for the story's title and its replay command.
+        parts += _story(first, result, LIMIT - len("\n".join(parts + footer)) - 2 * SENTENCE)
+    return "\n".join(parts + footer)
 
 
-def _compared(result: Result) -> list[str]:
-    """Return what the baseline has too, and what of it was mended; folded."""
+def change_section(fix: ChangeResult | None, room: int) -> list[str]:
+    """Return the lines of "What to change". A diff of more than ``room`` characters is replaced by a list of edits."""
+    if fix is None:
+        return []
+    out = ["#### What to change", "", _sentence(change.headline(fix)), ""]
+    if fix.diff and len(fix.diff) <= room:
+        fence = _fence(fix.diff, 3)
+        out += [f"{fence}diff", fix.diff.rstrip("\n"), fence, ""]
+    else:
+        out += [*(f"- {prose(one)}" for one in fix.edits[:20]), ""]
+    out += [f"- {label}: {prose(text)}" for label, text in change.facts(fix)]
+    for one in fix.commands:
+        note = f" ({prose(one.says)})" if one.says else ""
+        out += [f"- {prose(change.describe_command(one))}: " + " ".join(code(line) for line in one.commands) + note]
+    return [*out, ""]
+
+
+def _baseline(result: Result) -> list[str]:
+    """Return collapsed lists of the baseline's known and fixed findings."""
     if result.baseline is None:
         return []
     out: list[str] = []
     known = [one for one in result.findings if one.known and not one.accepted and not one.please_report]
-    for title, found in (("known (in the baseline)", known), ("mended", result.baseline.mended)):
+    for title, found in (("known (in the baseline)", known), ("fixed", result.baseline.mended)):
         if found:
-            lines = [f"- {prose(one.id)} {prose(_object(one))}: {prose(one.summary)}" for one in found[:LISTED]]
+            lines = [f"- {prose(one.id)} {prose(object_label(one))}: {prose(one.summary)}" for one in found[:LISTED]]
             more = [f"- … {len(found) - LISTED} more"] if len(found) > LISTED else []
             out += [f"<details><summary>{len(found)} {title}</summary>", "", *lines, *more, "", "</details>", ""]
     return out
 
 
-def _to_report(findings: list[Finding]) -> list[str]:
-    """Return what only a mistake of kchaos explains, with the files to report it with."""
+def _please_report(findings: list[Finding]) -> list[str]:
+    """Return the findings that point to a bug in kchaos, with the files to attach to a bug report."""
     if not findings:
         return []
     lines = [
-        f"- {prose(one.id)} {prose(_object(one))}: {prose(one.summary)}"
+        f"- {prose(one.id)} {prose(object_label(one))}: {prose(one.summary)}"
         + (f" (shown by {code(one.replay)})" if one.replay else "")
         for one in findings[:LISTED]
     ]
@@ -91,32 +114,28 @@ def _to_report(findings: list[Finding]) -> list[str]:
 def _table(findings: list[Finding]) -> list[str]:
     if not findings:
         return []
-    rows = ["| | Rule | Where | What |", "|---|---|---|---|"]
-    size = 0
-    for shown, one in enumerate(findings):
+    rows = ["| | Rule | Where | What breaks, and what to change |", "|---|---|---|---|"]
+    size = shown = 0
+    for one, others in by_cause(findings):
         where = f"{one.file}:{one.line}" if one.line else one.file
-        what = f"{prose(_object(one))}: " if one.object else ""
-        advice = f"<br>→ {prose(one.advice)}" if one.advice else ""
-        row = f"| {one.severity.value} | {prose(one.id)} | {cell(where) if where else ''} | {what}{prose(one.summary)}{advice} |"
+        lines = [(f"{prose(object_label(one))}: " if one.object else "") + _sentence(one.summary)]
+        lines += [f"same cause ({other.severity.value}): {_sentence(other.summary)}" for other in others]
+        lines += [f"→ {_sentence(one.advice)}"] if one.advice else []
+        row = f"| {one.severity.value} | {prose(one.id)} | {cell(where) if where else ''} | {'<br>'.join(lines)} |"
         size += len(row) + 1
         if size > TABLE:
             return [*rows, "", f"… and {len(findings) - shown} more findings, no worse than these.", ""]
         rows.append(row)
+        shown += 1 + len(others)
     return [*rows, ""]
 
 
-def _object(finding: Finding) -> str:
-    kind, _, rest = finding.object.partition("/")
-    return f"{kind} {rest.strip('/')}".strip()
-
-
-def _story(finding: Finding, result: Result) -> list[str]:
-    """Return the first story, folded; the lines of it that fit."""
-    out = [f"<details><summary>How it came to {prose(finding.id)}: {prose(_object(finding))}</summary>", ""]
-    room = LIMIT - TABLE - 10_000
+def _story(finding: Finding, result: Result, room: int) -> list[str]:
+    """Return a finding's story, collapsed, with as many lines as fit into ``room`` characters."""
+    out = [f"<details><summary>How {prose(finding.id)} happened: {prose(object_label(finding))}</summary>", ""]
     for number, sentence in enumerate(finding.story):
-        told = _NUMBERED.sub("", sentence)
-        line = f"{number + 1}. {prose(told)}"
+        content = _NUMBERED.sub("", sentence)
+        line = f"{number + 1}. {prose(content)}"
         room -= len(line) + 1
         if room < 0:
             out.append(f"{number + 1}. … {len(finding.story) - number} more")
@@ -124,31 +143,46 @@ def _story(finding: Finding, result: Result) -> list[str]:
         out.append(line)
     out += ["", "</details>", ""]
     if finding.replay:
-        out.append(f"The same again: {code(replay_command(finding.replay, result.again))}\n")
+        out.append(f"Reproduce: {code(replay_command(finding.replay, result.again))}\n")
     return out
 
 
-def prose(text: str) -> str:
-    """Return text that is nothing but text, on one line."""
-    told = _cut(text).replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
-    told = _MARKUP.sub(r"\\\1", told)
+def _sentence(text: str) -> str:
+    """Escape text that must be read in full. It is cut only beyond :data:`SENTENCE`, to keep within GitHub's limit."""
+    escaped = prose(text, SENTENCE)
+    return escaped if len(escaped) <= SENTENCE else prose(text)
+
+
+def prose(text: str, limit: int = CELL) -> str:
+    """Return up to ``limit`` characters of text on one line, with all markup escaped."""
+    content = _cut(text, limit).replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
+    content = _MARKUP.sub(r"\\\1", content)
     for found, instead in _BREAKS:
-        told = told.replace(found, instead)
-    return _FIRST.sub(lambda first: f"\\{first[1]}" if first[1] else f"{first[2]}\\", told).replace("\\#", "\\#\u200b")
+        content = content.replace(found, instead)
+    return _FIRST.sub(lambda first: f"\\{first[1]}" if first[1] else f"{first[2]}\\", content).replace(
+        "\\#", "\\#\u200b"
+    )
 
 
 def code(text: str) -> str:
-    """Return text as a code span that nothing in it can end."""
-    told = _cut(text)
-    fence = "`" * (1 + max((len(run) for run in re.findall("`+", told)), default=0))
-    return f"{fence} {told} {fence}" if told.startswith("`") or told.endswith("`") else f"{fence}{told}{fence}"
+    """Return text as a code span that its content cannot close."""
+    content = _cut(text)
+    fence = _fence(content, 1)
+    return (
+        f"{fence} {content} {fence}" if content.startswith("`") or content.endswith("`") else f"{fence}{content}{fence}"
+    )
 
 
 def cell(text: str) -> str:
-    """Return text as a code span in a table, whose cells end at bars even there."""
+    """Return text as a code span for a table cell, where ``|`` must be escaped even in code."""
     return code(text).replace("|", "\\|")
 
 
-def _cut(text: str) -> str:
-    plain = _UNFIT.sub("\ufffd", visible(" ".join(text.split())))
-    return plain if len(plain) <= CELL else plain[: CELL - 1] + "…"
+def _fence(text: str, minimum: int) -> str:
+    """Return a run of backticks that is longer than any in the text."""
+    return "`" * max([minimum, *(len(run) + 1 for run in re.findall("`+", text))])
+
+
+def _cut(text: str, limit: int = CELL) -> str:
+    plain = _INVALID_CHARACTERS.sub("\ufffd", visible(" ".join(text.split())))
+    return plain if len(plain) <= limit else plain[: limit - 1] + "…"

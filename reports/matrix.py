@@ -1,4 +1,4 @@
-"""The matrix of properties and classes of faults as cells: how many of how many examples held, and what that says at least."""
+"""The table of properties and fault classes: how often each property held, with a lower confidence bound."""
 
 from __future__ import annotations
 
@@ -13,15 +13,18 @@ Z = 1.6448536269514722
 
 
 class Held(NamedTuple):
-    """``held`` of ``examples``; ``least``: the lower bound in percent."""
+    """A cell: the property held in ``held`` of ``examples``. ``lower_bound`` is in percent."""
 
     held: int
     examples: int
-    least: str
+    lower_bound: str
 
 
 class Row(NamedTuple):
-    """One property, or all that held everywhere; a cell for each class, None where no fault of it bit; what broke it first, if anything did."""
+    """A row for one property, or for all that always held.
+
+    A cell is None if no fault of its class had an effect. ``first`` names the first fault that violated the property.
+    """
 
     id: str
     name: str
@@ -30,7 +33,7 @@ class Row(NamedTuple):
 
 
 class Table(NamedTuple):
-    """``broken``: rows of properties that were violated, or that users declare; ``held``: one row for all others, whose names ``others`` has."""
+    """``broken`` has a row per violated or user-defined property. ``held`` is one row for all the ``others``."""
 
     classes: list[str]
     broken: list[Row]
@@ -47,8 +50,11 @@ def wilson(held: int, examples: int) -> float:
     return max(0.0, (share + z2 / 2 - spread) / (1 + z2))
 
 
-def table(matrix: Matrix, own: Collection[str] = ()) -> Table:
-    """Return the table: properties violated most often first, classes that were never exercised last. ``own``: ids that have a row anyway."""
+def table(matrix: Matrix, user_ids: Collection[str] = ()) -> Table:
+    """Build the table, with the most violated properties first and unexercised classes last.
+
+    Properties in ``user_ids`` get a row even if they held.
+    """
     classes = sorted(matrix.classes, key=lambda name: not matrix.classes[name])
 
     def cells(one: Judged | None) -> list[Held | None]:
@@ -60,8 +66,8 @@ def table(matrix: Matrix, own: Collection[str] = ()) -> Table:
             out.append(Held(held, examples, f"{100 * wilson(held, examples):.0f}") if examples else None)
         return out
 
-    broken = [one for one in matrix.properties if one.violated or one.id in own]
+    broken = [one for one in matrix.properties if one.violated or one.id in user_ids]
     broken.sort(key=lambda one: (-max((bad.examples for bad in one.violated.values()), default=0), one.id))
-    others = [one for one in matrix.properties if not one.violated and one.id not in own]
+    others = [one for one in matrix.properties if not one.violated and one.id not in user_ids]
     rows = [Row(one.id, one.name, cells(one), next((bad.first for bad in one.violated.values()), "")) for one in broken]
     return Table(classes, rows, Row("", f"{len(others)} other properties", cells(None), ""), others)

@@ -1,4 +1,4 @@
-"""A page of one file that asks for nothing: templates, style and script of ours in it, all else escaped, a policy that allows no more."""
+"""Renders a self-contained HTML page: inline style and script, escaped values, and a policy that blocks the rest."""
 
 from __future__ import annotations
 
@@ -14,35 +14,35 @@ from jinja2.bccache import Bucket
 from markupsafe import Markup
 
 MOST = 1_000_000
-"""Bytes of a page: one that would be larger has shorter lists and fewer pictures."""
-_UNFIT = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
-"""What may not stand in HTML, or can't be written as UTF-8."""
+"""Maximum bytes of a page. A larger one is rendered again with shorter lists and fewer diagrams."""
+_INVALID_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+"""Characters that are invalid in HTML or cannot be encoded as UTF-8."""
 
 
 class _Compiled(BytecodeCache):
-    """Templates that were compiled already: that takes longer than to fill them, and a run writes its report several times."""
+    """Caches compiled templates: compiling is slower than rendering, and a run renders its report several times."""
 
     def __init__(self) -> None:
-        self._known: dict[str, bytes] = {}
+        self._bytecode: dict[str, bytes] = {}
 
     def load_bytecode(self, bucket: Bucket) -> None:
-        """Give what is known; jinja2 looks whether the text is still the same."""
-        if bucket.key in self._known:
-            bucket.bytecode_from_string(self._known[bucket.key])
+        """Load cached bytecode. jinja2 checks that the source is unchanged."""
+        if bucket.key in self._bytecode:
+            bucket.bytecode_from_string(self._bytecode[bucket.key])
 
     def dump_bytecode(self, bucket: Bucket) -> None:
-        """Keep it."""
-        self._known[bucket.key] = bucket.bytecode_to_string()
+        """Store bytecode in the cache."""
+        self._bytecode[bucket.key] = bucket.bytecode_to_string()
 
 
 _COMPILED = _Compiled()
 
 
 def fill(template: str, helpers: Mapping[str, Any], values: Mapping[str, Any], package: str = "") -> str:
-    """Return the page that a template makes of values.
+    """Render a template with ``values``.
 
-    ``package``: beside this package's templates and style, those of one more; ``helpers`` is what templates may call. A template gets
-    ``style``, ``script`` and ``script_hash`` (for its Content-Security-Policy).
+    ``package`` adds another package's templates and styles. ``helpers`` are the functions that templates may call.
+    Templates also get ``style``, ``script`` and ``script_hash`` (for the Content-Security-Policy).
     """
     packages = [__package__, *([package] if package else [])]
     environment = Environment(
@@ -63,7 +63,7 @@ def fill(template: str, helpers: Mapping[str, Any], values: Mapping[str, Any], p
         style=Markup(style),
         script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
     )
-    return _UNFIT.sub("\ufffd", page)
+    return _INVALID_CHARACTERS.sub("\ufffd", page)
 
 
 def _files(package: str, ending: str) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""What can be copied from the report's page beside commands: a finding as a pytest file of its own."""
+"""Turns a finding into a pytest file that can be copied from the HTML report."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ def test_{name}() -> None:
 
 
 def pytest_file(finding: Finding, result: Result) -> str:
-    """Return a pytest file that tries a finding's scenario from the folder in which its command was given, on the files as they are then.
+    """Return a pytest file that replays a finding on the current files, and fails until the finding is fixed.
 
-    It fails as the run did, until that is mended. A hostile name stays a text.
+    It must run in the folder of the original command. Names are quoted, so they cannot inject code.
     """
     claim = f"{finding.id} {finding.property}: {finding.object or finding.summary}"
     return _FILE.format(
@@ -39,15 +39,13 @@ def pytest_file(finding: Finding, result: Result) -> str:
 
 
 def _options(finding: Finding, result: Result) -> Iterator[str]:
-    asked = read(result.again)
-    if asked and not any(
-        flag in asked for flag in FOR_CHARTS
-    ):  # what a chart makes of values only its own command knows
-        yield f"manifests=[{', '.join(map(python_text, asked[WITH]))}]"
-        beside = [name for name in result.inputs if PurePath(name).name == FILE]
-        for file in asked.get("--config", beside)[:1]:
+    flags = read(result.again)
+    if flags and not any(flag in flags for flag in FOR_CHARTS):  # only the command line takes chart values
+        yield f"manifests=[{', '.join(map(python_text, flags[WITH]))}]"
+        configs = [name for name in result.inputs if PurePath(name).name == FILE]
+        for file in flags.get("--config", configs)[:1]:
             yield f"config={python_text(file)}"
-        for name in asked.get("--namespace", ()):
+        for name in flags.get("--namespace", ()):
             yield f"namespace={python_text(name)}"
     if finding.severity is not Severity.ERROR:
         yield f"fail_on={python_text(finding.severity.value)}"

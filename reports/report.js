@@ -1,6 +1,6 @@
 "use strict";
-// Commands get a button that copies them, diagrams get buttons that stretch time. Without scripts a click on a command selects all of it,
-// and diagrams show all there is (report.html.j2).
+// Adds copy buttons to commands and zoom buttons to diagrams. Without scripts, a click selects a whole command
+// and diagrams show the whole run.
 
 function button(text, label, action) {
   const one = document.createElement("button");
@@ -18,7 +18,7 @@ for (const code of document.querySelectorAll("code.copy")) {
       await navigator.clipboard.writeText(code.textContent);
       done = true;
     } catch {
-      // No clipboard on this page (file:// in some browsers): select it and ask for the older command.
+      // No clipboard on this page (file:// in some browsers): select the text and use the legacy API.
       getSelection().selectAllChildren(code);
       done = document.execCommand("copy");
     }
@@ -28,8 +28,9 @@ for (const code of document.querySelectorAll("code.copy")) {
   code.after(" ", copy);
 }
 
-// A diagram's time runs from data-left to data-right; what lies left of it are names. Stretching moves what has a time and leaves heights alone.
-const LONGEST = 64;
+// A diagram's time axis runs from data-left to data-right, with lane names to its left.
+// Zooming moves elements along that axis and keeps their heights.
+const MAX_ZOOM = 64;
 
 class Diagram {
   constructor(svg) {
@@ -38,27 +39,30 @@ class Diagram {
     this.left = Number(svg.dataset.left);
     this.right = Number(svg.dataset.right);
     [, , this.width, this.height] = svg.getAttribute("viewBox").split(" ").map(Number);
-    this.times = 1;
+    this.zoom = 1;
     this.moved = [];
     this.names = [];
     this.ticks = [];
-    // Marks of the axis are made anew when time is stretched: those that were drawn would be too few.
+    // Axis ticks are recreated when zooming, because the original ones would be too sparse.
     this.axis = [...svg.querySelectorAll("text.note[text-anchor=middle]")];
-    this.perSecond = (Number(this.axis[1].getAttribute("x")) - Number(this.axis[0].getAttribute("x"))) / (parseFloat(this.axis[1].textContent) - parseFloat(this.axis[0].textContent));
+    this.perSecond = (Number(this.axis[1].getAttribute("x")) - Number(this.axis[0].getAttribute("x")))
+      / (parseFloat(this.axis[1].textContent) - parseFloat(this.axis[0].textContent));
     for (const one of svg.querySelectorAll("rect, line, text, path")) {
-      if (one.tagName === "text" && Number(one.getAttribute("x")) < this.left && one.getAttribute("text-anchor") === "end") {
+      const leftOfAxis = Number(one.getAttribute("x")) < this.left;
+      if (one.tagName === "text" && leftOfAxis && one.getAttribute("text-anchor") === "end") {
         this.names.push(one);
         continue;
       }
-      const were = { at: one.dataset.at, text: one.textContent, full: one.dataset.full };
+      const original = { at: one.dataset.at, text: one.textContent, full: one.dataset.full };
       for (const name of ["x", "x1", "x2", "width", "d"]) {
-        if (one.hasAttribute(name)) were[name] = one.getAttribute(name);
+        if (one.hasAttribute(name)) original[name] = one.getAttribute(name);
       }
-      this.moved.push([one, were]);
+      this.moved.push([one, original]);
     }
     const cover = document.createElementNS(svg.namespaceURI, "rect");
     this.cover = cover;
-    for (const [name, value] of Object.entries({ class: "cover", x: 0, y: 0, width: this.left - 6, height: this.height, visibility: "hidden" })) {
+    const attributes = { class: "cover", x: 0, y: 0, width: this.left - 6, height: this.height, visibility: "hidden" };
+    for (const [name, value] of Object.entries(attributes)) {
       cover.setAttribute(name, value);
     }
     svg.append(cover, ...this.names);
@@ -66,55 +70,59 @@ class Diagram {
     this.box.addEventListener("scroll", () => this.keepNames());
     this.tools = document.createElement("p");
     this.tools.className = "tools";
-    this.less = button("−", "shorter time scale", () => this.stretch(this.times / 2));
-    this.more = button("+", "longer time scale", () => this.stretch(this.times * 2));
-    this.all = button("all", "show all of the time", () => this.stretch(1));
-    this.says = document.createElement("span");
-    this.says.setAttribute("role", "status");
-    this.tools.append("time: ", this.less, " ", this.more, " ", this.all, " ", this.says);
+    this.less = button("−", "zoom out", () => this.stretch(this.zoom / 2));
+    this.more = button("+", "zoom in", () => this.stretch(this.zoom * 2));
+    this.all = button("all", "show all of the run", () => this.stretch(1));
+    this.status = document.createElement("span");
+    this.status.setAttribute("role", "status");
+    this.tools.append("time: ", this.less, " ", this.more, " ", this.all, " ", this.status);
     this.box.before(this.tools);
     this.show();
   }
 
   at(x) {
-    return x <= this.left ? x : this.left + (x - this.left) * this.times;
+    return x <= this.left ? x : this.left + (x - this.left) * this.zoom;
   }
 
-  // Where the middle of what is to be seen is, in the picture's units when nothing is stretched; at first the violation.
+  // The centre of the visible part in unzoomed SVG units. Before the first zoom, the position of the violation.
   middle() {
     const violation = this.svg.querySelector("line.violation");
-    if (this.times === 1 && violation) return Number(this.moved.find(([one]) => one === violation)[1].x1);
-    const unit = this.drawn() / this.svg.viewBox.baseVal.width;
+    if (this.zoom === 1 && violation) return Number(this.moved.find(([one]) => one === violation)[1].x1);
+    const unit = this.pixelWidth() / this.svg.viewBox.baseVal.width;
     const x = (this.box.scrollLeft + this.box.clientWidth / 2) / unit;
-    return this.left + (x - this.left) / this.times;
+    return this.left + (x - this.left) / this.zoom;
   }
 
-  drawn() {
+  pixelWidth() {
     return this.svg.getBoundingClientRect().width;
   }
 
   stretch(times) {
     const middle = this.middle();
-    this.times = Math.min(LONGEST, Math.max(1, times));
-    for (const [one, were] of this.moved) {
+    this.zoom = Math.min(MAX_ZOOM, Math.max(1, times));
+    for (const [one, original] of this.moved) {
       for (const name of ["x", "x1", "x2"]) {
-        if (!(name in were)) continue;
-        const here = Number(were[name]);
-        const at = were.at === undefined ? here : Number(were.at);
+        if (!(name in original)) continue;
+        const here = Number(original[name]);
+        const at = original.at === undefined ? here : Number(original.at);
         one.setAttribute(name, this.at(at) + here - at);
       }
-      if (were.full) one.textContent = were.full.length <= were.text.length * this.times ? were.full : were.text;
-      if ("width" in were && !one.classList.contains("tick")) {
-        const x = Number(were.x);
-        one.setAttribute("width", this.at(x + Number(were.width)) - this.at(x));
+      if (original.full) {
+        one.textContent = original.full.length <= original.text.length * this.zoom ? original.full : original.text;
       }
-      if ("d" in were) one.setAttribute("d", were.d.replace(/([MH])([\d.]+)/g, (_, letter, x) => letter + this.at(Number(x))));
+      if ("width" in original && !one.classList.contains("tick")) {
+        const x = Number(original.x);
+        one.setAttribute("width", this.at(x + Number(original.width)) - this.at(x));
+      }
+      if ("d" in original) {
+        one.setAttribute("d", original.d.replace(/([MH])([\d.]+)/g, (_, letter, x) => letter + this.at(Number(x))));
+      }
     }
-    const width = this.left + (this.right - this.left) * this.times + this.width - this.right;
+    const width = this.left + (this.right - this.left) * this.zoom + this.width - this.right;
     this.svg.setAttribute("viewBox", `0 0 ${width} ${this.height}`);
-    this.svg.style.width = this.times === 1 ? "" : `${100 * width / this.width}%`;
-    this.svg.style.minWidth = this.times === 1 ? "" : `${44 * width / this.width}rem`;
-    this.box.scrollLeft = this.at(middle) * (this.drawn() / width) - this.box.clientWidth / 2;
+    this.svg.style.width = this.zoom === 1 ? "" : `${100 * width / this.width}%`;
+    this.svg.style.minWidth = this.zoom === 1 ? "" : `${44 * width / this.width}rem`;
+    this.box.scrollLeft = this.at(middle) * (this.pixelWidth() / width) - this.box.clientWidth / 2;
     this.mark();
     this.keepNames();
     this.show();
@@ -122,11 +130,13 @@ class Diagram {
 
   mark() {
     for (const one of this.ticks) one.remove();
-    for (const one of this.axis) one.setAttribute("visibility", this.times === 1 ? "visible" : "hidden");
-    const zero = Number(this.moved.find(([one]) => one === this.axis[0])[1].x) - parseFloat(this.axis[0].textContent) * this.perSecond;
-    const step = [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600].find((one) => one * this.perSecond * this.times >= 70) ?? 1800;
+    for (const one of this.axis) one.setAttribute("visibility", this.zoom === 1 ? "visible" : "hidden");
+    const zero = Number(this.moved.find(([one]) => one === this.axis[0])[1].x)
+      - parseFloat(this.axis[0].textContent) * this.perSecond;
+    const step = [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600]
+      .find((one) => one * this.perSecond * this.zoom >= 70) ?? 1800;
     this.ticks = [];
-    for (let n = 0; this.times > 1 && zero + n * step * this.perSecond <= this.right; n += 1) {
+    for (let n = 0; this.zoom > 1 && zero + n * step * this.perSecond <= this.right; n += 1) {
       const tick = this.axis[0].cloneNode();
       tick.textContent = `${Number((n * step).toFixed(2))} s`;
       tick.setAttribute("x", this.at(zero + n * step * this.perSecond));
@@ -137,15 +147,15 @@ class Diagram {
   }
 
   keepNames() {
-    const x = this.times === 1 ? 0 : this.box.scrollLeft * this.svg.viewBox.baseVal.width / this.drawn();
+    const x = this.zoom === 1 ? 0 : this.box.scrollLeft * this.svg.viewBox.baseVal.width / this.pixelWidth();
     for (const one of this.names) one.setAttribute("transform", `translate(${x} 0)`);
     this.cover.setAttribute("visibility", x ? "visible" : "hidden");
   }
 
   show() {
-    this.less.disabled = this.all.disabled = this.times === 1;
-    this.more.disabled = this.times >= LONGEST;
-    this.says.textContent = this.times === 1 ? "" : `${this.times} times as long`;
+    this.less.disabled = this.all.disabled = this.zoom === 1;
+    this.more.disabled = this.zoom >= MAX_ZOOM;
+    this.status.textContent = this.zoom === 1 ? "" : `${this.zoom} times as long`;
   }
 }
 

@@ -1,8 +1,10 @@
-"""The result as SARIF 2.1.0, for code scanning: findings as annotations on lines of the repository.
+"""The result as SARIF 2.1.0 for code scanning: findings become annotations on lines of the repository.
 
-Source: https://docs.oasis-open.org/sarif/sarif/v2.1.0/sarif-v2.1.0.html; what code scanning shows of it:
+Code scanning ignores ``suppressions`` and ``baselineState`` and opens an alert for every result, so findings that need
+no attention are omitted.
+
+Sources: https://docs.oasis-open.org/sarif/sarif/v2.1.0/sarif-v2.1.0.html and
 https://docs.github.com/en/code-security/code-scanning/integrating-with-code-scanning/sarif-support-for-code-scanning
-It takes no notice of ``suppressions`` and ``baselineState``, and opens an alert for each result: what nobody has to look at is left out.
 """
 
 from __future__ import annotations
@@ -21,24 +23,24 @@ from kchaos.engine.results.result import PropertyResult, Result
 from kchaos.models.manifests.load import visible
 from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.properties.catalog import CATALOG
-from kchaos.reports.columns import headline
-from kchaos.reports.source_locations import RENDERED, STDIN, Place, Places
+from kchaos.reports.source_locations import RENDERED, STDIN, Locator, SourceLine
+from kchaos.reports.summary import headline
 
 SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 ROOT = "SRCROOT"
 """Base of URIs that are relative to the repository."""
 LEVELS = {Severity.ERROR: "error", Severity.WARNING: "warning", Severity.INFO: "note"}
-PRINT = "kchaosFingerprint/v1"
+FINGERPRINT = "kchaosFingerprint/v1"
 LINE = "primaryLocationLineHash"
-"""By this alone code scanning tells alerts of one rule in one file apart."""
+"""The only key by which code scanning distinguishes alerts of one rule in one file."""
 STORY = 40
-"""Sentences of a story in a message."""
+"""Maximum story sentences in a message."""
 AFFECTED = 50
-"""Objects of one root cause that are listed; result.json has all."""
-_UNFIT = re.compile("[\ud800-\udfff\ufffe\uffff]")
-"""What can't be written as UTF-8, or is no character."""
+"""Maximum objects listed per root cause. result.json has them all."""
+_INVALID_CHARACTERS = re.compile("[\ud800-\udfff\ufffe\uffff]")
+"""Surrogates, which UTF-8 cannot encode, and noncharacters."""
 _LINK = re.compile(r"\[([^\[\]]*)\]\(")
-"""What would be a link in a plain text message (SARIF 2.1.0, 3.11.6)."""
+"""Link syntax in a plain text message (SARIF 2.1.0, 3.11.6)."""
 
 
 def repository(folder: Path) -> Path:
@@ -47,7 +49,7 @@ def repository(folder: Path) -> Path:
 
 
 def sarif(result: Result, folder: Path, root: Path) -> bytes:
-    """Return the document. The result's paths count from ``folder``; URIs are relative to ``root``, the repository's."""
+    """Return the document. The result's paths are relative to ``folder``, and URIs to the repository's ``root``."""
     used = {finding.id: finding.property for finding in result.findings}
     known: Mapping[str, Property | Rule | PropertyResult] = {
         **CATALOG,
@@ -56,9 +58,9 @@ def sarif(result: Result, folder: Path, root: Path) -> bytes:
     }
     rules = sorted({**dict.fromkeys(known), **used})
     index = {ident: number for number, ident in enumerate(rules)}
-    places = Places(folder, result.inputs)
-    told = [one for one in result.findings if not (one.accepted or one.known or one.please_report)]
-    placed = [(one, place) for one in told if (place := places.of(one)) is not None]
+    locator = Locator(folder, result.inputs)
+    reported = [one for one in result.findings if not (one.accepted or one.known or one.please_report)]
+    placed = [(one, place) for one in reported if (place := locator.locate(one)) is not None]
     run = {
         "tool": {
             "driver": {
@@ -70,7 +72,7 @@ def sarif(result: Result, folder: Path, root: Path) -> bytes:
         },
         "invocations": [_invocation(result)],
         "originalUriBaseIds": {ROOT: {"description": {"text": "The root of the repository."}}},
-        "artifacts": _artifacts(result, places, root),
+        "artifacts": _artifacts(result, locator, root),
         "columnKind": "unicodeCodePoints",
         "results": _results(result, placed, index, root),
         "properties": {
@@ -84,57 +86,64 @@ def sarif(result: Result, folder: Path, root: Path) -> bytes:
 
 
 def _rule(ident: str, known: Property | Rule | PropertyResult | None, used: dict[str, str]) -> dict[str, Any]:
-    """Return a rule with its claim, and its source in the help text; of one that this version does not know only the name."""
+    """Return a rule with its description and source, or only its name if this version does not know it."""
     if known is None:
         return {"id": ident, "name": _clean(used[ident])}
     source = {"helpUri": known.source} if known.source.startswith("https://") else {}
-    told = f"{known.claim}\n\nSource: {known.source}\n\n"
+    description = f"{known.claim}\n\nSource: {known.source}\n\n"
     return {
         "id": ident,
         "name": known.name,
         "shortDescription": {"text": _text(known.claim)},
         "fullDescription": {"text": _text(known.claim)},
-        "help": {"text": _text(told) + f"kchaos explain {ident}", "markdown": f"{told}`kchaos explain {ident}`"},
+        "help": {
+            "text": _text(description) + f"kchaos explain {ident}",
+            "markdown": f"{description}`kchaos explain {ident}`",
+        },
         **source,
         "properties": {"tags": ["kubernetes", "reliability"]},
     }
 
 
 def _invocation(result: Result) -> dict[str, Any]:
-    """Return how it was run; an unknown verdict is an invocation without success, for it answers nothing."""
-    answered = result.verdict != "unknown" and not result.examples.interrupted
+    """Describe the invocation. An unknown verdict counts as unsuccessful, because it proves nothing."""
+    conclusive = result.verdict != "unknown" and not result.examples.interrupted
     return {
         "commandLine": _clean(result.command),
         "exitCode": result.exit_code,
         "exitCodeDescription": _clean(headline(result)),
-        "executionSuccessful": answered,
+        "executionSuccessful": conclusive,
         "toolExecutionNotifications": [{"level": "warning", "message": {"text": _text(one)}} for one in result.reasons],
     }
 
 
 def _results(
-    result: Result, placed: Sequence[tuple[Finding, Place]], index: Mapping[str, int], root: Path
+    result: Result, placed: Sequence[tuple[Finding, SourceLine]], index: Mapping[str, int], root: Path
 ) -> list[dict[str, Any]]:
-    """Return the results. Two of one rule at one line would become one alert: the hash of all but the first has the finding's own behind it."""
+    """Return the SARIF results.
+
+    Two findings of one rule on one line would become one alert, so later ones get their fingerprint appended to the
+    hash.
+    """
     out: dict[tuple[str, Path, str], dict[str, Any]] = {}
     for finding, place in placed:
         line = place.hash or f"{finding.fingerprint}:1"
         if (finding.id, place.path, line) in out:
             line += f":{finding.fingerprint}"
         out[finding.id, place.path, line] = _result(
-            finding, _told(finding, result), index[finding.id], _location(finding, place, root), line
+            finding, _message(finding, result), index[finding.id], _location(finding, place, root), line
         )
     return list(out.values())
 
 
-def _result(finding: Finding, told: str, index: int, location: dict[str, Any], line: str) -> dict[str, Any]:
+def _result(finding: Finding, message: str, index: int, location: dict[str, Any], line: str) -> dict[str, Any]:
     return {
         "ruleId": finding.id,
         "ruleIndex": index,
         "level": LEVELS[finding.severity],
-        "message": {"text": _text(told)},
+        "message": {"text": _text(message)},
         "locations": [location],
-        "partialFingerprints": {LINE: line, PRINT: finding.fingerprint},
+        "partialFingerprints": {LINE: line, FINGERPRINT: finding.fingerprint},
         "properties": {
             "fault": _clean(finding.fault),
             "examples": finding.examples,
@@ -143,8 +152,8 @@ def _result(finding: Finding, told: str, index: int, location: dict[str, Any], l
     }
 
 
-def _told(finding: Finding, result: Result) -> str:
-    """Return the message: what, what to change, how it came about, how to see it again."""
+def _message(finding: Finding, result: Result) -> str:
+    """Return the message: what breaks, what to change, how it happened and how to reproduce it."""
     paragraphs = [f"{finding.object}: {finding.summary}" if finding.object else finding.summary]
     if finding.advice:
         paragraphs.append(f"→ {finding.advice}")
@@ -152,11 +161,11 @@ def _told(finding: Finding, result: Result) -> str:
         more = len(finding.story) - STORY
         paragraphs.append("\n".join([*finding.story[:STORY], *([f"… {more} more"] if more > 0 else [])]))
     if finding.replay:
-        paragraphs.append(f"The same again: {replay_command(finding.replay, result.again)}")
+        paragraphs.append(f"Reproduce: {replay_command(finding.replay, result.again)}")
     return "\n\n".join(paragraphs)
 
 
-def _location(finding: Finding, place: Place, root: Path) -> dict[str, Any]:
+def _location(finding: Finding, place: SourceLine, root: Path) -> dict[str, Any]:
     out: dict[str, Any] = {
         "physicalLocation": {"artifactLocation": _artifact(place.path, root), "region": {"startLine": place.line}}
     }
@@ -165,10 +174,10 @@ def _location(finding: Finding, place: Place, root: Path) -> dict[str, Any]:
     return out
 
 
-def _artifacts(result: Result, places: Places, root: Path) -> list[dict[str, Any]]:
-    """Return the input files, each once, with its digest; what was rendered is no file."""
+def _artifacts(result: Result, locator: Locator, root: Path) -> list[dict[str, Any]]:
+    """Return each input file once, with its digest. Rendered output is not a file and is skipped."""
     found = {
-        places.path(name): hash_
+        locator.path(name): hash_
         for name, hash_ in result.inputs.items()
         if name != STDIN and not name.endswith(RENDERED)
     }
@@ -187,9 +196,9 @@ def _artifact(path: Path, root: Path) -> dict[str, str]:
 
 
 def _text(text: str) -> str:
-    """Return a plain text message in which nothing is a link."""
+    """Return a plain text message with link syntax escaped."""
     return _LINK.sub(r"\\[\1\\](", "\n".join(_clean(line) for line in text.splitlines()))
 
 
 def _clean(text: str) -> str:
-    return _UNFIT.sub("\ufffd", visible(text))
+    return _INVALID_CHARACTERS.sub("\ufffd", visible(text))

@@ -1,4 +1,4 @@
-"""The report of a pytest session: one HTML file with a row for each campaign and the whole report of each folded away below; or JSON."""
+"""The report of a pytest session, as JSON or as one HTML file with each campaign's report in a collapsed row."""
 
 from __future__ import annotations
 
@@ -12,21 +12,23 @@ import msgspec
 from jinja2 import Environment, StrictUndefined
 
 from kchaos.engine.results.result import Result
-from kchaos.reports.columns import headline
 from kchaos.reports.html import html
+from kchaos.reports.summary import headline, tone
 
 ORDER = ("fail", "unknown", "pass")
 
 
 class Row(NamedTuple):
-    """One campaign: its name, its verdict in a word and in a sentence, its tests with what they came to, its own report or text (empty: none)."""
+    """One campaign, with the outcomes of its tests and its HTML ``page`` or plain ``text`` (either may be empty)."""
 
     name: str
     verdict: str
-    words: str
+    headline: str
     tests: dict[str, str]
     page: str
     text: str = ""
+    tone: str = ""
+    """The colour of the row, if it may differ from the verdict."""
 
 
 def render(document: Mapping[str, Any], suffix: str) -> bytes:
@@ -53,19 +55,21 @@ def _rows(document: Mapping[str, Any]) -> list[Row]:
     out = []
     for entry in document["campaigns"]:
         if entry["result"] is None:
-            words = entry.get("words", "no answer: see the test's own failure")
+            words = entry.get("words", "no result: see the test's own failure")
             out.append(
                 Row(entry["name"], entry.get("verdict", "unknown"), words, entry["tests"], "", entry.get("text", ""))
             )
             continue
         result = msgspec.convert(entry["result"], Result)
-        out.append(Row(entry["name"], result.verdict, headline(result), entry["tests"], html(result)))
+        out.append(
+            Row(entry["name"], result.verdict, headline(result), entry["tests"], html(result), tone=tone(result))
+        )
     for nodeid in document["lost"]:
         out.append(
             Row(
                 nodeid,
                 "unknown",
-                "a worker died during the campaign: what it would have found is not known",
+                "a worker died during the campaign: its findings are unknown",
                 {nodeid: "lost"},
                 "",
             )

@@ -1,6 +1,6 @@
-"""Where a finding stands in the repository: the line of a file that people edit, also for objects that helm or kustomize rendered.
+"""Locates findings in the files that people edit, even for objects rendered by helm or kustomize.
 
-Code scanning shows a result only at a line of a file that the repository has, and knows it again by the hash of that line:
+Code scanning shows a result only on a line of a file in the repository, and identifies it by the hash of that line:
 https://docs.github.com/en/code-security/code-scanning/integrating-with-code-scanning/sarif-support-for-code-scanning
 """
 
@@ -20,7 +20,7 @@ from kchaos.engine.inputs.files import KUSTOMIZATION, SUFFIXES
 from kchaos.models.manifests.load import Manifest, Text, load
 
 STDIN = "-"
-"""What is read from standard input has no place in a repository."""
+"""The name of standard input, which has no location in a repository."""
 RENDERED = " (rendered)"
 _LISTED = ("resources", "bases", "components")
 """Fields of a kustomization that name files and folders with objects."""
@@ -28,16 +28,16 @@ _WINDOW = 100
 _ASTRAL = re.compile("[\U00010000-\U0010ffff]")
 
 
-class Place(NamedTuple):
-    """A file, one of its lines, and the hash of that line ("" if the file is not there to be read)."""
+class SourceLine(NamedTuple):
+    """A file, a line number, and the hash of that line (empty if the file cannot be read)."""
 
     path: Path
     line: int
     hash: str = ""
 
 
-class Places:
-    """Finds the places of findings whose paths count from ``folder``; ``inputs``: the files that were judged."""
+class Locator:
+    """Locates findings whose paths are relative to ``folder``. ``inputs`` are the files that were tested."""
 
     def __init__(self, folder: Path, inputs: Iterable[str]) -> None:
         self._folder = folder
@@ -45,8 +45,8 @@ class Places:
         self._hashes: dict[Path, tuple[str, ...]] = {}
         self._declared: dict[Path, list[tuple[Path, Manifest]]] = {}
 
-    def of(self, finding: Finding) -> Place | None:
-        """Return where a finding stands; what no file declares stands at the first input. None: it came from standard input."""
+    def locate(self, finding: Finding) -> SourceLine | None:
+        """Return a finding's location: the first input if no file declares its object, None for standard input."""
         if finding.file == STDIN or not (finding.file or self._inputs):
             return None
         name = finding.file or self._inputs[0]
@@ -56,14 +56,17 @@ class Places:
             path, line = self._source(path, finding.object)
         elif name.endswith(RENDERED):
             path, line = _template(path, finding.object)
-        return Place(path, line, self._hash(path, line))
+        return SourceLine(path, line, self._hash(path, line))
 
     def path(self, name: str) -> Path:
         """Return the path of an input, without ``.`` and ``..``."""
         return Path(os.path.normpath(self._folder / name.replace("\0", "\ufffd").removesuffix(RENDERED)))
 
     def _source(self, folder: Path, ident: str) -> tuple[Path, int]:
-        """Return the file below a kustomization that declares an object, whose name may have got a prefix and a suffix; else the kustomization."""
+        """Return the file and line that declare a kustomization's object, or else the kustomization file.
+
+        kustomize may have added a prefix and a suffix to the object's name.
+        """
         if folder not in self._declared:
             self._declared[folder] = list(_declared(folder, set()))
         kind, _, rest = ident.partition("/")
@@ -89,24 +92,24 @@ def _name(one: Manifest) -> str:
     return str(one.obj["metadata"].get("name", ""))
 
 
-def _declared(folder: Path, seen: set[Path]) -> Iterator[tuple[Path, Manifest]]:
+def _declared(folder: Path, visited: set[Path]) -> Iterator[tuple[Path, Manifest]]:
     """Yield the objects in the files that a kustomization names, and in those of the kustomizations below it."""
     file = next((folder / name for name in KUSTOMIZATION if (folder / name).is_file()), None)
-    if file is None or folder in seen:
+    if file is None or folder in visited:
         return
-    seen.add(folder)
-    tree: Any = yaml.safe_load(file.read_bytes())  # kustomize has read it before
+    visited.add(folder)
+    tree: Any = yaml.safe_load(file.read_bytes())  # kustomize has already validated it
     for name in [str(one) for key in _LISTED for one in tree.get(key) or ()]:
         path = Path(os.path.normpath(folder / name))
         if path.is_dir():
-            yield from _declared(path, seen)
+            yield from _declared(path, visited)
         elif path.is_file() and path.suffix in SUFFIXES:
             found = load([Text(path.as_posix(), path.read_bytes())])
             yield from ((path, one) for one in (*found.manifests, *found.custom))
 
 
 def _template(path: Path, ident: str) -> tuple[Path, int]:
-    """Return the line of a chart's template that names the kind of an object; of a chart that is packed in another, the latter's Chart.yaml."""
+    """Return the template line that has the object's kind, or the parent's Chart.yaml for a packaged subchart."""
     if not path.is_file():
         chart = next((one / "Chart.yaml" for one in path.parents if (one / "Chart.yaml").is_file()), None)
         return (path, 1) if chart is None else (chart, 1)
@@ -116,24 +119,24 @@ def _template(path: Path, ident: str) -> tuple[Path, int]:
 
 
 def line_hashes(text: str) -> tuple[str, ...]:
-    """Return the hash of each line as the upload action computes it, so that it finds nothing to warn of.
+    """Hash each line as GitHub's upload action does, so that the action does not warn of a mismatch.
 
-    A polynomial over the first 100 UTF-16 units from the line's beginning on, without blanks, and how often it came so far:
-    https://github.com/github/codeql-action/blob/main/src/fingerprints.ts
+    The hash is a polynomial over 100 UTF-16 units from the start of the line, ignoring blanks, plus an occurrence
+    count: https://github.com/github/codeql-action/blob/main/src/fingerprints.ts
     """
     plain = text.replace("\r\n", "\n").replace("\r", "\n").replace(" ", "").replace("\t", "")
-    units = _ASTRAL.sub(lambda found: _pair(ord(found[0]) - 0x10000), plain) + "\uffff"
+    units = _ASTRAL.sub(lambda found: _surrogate_pair(ord(found[0]) - 0x10000), plain) + "\uffff"
     starts = [0, *(found.end() for found in re.finditer("\n", units))]
-    seen: Counter[str] = Counter()
+    occurrences: Counter[str] = Counter()
     out = []
     for start in starts:
         window = units[start : start + _WINDOW]
-        seen[window] += 1
-        out.append(f"{_polynomial(window):x}:{seen[window]}")
+        occurrences[window] += 1
+        out.append(f"{_polynomial(window):x}:{occurrences[window]}")
     return tuple(out)
 
 
-def _pair(rest: int) -> str:
+def _surrogate_pair(rest: int) -> str:
     return chr(0xD800 + (rest >> 10)) + chr(0xDC00 + (rest & 0x3FF))
 
 

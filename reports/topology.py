@@ -1,4 +1,4 @@
-"""The nodes at a moment as shapes with places: zones as columns, nodes as boxes, pods as marks that differ in shape, not in colour alone."""
+"""Lays out the cluster at one moment: zones as columns, nodes as boxes, pods as marks of distinct shapes."""
 
 from __future__ import annotations
 
@@ -15,42 +15,42 @@ NAME = 16
 """Height of a line of text."""
 DOT = 5.0
 STEP = 14.0
-"""From one mark to the next."""
+"""Distance between two marks."""
 LETTER = 6.9
 LONGEST = 63
-"""Letters of a name in words."""
+"""Maximum characters of a name in the description."""
 ORDER = ("ready", "starting", "unready", "terminating", "pending", "ended")
-WORDS = {"unready": "no longer ready", "pending": "on no node"}
-"""What is said of states whose names say too little."""
+STATE_LABELS = {"unready": "no longer ready", "pending": "on no node"}
+"""Labels for pod states whose names are unclear."""
 
 
 class Mark(NamedTuple):
-    """A pod as a path."""
+    """A pod's mark as an SVG path."""
 
     kind: str
     d: str
 
 
-class Picture(NamedTuple):
-    """What is drawn, the first first; ``words`` says the same."""
+class Diagram(NamedTuple):
+    """The shapes in drawing order, and a ``description`` for screen readers."""
 
     height: float
     rects: list[Rect]
     marks: list[Mark]
     labels: list[Label]
-    words: str
+    description: str
 
 
-def topologies(moments: Sequence[Moment]) -> list[Picture]:
-    """Return a picture for each moment; nodes are at the same place in all of them."""
-    said = any(place.says for one in moments for place in one.places)
-    return [_picture(one, said) for one in moments]
+def topologies(moments: Sequence[Moment]) -> list[Diagram]:
+    """Return one diagram per moment. Each node has the same position in all of them."""
+    has_status = any(place.says for one in moments for place in one.places)
+    return [_diagram(one, has_status) for one in moments]
 
 
 def states(moments: Sequence[Moment]) -> list[tuple[str, str, str]]:
-    """Return (state, path of its mark, words) of the states that occur."""
+    """Return the legend: (state, SVG path, label) for each pod state that occurs."""
     found = {state for one in moments for place in one.places for state in place.pods}
-    return [(state, shape(state, 7, 7), WORDS.get(state, state)) for state in ORDER if state in found]
+    return [(state, shape(state, 7, 7), STATE_LABELS.get(state, state)) for state in ORDER if state in found]
 
 
 def shape(state: str, x: float, y: float) -> str:
@@ -65,8 +65,8 @@ def shape(state: str, x: float, y: float) -> str:
     return f"M{x - r:g} {y:g}a{r:g} {r:g} 0 1 0 {2 * r:g} 0a{r:g} {r:g} 0 1 0 {-2 * r:g} 0"
 
 
-def _picture(moment: Moment, said: bool) -> Picture:
-    drawn = _Drawing(said)
+def _diagram(moment: Moment, has_status: bool) -> Diagram:
+    drawn = _Drawing(has_status)
     nodes = [place for place in moment.places if place.name != UNPLACED]
     zones: dict[str, list[Place]] = {}
     for place in nodes:
@@ -78,7 +78,7 @@ def _picture(moment: Moment, said: bool) -> Picture:
             [
                 (f"{name} " if index else name, part)
                 for name, part in zones.items()
-                for index, part in enumerate(_dealt(part))
+                for index, part in enumerate(_in_columns(part))
             ]
         )
     for place in moment.places:
@@ -86,21 +86,21 @@ def _picture(moment: Moment, said: bool) -> Picture:
             drawn.unplaced(place)
     if moment.elsewhere:
         drawn.note(f"and {moment.elsewhere} more nodes")
-    return Picture(drawn.y, drawn.rects, drawn.marks, drawn.labels, words(moment))
+    return Diagram(drawn.y, drawn.rects, drawn.marks, drawn.labels, describe(moment))
 
 
-def _dealt(places: Sequence[Place]) -> list[list[Place]]:
-    """Return the nodes of the only zone in columns."""
+def _in_columns(places: Sequence[Place]) -> list[list[Place]]:
+    """Distribute the nodes of a single zone over the columns."""
     return [list(places[column::COLUMNS]) for column in range(min(COLUMNS, len(places)))]
 
 
 class _Drawing:
-    def __init__(self, said: bool) -> None:
+    def __init__(self, has_status: bool) -> None:
         self.y = 0.0
         self.rects: list[Rect] = []
         self.marks: list[Mark] = []
         self.labels: list[Label] = []
-        self._box = NAME + 2 * DOT + 8 + (NAME - 2 if said else 0)
+        self._box = NAME + 2 * DOT + 8 + (NAME - 2 if has_status else 0)
 
     def zones(self, zones: Sequence[tuple[str, list[Place]]]) -> None:
         """Draw zones side by side, a few in each row."""
@@ -148,18 +148,20 @@ class _Drawing:
         self.y += NAME
 
 
-def words(moment: Moment) -> str:
-    """Return in words what the picture shows."""
+def describe(moment: Moment) -> str:
+    """Describe the diagram in sentences."""
     out = []
     for place in moment.places:
-        pods = ", ".join(f"{place.pods[state]} {WORDS.get(state, state)}" for state in ORDER if place.pods.get(state))
+        pods = ", ".join(
+            f"{place.pods[state]} {STATE_LABELS.get(state, state)}" for state in ORDER if place.pods.get(state)
+        )
         if place.name == UNPLACED:
             out.append(f"on no node: {sum(place.pods.values())}")
         elif pods or place.says:
             zone = f" ({place.zone[:LONGEST]})" if place.zone else ""
             out.append(f"{place.name[:LONGEST]}{zone}: {'; '.join(one for one in (place.says[:LONGEST], pods) if one)}")
     idle = sum(not (place.pods or place.says) for place in moment.places) + moment.elsewhere
-    return ". ".join([*out, *([f"{idle} other node{'s' if idle > 1 else ''} without pods of it"] if idle else [])])
+    return ". ".join([*out, *([f"{idle} other node{'s' if idle > 1 else ''} without its pods"] if idle else [])])
 
 
 def _cut(text: str, width: float) -> str:

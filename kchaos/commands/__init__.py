@@ -1,1 +1,4 @@
-"""The commands behind the command line, one module each; the command line imports each only when it is called."""
+"""The implementation of each command. ``kchaos.cli`` imports a module only when its command runs.
+
+May import the reports, ``kchaos.fix``, the engine and the layers below it, but not ``kchaos.testing``.
+"""

@@ -1,4 +1,4 @@
-"""What commands are told of an application: its files, the machines and the assumptions. `kchaos run` and `kchaos replay --with` ask the same."""
+"""Reads an application's files, nodes and assumptions from the options of `kchaos run` and `kchaos replay --with`."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from kchaos.models.api.versions import DEFAULT, constants
 
 
 class Application(NamedTuple):
-    """A question about an application, and how its charts are rendered."""
+    """The application to test, and the options for rendering its charts."""
 
     question: Question
     helm: HelmOptions
 
 
 def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application:
-    """Return what is asked about. Raises InvalidScenario for options that can't be meant."""
+    """Read the application that the options describe. Raises InvalidScenario for invalid options."""
     check_namespace(options["namespace"])
     check_chart_options(
         [FLAGS[name] for name in given(options) if name in ("values", "sets", "release_name")],
@@ -36,11 +36,11 @@ def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application
             only_files(file)
     settings = _settings(options["config"], paths)
     version = options["version"] or settings.kubernetes or DEFAULT
-    constants(version)  # refuses unknown versions
+    constants(version)  # rejects unknown versions
     helm = HelmOptions(options["values"], options["sets"], options["namespace"], options["release_name"], version)
     question = Question(
         texts=read_paths(paths, helm),
-        machines=_machines(options),
+        machines=_nodes(options),
         settings=settings,
         context=read_paths(options["beside"], helm),
         kubernetes=version,
@@ -63,11 +63,11 @@ def _settings(config: Path | None, paths: Sequence[str]) -> Settings:
     return Settings()
 
 
-def _machines(options: Mapping[str, Any]) -> Callable[[Sequence[Obj]], Machines]:
+def _nodes(options: Mapping[str, Any]) -> Callable[[Sequence[Obj]], Machines]:
     file = options["topology"]
     if file is not None:
         if options["nodes"] or options["zones"]:
-            raise InvalidScenario("--topology says which machines there are", hint="leave out --nodes and --zones")
+            raise InvalidScenario("--topology already defines the nodes", hint="leave out --nodes and --zones")
         found = of_file(file)
         return lambda objects: found
     nodes, zones = options["nodes"], options["zones"]

@@ -1,4 +1,4 @@
-"""`kchaos conform`: recordings of real controllers, schedulers and nodes' networks, executed here and judged."""
+"""`kchaos conform`: compares the models with recordings of real controllers, schedulers and node networks."""
 
 from __future__ import annotations
 
@@ -40,8 +40,8 @@ def _read(path: Path) -> dict[str, Any] | None:
     return found if is_story or is_network(found) else None
 
 
-def _unheld(story: dict[str, Any], why: str) -> list[Fact]:
-    """Return the facts of a story that could not be executed: none of them holds."""
+def _failed_facts(story: dict[str, Any], why: str) -> list[Fact]:
+    """Return the facts of a story that could not be executed, all marked as failed."""
     if is_network(story):
         return unheld(story, why)
     if "pods" in story:
@@ -54,7 +54,7 @@ def _unheld(story: dict[str, Any], why: str) -> list[Fact]:
 
 
 def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
-    """Judge all stories; exit 1 if any fact does not hold, 2 if there is no story."""
+    """Check all stories. Exit 1 if any fact does not hold, 2 if there is no story."""
     groups: dict[str, list[int]] = {}
     stories: list[dict[str, Any]] = []
     for path in _stories(paths):
@@ -67,12 +67,10 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
             facts = judge_network(story) if is_network(story) else judge(story, run_story(story))
         except KchaosError as error:
             failure = str(error)
-        except (
-            Exception
-        ) as error:  # a defect here must not hide what the other stories show; all facts of this one count as not held
+        except Exception as error:  # a bug fails this story's facts, but must not hide the other stories
             failure = f"{type(error).__name__}: {error}"
         if failure:
-            facts = _unheld(story, failure)
+            facts = _failed_facts(story, failure)
         held = sum(fact.holds for fact in facts)
         group = str(story.get("group", "other"))
         totals = groups.setdefault(group, [0, 0, 0])
@@ -96,7 +94,10 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
     if not stories:
         raise InvalidScenario(
             "no story in these paths",
-            hint="give recorded story files: JSON with story, cluster, and facts or pods; or recordings of the node network",
+            hint=(
+                "give recorded story files: JSON with story, cluster, and facts or pods; "
+                "or recordings of the node network"
+            ),
         )
     held, of = sum(t[0] for t in groups.values()), sum(t[1] for t in groups.values())
     table = {

@@ -1,4 +1,4 @@
-"""What kchaos writes, told apart by content: a command that can't take a file says what it is, and which command can."""
+"""Recognizes kchaos files by content, so that a command given the wrong file can name the right command."""
 
 from __future__ import annotations
 
@@ -13,46 +13,48 @@ from kchaos.history.record import FORMAT as RUN
 from kchaos.scenario import FORMAT as SCENARIO
 
 HEAD = 65_536
-"""Bytes that are looked at of what is no JSON document."""
+"""Bytes to inspect of a file that is not a JSON document."""
 
 
-class Sort(NamedTuple):
-    """A sort of file, in words, and what it is for; ``{file}`` is its path."""
+class FileType(NamedTuple):
+    """A file type's name and a hint on how to use it. ``{file}`` in the hint is replaced by the path."""
 
     name: str
     use: str
 
 
-SCENARIO_FILE = Sort("a scenario", "`kchaos replay {file}` runs it again, `kchaos explain {file}` tells its story")
-RUN_FILE = Sort("a run", "`kchaos explain {file}` tells its story")
-ETCD_RUN = Sort("a run of etcd", "`kchaos etcd check {file}` judges it and writes its report")
-RESULT = Sort(
-    "the result of a run", "`kchaos report {file}` writes reports of it, `kchaos explain {file}` tells what was found"
+SCENARIO_FILE = FileType(
+    "a scenario", "`kchaos replay {file}` runs it again, `kchaos explain {file}` shows what happened"
 )
-ETCD_RESULT = Sort(
+RUN_FILE = FileType("a run", "`kchaos explain {file}` shows what happened")
+ETCD_RUN = FileType("a run of etcd", "`kchaos etcd check {file}` checks it and writes its report")
+RESULT = FileType(
+    "the result of a run", "`kchaos report {file}` writes reports from it, `kchaos explain {file}` shows the findings"
+)
+ETCD_RESULT = FileType(
     "the result of a run of etcd", "`kchaos etcd check` with the etcd.run.jsonl beside it writes its report"
 )
-SESSION = Sort("the report of a pytest session", "each of its campaigns has a `result` of its own")
-SARIF = Sort("a SARIF report", "it is for code scanning; the same run's result.json (-o json) has all that was found")
-DOCUMENT = Sort("what a command has printed as JSON", "give the file that the command was given")
-PAGE = Sort("an HTML report", "open it in a browser; the same run's result.json (-o json) has all that was found")
-JUNIT = Sort("a JUnit report", "it is for CI systems; the same run's result.json (-o json) has all that was found")
-MARKDOWN = Sort("a Markdown report", "it is for people; the same run's result.json (-o json) has all that was found")
-PATCH = Sort("a patch", "`git apply {file}` changes your files; `kchaos run` on them shows what comes of it")
-TEST = Sort("a pytest file", "`python -m pytest {file}` runs it")
-SETTINGS = Sort("a kchaos.yaml", "`kchaos run PATH --config {file}` heeds it")
-MANIFESTS = Sort("YAML", "`kchaos run {file}` tries manifests")
+SESSION = FileType("the report of a pytest session", "each of its campaigns has a `result` of its own")
+SARIF = FileType("a SARIF report", "it is for code scanning; the same run's result.json (-o json) has all findings")
+DOCUMENT = FileType("the JSON output of a command", "give the file that the command was given")
+PAGE = FileType("an HTML report", "open it in a browser; the same run's result.json (-o json) has all findings")
+JUNIT = FileType("a JUnit report", "it is for CI systems; the same run's result.json (-o json) has all findings")
+MARKDOWN = FileType("a Markdown report", "it is for people; the same run's result.json (-o json) has all findings")
+PATCH = FileType("a patch", "`git apply {file}` changes your files; `kchaos run` on them shows the effect")
+TEST = FileType("a pytest file", "`python -m pytest {file}` runs it")
+SETTINGS = FileType("a kchaos.yaml", "`kchaos run PATH --config {file}` uses it")
+MANIFESTS = FileType("YAML", "`kchaos run {file}` tests manifests")
 _TEXTS = (
     (re.compile(rb"<\?xml[^>]*>\s*<testsuites? "), JUNIT),
-    (re.compile(rb"\s*<!doctype html>(?s:.)*<title>kchaos", re.IGNORECASE), PAGE),
-    (re.compile("### (✅|❌|❔) ".encode()), MARKDOWN),
+    (re.compile(rb"\s*<!doctype html>(?s:.)*<title>(kchaos|[^<]* kchaos</title>)", re.IGNORECASE), PAGE),
+    (re.compile("### (✅|⚠️|❌|❔) ".encode()), MARKDOWN),
     (re.compile(rb"(diff --git |--- (a/|/dev/null))"), PATCH),
     (re.compile(rb"(?s:.)*^from kchaos import ", re.MULTILINE), TEST),
 )
 
 
-def sort_of(file: Path) -> Sort | None:
-    """Return what a file is; None if kchaos has not written it, as far as can be seen. Raises OSError."""
+def type_of(file: Path) -> FileType | None:
+    """Return the type of a file, or None if it is not recognized. Raises OSError."""
     with file.open("rb") as stream:
         head = stream.read(HEAD)
     first = _json(head.partition(b"\n")[0])
@@ -64,13 +66,16 @@ def sort_of(file: Path) -> Sort | None:
         return _document(found)
     if file.suffix in (".yaml", ".yml"):
         return SETTINGS if file.name == "kchaos.yaml" else MANIFESTS
-    return next((sort for pattern, sort in _TEXTS if pattern.match(head)), None)
+    return next((file_type for pattern, file_type in _TEXTS if pattern.match(head)), None)
 
 
-def refuse(file: Path, *wanted: Sort) -> None:
-    """Raise InvalidScenario if a file is of another sort than is wanted; what is of none that is known is for its reader to judge."""
+def require_type(file: Path, *wanted: FileType) -> None:
+    """Raise InvalidScenario if a file has a known type that is not wanted.
+
+    Unrecognized files are left to the caller.
+    """
     try:
-        found = sort_of(file)
+        found = type_of(file)
     except OSError:
         return
     if found is not None and found not in wanted:
@@ -88,7 +93,7 @@ def _json(data: bytes) -> Any:
         return None
 
 
-def _document(found: dict[str, Any]) -> Sort | None:
+def _document(found: dict[str, Any]) -> FileType | None:
     by_format = {SCENARIO: SCENARIO_FILE, "kchaos-session": SESSION}
     if found.get("format") in by_format:
         return by_format[found["format"]]

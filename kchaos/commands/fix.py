@@ -1,10 +1,11 @@
-"""The part of `kchaos run --fix` that knows files: where the patch begins, where it goes, how it is applied."""
+"""File handling for `kchaos run --fix`: the patch's root folder, the files to write, and how to apply them."""
 
 from __future__ import annotations
 
 import os
 import shlex
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 
 from rich.console import Console
@@ -18,13 +19,13 @@ from kchaos.fix.suggest import Places, suggest
 from kchaos.models.manifests.load import Text
 
 FIX = "fix"
-"""The folder of a kustomization, beside the reports."""
+"""The folder for the generated kustomization, next to the reports."""
 
 
 def change(question: Question, answer: Answer, where: Places, errors: Console, quiet: bool) -> ChangeResult:
-    """Search what to change, with a spinner where somebody looks."""
+    """Search for a fix, showing a spinner on a terminal."""
     shown = errors.is_terminal and not quiet
-    with Status("what to change …", console=errors) if shown else _Silent() as status:
+    with Status("what to change …", console=errors) if shown else nullcontext() as status:
 
         def tick(count: int) -> None:
             if isinstance(status, Status):
@@ -33,16 +34,8 @@ def change(question: Question, answer: Answer, where: Places, errors: Console, q
         return suggest(question, answer, where, tick)
 
 
-class _Silent:
-    def __enter__(self) -> None:
-        return None
-
-    def __exit__(self, *_: object) -> None:
-        return None
-
-
 def places(texts: Sequence[Text], out: Path) -> Places:
-    """Return which texts are files of the user, their names in a diff that is applied in the current folder, and what the rest came from."""
+    """Find which inputs are editable files, their names in a diff for the current folder, and which are rendered."""
     files = {
         text.name: str(Path(text.name).resolve()) for text in texts if text.name != "-" and Path(text.name).is_file()
     }
@@ -50,17 +43,17 @@ def places(texts: Sequence[Text], out: Path) -> Places:
     root, names = placed(files, str(Path.cwd())) if files else ("", {})
     folder = next((Path(name) for name in rendered if Path(name).is_dir()), None)
     if folder is not None:  # a kustomization: patches go on top of it
-        base, says = (
+        base, commands = (
             Path(os.path.relpath(folder, out / FIX)).as_posix(),
             [f"kubectl kustomize {shlex.quote(str(out / FIX))}"],
         )
     else:
-        base, says = "rendered.yaml", _helm(texts, out)
-    return Places(tuple(rendered), root, {**names, "-": STDIN}, base, says)
+        base, commands = "rendered.yaml", _helm(texts, out)
+    return Places(tuple(rendered), root, {**names, "-": STDIN}, base, commands)
 
 
 def _helm(texts: Sequence[Text], out: Path) -> list[str]:
-    """Return how charts are rendered for a kustomization on top of them."""
+    """Return the commands that render the charts and apply a kustomization on top."""
     place = shlex.quote(str(out / FIX / "rendered.yaml"))
     renders: list[str] = []
     for command in dict.fromkeys(command for text in texts for command in text.commands):
@@ -70,7 +63,7 @@ def _helm(texts: Sequence[Text], out: Path) -> list[str]:
 
 
 def files_of(change: ChangeResult) -> Files:
-    """Return what is written beside the reports."""
+    """Return the files to write next to the reports."""
     out: dict[str, Callable[[Path], object]] = {}
     if change.diff:
         data = change.diff.encode()
@@ -85,7 +78,7 @@ def _writer(text: str) -> Callable[[Path], object]:
 
 
 def how_to_apply(change: ChangeResult, folder: Path) -> list[str]:
-    """Return what to type, in words."""
+    """Return the instructions for applying the change."""
     out = []
     if change.diff:
         patch = shlex.quote(str((folder / PATCH).absolute() if change.root else folder / PATCH))
@@ -99,6 +92,6 @@ def how_to_apply(change: ChangeResult, folder: Path) -> list[str]:
             for line in change.patches["kustomization.yaml"].split("\n")
             if line.startswith("# ")
         ]
-        out.append(f"What was rendered is changed by the kustomization {shlex.quote(str(folder / FIX))}:")
+        out.append(f"To change the rendered objects, use the kustomization {shlex.quote(str(folder / FIX))}:")
         out += [f"  {line}" for line in head]
     return out

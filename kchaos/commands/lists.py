@@ -1,4 +1,4 @@
-"""`kchaos faults`, `kchaos properties`, `kchaos schema`: what exists."""
+"""The listing commands: `kchaos faults`, `kchaos properties` and `kchaos schema`."""
 
 from __future__ import annotations
 
@@ -60,8 +60,8 @@ def faults(as_json: bool, system: str = "kubernetes") -> int:
 
 def properties(as_json: bool, config: Path | None = None) -> int:
     """List properties and the loader's rules; those that kchaos.yaml declares come first."""
-    own = own_declared(config)
-    known = [*(property_of(one) for one in own), *CATALOG.values(), *ETCD.values()]
+    declared = user_properties(config)
+    known = [*(property_of(one) for one in declared), *CATALOG.values(), *ETCD.values()]
     if as_json:
         rows = [
             {
@@ -85,15 +85,15 @@ def properties(as_json: bool, config: Path | None = None) -> int:
     return 0
 
 
-def own_declared(config: Path | None) -> tuple[Declared, ...]:
-    """Return what ``config`` declares, or the kchaos.yaml of the current folder, if there is one."""
+def user_properties(config: Path | None) -> tuple[Declared, ...]:
+    """Return the properties declared in ``config``, or else in the current folder's kchaos.yaml, if any."""
     if config is None and not Path(FILE).is_file():
         return ()
     return load_settings(config or Path(FILE)).declared()
 
 
 def _print(titles: Sequence[str], rows: Sequence[Sequence[str]]) -> None:
-    """Print a table in a terminal; elsewhere one line for each entry, for grep and people alike."""
+    """Print a table on a terminal, and otherwise one line per entry, which suits grep."""
     console = Console()
     if console.is_terminal and console.width >= 60:
         table = Table(box=None, pad_edge=False)

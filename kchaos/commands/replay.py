@@ -15,8 +15,8 @@ from rich.console import Console
 
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.commands.application import application
-from kchaos.commands.file_types import RESULT, RUN_FILE, SCENARIO_FILE, refuse, sort_of
-from kchaos.commands.lists import own_declared
+from kchaos.commands.file_types import RESULT, RUN_FILE, SCENARIO_FILE, require_type, type_of
+from kchaos.commands.lists import user_properties
 from kchaos.commands.report import read_result
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.inputs.files import only_files
@@ -44,8 +44,8 @@ from kchaos.reports.terminal import show
 from kchaos.scenario import load as load_scenario
 
 
-class Again(NamedTuple):
-    """What a scenario came to: what is accepted, by whom it was said, stands apart and decides nothing."""
+class Replayed(NamedTuple):
+    """The outcome of a replay. Accepted violations are listed separately and do not affect the exit code."""
 
     run: Run
     violations: list[tuple[Property, Violation]]
@@ -55,14 +55,14 @@ class Again(NamedTuple):
     virtual_s: float
 
 
-def _again(file: Path) -> Again:
-    """Run a scenario on what it holds."""
+def _replay_saved(file: Path) -> Replayed:
+    """Run a scenario on the objects saved in it."""
     scenario, system = load_system(file)
-    return _judged(run_scenario(system, boot(system, scenario.seed), scenario))
+    return _split_accepted(run_scenario(system, boot(system, scenario.seed), scenario))
 
 
-def _today(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Again:
-    """Run the steps of a scenario on files as they are now, on the machines that `kchaos run` would take for them."""
+def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Replayed:
+    """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
     scenario = load_scenario(file)
     question, _ = application(paths, options)
     prepared = prepare(question._replace(seed=scenario.seed))
@@ -73,18 +73,20 @@ def _today(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Agai
         click.echo(harmless(f"warning: the API server refuses {as_target(refused.obj)}: {refused.message}"), err=True)
     found, gone = cases([Kept(str(file), "", scenario)], prepared.system)
     for why in gone.values():
-        hint = "its steps name what these files do not have: it can't be tried on them; without --with it runs on the objects that it holds"
+        hint = "its steps refer to something that is not in these files; without --with it runs on its saved objects"
         raise InvalidScenario(why, location=Location(str(file)), hint=hint)
     variants = Variants(prepared.system, prepared.booted, scenario.seed)
-    return _judged(run_scenario(*variants.of(found[0]), variants.whole(found[0])), question.settings.accept)
+    return _split_accepted(run_scenario(*variants.of(found[0]), variants.whole(found[0])), question.settings.accept)
 
 
-def _judged(outcome: Outcome, accepts: Sequence[Accept] = ()) -> Again:
+def _split_accepted(outcome: Outcome, accepts: Sequence[Accept] = ()) -> Replayed:
     found = sorted(
         remarked(outcome.violations, outcome.scenario.steps), key=lambda pair: (pair[1].severity.rank, pair[1].t)
     )
     accepted = [(prop, one) for prop, one in found if accepted_by(accepts, prop.id, one)]
-    return Again(outcome.run, [one for one in found if one not in accepted], accepted, outcome.steps, outcome.virtual_s)
+    return Replayed(
+        outcome.run, [one for one in found if one not in accepted], accepted, outcome.steps, outcome.virtual_s
+    )
 
 
 def replay(
@@ -94,33 +96,33 @@ def replay(
     paths: Sequence[str] = (),
     options: Mapping[str, Any] = MappingProxyType({}),
 ) -> int:
-    """Run a scenario again, on today's files if there are ``paths``; exit 1 if it violates something of level error, 3 if that can't be told."""
+    """Replay a scenario, on ``paths`` if given. Exit 1 for a violation of level error, 3 if the outcome is unknown."""
     only_files(file)
-    refuse(file, SCENARIO_FILE)
+    require_type(file, SCENARIO_FILE)
     if paths:
-        again = _today(file, paths, options)
+        replayed = _replay_on_files(file, paths, options)
     elif names := given(options) if options else ():
         raise InvalidScenario(
-            f"{FLAGS[names[0]]} is for --with: a scenario holds its own objects and machines",
+            f"{FLAGS[names[0]]} is for --with: a scenario contains its own objects and nodes",
             hint="add --with PATH, or leave it out",
         )
     else:
-        again = _again(file)
+        replayed = _replay_saved(file)
     if save is not None:
         try:
-            again.run.save(save)
+            replayed.run.save(save)
         except OSError as error:
             click.echo(f"warning: can't write {save}: {error.strerror}", err=True)
-    violations = again.violations
-    idle = bool(paths and again.steps) and all(one["status"] != "bit" for one in again.steps)
+    violations = replayed.violations
+    idle = bool(paths and replayed.steps) and all(one["status"] != "bit" for one in replayed.steps)
     code = ExitCode.UNKNOWN if idle or any(undecided(violation) for _, violation in violations) else ExitCode.PASS
     if any(violation.severity is Severity.ERROR for _, violation in violations):
         code = ExitCode.VIOLATION
     if as_json:
         document = {
-            "digest": again.run.digest,
-            "virtual_s": round(again.virtual_s, 3),
-            "steps": again.steps,
+            "digest": replayed.run.digest,
+            "virtual_s": round(replayed.virtual_s, 3),
+            "steps": replayed.steps,
             "violations": [
                 {"id": prop.id, "property": prop.name, **msgspec.to_builtins(violation)}
                 for prop, violation in violations
@@ -129,22 +131,23 @@ def replay(
         sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
         return int(code)
     about = violations[0][1].object if violations else ""
-    for sentence in story(again.run, about):
+    for sentence in story(replayed.run, about):
         click.echo(harmless(sentence))
     click.echo("")
     for prop, violation in violations:
         click.echo(harmless(f"{violation.severity.value:7} {prop.id} {violation.object}: {violation.summary}"))
-    for prop, violation in again.accepted:
+    for prop, violation in replayed.accepted:
         click.echo(harmless(f"accepted {prop.id} {violation.object}: {violation.summary}"))
     if not violations:
-        click.echo("no violation" if not again.accepted else "no other violation")
+        click.echo("no violation" if not replayed.accepted else "no other violation")
     if idle:
         click.echo(
             harmless(
-                f"unknown: {_names(again.steps)} had no effect here, so nothing is known of it: `kchaos run` tries every target"
+                f"unknown: {_names(replayed.steps)} had no effect here, so this proves nothing: "
+                f"`kchaos run` tries every target"
             )
         )
-    click.echo(f"digest {again.run.digest}")
+    click.echo(f"digest {replayed.run.digest}")
     return int(code)
 
 
@@ -153,33 +156,33 @@ def _names(steps: Sequence[Mapping[str, Any]]) -> str:
 
 
 def explain(what: str) -> int:
-    """Tell a rule, or a story."""
+    """Describe a rule, or show what happened in a saved scenario, run or result."""
     if re.fullmatch(r"(?i)kc\d{3}", what):
         return _rule(what.upper())
-    own = next((one for one in own_declared(None) if one.id == what), None) if not Path(what).exists() else None
-    if own is not None:
-        _tell(property_of(own))
+    declared = next((one for one in user_properties(None) if one.id == what), None) if not Path(what).exists() else None
+    if declared is not None:
+        _print_property(property_of(declared))
         return 0
     path = Path(what)
     only_files(path)
     try:
-        sort = sort_of(path)
+        file_type = type_of(path)
     except OSError as error:
         raise InvalidScenario(
             f"neither a rule nor a file that can be read: {error.strerror}",
             location=Location(what),
             hint="write KC202, or a .scenario.json, .run.jsonl or result.json file",
         ) from error
-    if sort == RUN_FILE:
+    if file_type == RUN_FILE:
         return _story(path)
-    if sort == RESULT:
+    if file_type == RESULT:
         show(read_result(path), Console(), "", quiet=False)
         return 0
-    refuse(path, SCENARIO_FILE)
-    again = _again(path)
-    for sentence in story(again.run, again.violations[0][1].object if again.violations else ""):
+    require_type(path, SCENARIO_FILE)
+    replayed = _replay_saved(path)
+    for sentence in story(replayed.run, replayed.violations[0][1].object if replayed.violations else ""):
         click.echo(harmless(sentence))
-    for prop, violation in again.violations:
+    for prop, violation in replayed.violations:
         click.echo(harmless(f"\n{prop.id} {prop.name}: {prop.claim}\n  {violation.object}: {violation.summary}"))
         if violation.advice:
             click.echo(harmless(f"  what to change: {violation.advice}"))
@@ -188,7 +191,7 @@ def explain(what: str) -> int:
 
 
 def _story(path: Path) -> int:
-    """Tell what happened in a saved run."""
+    """Print what happened in a saved run."""
     run = load_run(path)
     try:
         sentences = story(run)
@@ -203,9 +206,9 @@ def _story(path: Path) -> int:
     return 0
 
 
-def _tell(prop: Property) -> None:
-    safety = "safety: judged over all that was recorded" if prop.id in ETCD else "safety: judged at every event"
-    kind = "liveness: judged after healing" if prop.liveness else safety
+def _print_property(prop: Property) -> None:
+    safety = "safety: checked over the whole history" if prop.id in ETCD else "safety: checked at every event"
+    kind = "liveness: checked after healing" if prop.liveness else safety
     kind += f"; guaranteed {prop.guarantee.value}" if not prop.file else ""
     click.echo(harmless(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
 
@@ -213,7 +216,7 @@ def _tell(prop: Property) -> None:
 def _rule(ident: str) -> int:
     prop = CATALOG.get(ident) or ETCD.get(ident)
     if prop is not None:
-        _tell(prop)
+        _print_property(prop)
         return 0
     rule = BY_ID.get(ident)
     if rule is not None:

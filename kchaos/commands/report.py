@@ -9,21 +9,21 @@ from pathlib import Path
 import click
 import msgspec
 
-from kchaos.commands.file_types import RESULT, refuse
+from kchaos.commands.file_types import RESULT, require_type
 from kchaos.engine.results.baseline import against
 from kchaos.engine.results.compare import compared
 from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import SCHEMA_VERSION, Result
 from kchaos.engine.support.output import harmless, whole
 from kchaos.errors import HarnessError, InvalidScenario, Location
-from kchaos.reports.columns import headline
 from kchaos.reports.formats import FORMATS, parse
+from kchaos.reports.summary import headline, what_ran
 
 
 def read_result(file: Path) -> Result:
     """Return a saved result. Raises InvalidScenario."""
     where = Location(str(file))
-    refuse(file, RESULT)
+    require_type(file, RESULT)
     try:
         raw = file.read_bytes()
     except OSError as error:
@@ -47,7 +47,7 @@ def read_result(file: Path) -> Result:
 def report(
     files: Sequence[Path], formats: str, out: Path | None, baseline: Path | None = None, before: Path | None = None
 ) -> int:
-    """Write the reports; return the exit code of a verdict that was made here, else 0."""
+    """Write the reports. Return the verdict's exit code if shards were merged or a baseline was given, else 0."""
     wanted = parse(formats)
     results = [read_result(file) for file in files]
     for file, one in zip(files, results, strict=True):
@@ -81,5 +81,6 @@ def report(
         )
     if not judged:
         return 0
+    click.echo(harmless(what_ran(result)))
     click.echo(harmless(headline(result)))
     return result.exit_code

@@ -1,4 +1,4 @@
-"""`kchaos run`."""
+"""`kchaos run`: runs a campaign, writes its files and prints the result."""
 
 from __future__ import annotations
 
@@ -47,8 +47,8 @@ from kchaos.reports.formats import FORMATS, parse
 from kchaos.scenario import Scenario
 
 
-class _Watch(Listener):
-    """A progress bar on standard error (examples per second, what was found so far); and files of what is known so far."""
+class _ProgressListener(Listener):
+    """Shows a progress bar on standard error, and saves partial results during the run."""
 
     def __init__(self, console: Console, quiet: bool, keep: Callable[[Known], None]) -> None:
         self._progress = Progress(
@@ -64,7 +64,7 @@ class _Watch(Listener):
         self._task: Any = None
         self._began = time.monotonic()
         self._ran = 0
-        self._bit: dict[str, None] = {}
+        self._effective: dict[str, None] = {}
         self._keep = keep
 
     def planned(self, level1: int, total: int) -> None:
@@ -76,29 +76,31 @@ class _Watch(Listener):
         self._ran += 1
         for line in one.report:
             if line["status"] == "bit":
-                self._bit[line["name"]] = None
+                self._effective[line["name"]] = None
         rate = self._ran / max(1e-6, time.monotonic() - self._began)
         self._progress.update(
-            self._task, completed=self._ran, rate=f"{rate:.0f} examples/s, {len(self._bit)} sorts of faults bit"
+            self._task,
+            completed=self._ran,
+            rate=f"{rate:.0f} examples/s, {len(self._effective)} kinds of fault had an effect",
         )
 
     def known(self, known: Known) -> None:
-        heard: list[KeyboardInterrupt] = []
-        with listening(heard):
+        interrupts: list[KeyboardInterrupt] = []
+        with listening(interrupts):
             self._keep(known)
-        for one in heard:
+        for one in interrupts:
             raise one
 
     def stop(self) -> None:
-        """Take the bar away."""
+        """Remove the progress bar."""
         self._progress.stop()
 
 
 def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
-    """Do it; return the exit code."""
+    """Run the campaign and return the exit code."""
     errors = Console(stderr=True)
     formats = parse(options["formats"])
-    _named(options["corpus"])
+    _check_corpus_name(options["corpus"])
     asked, helm = application(paths, options)
     corpus = _corpus(options["corpus"], paths)
     kept, problems = read_corpus(corpus) if corpus is not None else ([], [])
@@ -114,19 +116,19 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         shard=Shard.parse(options["shard"]),
         baseline=(str(options["baseline"]), read_result(options["baseline"])) if options["baseline"] else None,
     )
-    _fit_sweep(options)
+    _check_sweep_options(options)
     if options["sweep"] in ("writes", "stale"):
         from kchaos.commands.write_sweep import writes
 
         return writes(options["sweep"], question, options["as_json"], options["quiet"])
     out: Path = options["out"] or Path(FOLDER) / name_of(paths)
-    writable = _forewarn(out, errors)
+    writable = _check_writable(out, errors)
 
     def keep(known: Known) -> None:
         if writable:
             _write(known.scenarios, {}, known.result, (), out, unfinished=True)
 
-    watch = _Watch(errors, options["quiet"], keep)
+    watch = _ProgressListener(errors, options["quiet"], keep)
     began = time.monotonic()
     try:
         answer = execute(question, watch)
@@ -136,56 +138,56 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
     if options["fix"] and not stopped.early:
         result, stopped = _with_change(question, answer, out, helm, errors, options["quiet"])
     result = msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3))
-    heard: list[KeyboardInterrupt] = []
-    with listening(heard):  # what was found is written and said, whatever comes
+    interrupts: list[KeyboardInterrupt] = []
+    with listening(interrupts):  # defer signals until the result is written and printed
         result, folder, unwritten = _write(answer.scenarios, answer.replays, result, formats, out)
         problems += [*unwritten, *_keep(answer, corpus)]
         problems += [f"not tried again: {file}: {why}" for file, why in result.corpus.get("why", {}).items()]
         where = str(folder / "report.html") if folder is not None and "html" in formats else str(folder or "")
         kept_in = str(corpus) if answer.corpus and corpus is not None else ""
-        _tell(result, where, options["as_json"], options["quiet"], kept_in)
+        _print_result(result, where, options["as_json"], options["quiet"], kept_in)
         if folder is not None and not options["as_json"] and not options["quiet"]:
-            _say_next(result, folder, can_fix=question.shard.whole and not question.triggers)
+            _print_next_step(result, folder, can_fix=question.shard.whole and not question.triggers)
         for problem in problems:
             errors.print(f"warning: {harmless(problem)}", style="yellow", markup=False, highlight=False, soft_wrap=True)
-    if heard and not stopped.early:
-        stopped = _Stopped(True, isinstance(heard[0], Terminated), "all was done")
+    if interrupts and not stopped.early:
+        stopped = _Stopped(True, isinstance(interrupts[0], Terminated), "the run had already finished")
     if stopped.early:
-        errors.print(f"{'terminated' if stopped.terminated else 'interrupted'}: {stopped.says}", style="magenta")
+        errors.print(f"{'terminated' if stopped.terminated else 'interrupted'}: {stopped.message}", style="magenta")
         return TERMINATED if stopped.terminated else INTERRUPTED
     return result.exit_code
 
 
 class _Stopped(NamedTuple):
-    """Whether somebody stopped the run, by SIGTERM rather than Ctrl-C, and what is to be said then."""
+    """Whether the run was stopped early, whether by SIGTERM rather than Ctrl-C, and the message to print."""
 
     early: bool
     terminated: bool = False
-    says: str = "this is what is known so far"
+    message: str = "this is what is known so far"
 
 
 def _with_change(
     question: Question, answer: Answer, out: Path, helm: HelmOptions, errors: Console, quiet: bool
 ) -> tuple[Result, _Stopped]:
-    """Return the result with what to change."""
+    """Search for a fix and add it to the result."""
     from kchaos.commands import fix
 
     try:
         found = fix.change(question, answer, fix.places(question.texts, out), errors, quiet)
-    except KeyboardInterrupt as stop:  # before or after the search, which keeps the best of what it has
+    except KeyboardInterrupt as stop:  # outside the search, which handles interrupts itself
         found = ChangeResult(stopped="interrupted", terminated=isinstance(stop, Terminated))
-    stopped = _Stopped(found.stopped == "interrupted", found.terminated, "this is what was found to change so far")
+    stopped = _Stopped(found.stopped == "interrupted", found.terminated, "this is the best fix found so far")
     return msgspec.structs.replace(answer.result, change=found), stopped
 
 
-def _named(corpus: str | None) -> None:
-    """Refuse an empty name, as of a variable that is not set: it would mean the current folder."""
+def _check_corpus_name(corpus: str | None) -> None:
+    """Reject an empty name: an unset shell variable would otherwise mean the current folder."""
     if corpus is not None and not corpus.strip():
         raise InvalidScenario("--corpus names no folder", hint="write `none` to keep nothing")
 
 
-def _forewarn(folder: Path, errors: Console) -> bool:
-    """Say before the run that its files will go elsewhere: nobody should learn that after minutes. Tell whether they can stay."""
+def _check_writable(folder: Path, errors: Console) -> bool:
+    """Return whether the folder is writable. If not, warn now rather than after a run of minutes."""
     if why := unwritable(folder):
         errors.print(
             f"warning: can't write to {harmless(folder)}: {why}; reports and replays will go to a temporary folder",
@@ -198,14 +200,14 @@ def _forewarn(folder: Path, errors: Console) -> bool:
 
 
 def _corpus(option: str | None, paths: tuple[str, ...]) -> Path | None:
-    """Return the folder that keeps this input's failures; None: none is wanted, or the input has no name."""
+    """Return the corpus folder for this input, or None if the corpus is disabled or the input has no name."""
     if option == "none" or (option is None and paths == ("-",)):
         return None
     return Path(option or CORPUS) / name_of(paths)
 
 
 def _keep(answer: Answer, folder: Path | None) -> list[str]:
-    """Write failures to the corpus; return what went wrong. What is there already stays as it is."""
+    """Add failures to the corpus, keeping existing ones. Return the problems that occurred."""
     if folder is None:
         return []
     try:
@@ -217,9 +219,9 @@ def _keep(answer: Answer, folder: Path | None) -> list[str]:
     return []
 
 
-def _tell(result: Result, where: str, as_json: bool, quiet: bool, kept_in: str) -> None:
-    """Print the result. Who stops reading has seen enough; if it can't be written, the verdict goes to standard error before the error does."""
-    from kchaos.reports.columns import headline
+def _print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_in: str) -> None:
+    """Print the result. A broken pipe is ignored; on other write errors the verdict goes to standard error."""
+    from kchaos.reports.summary import headline
     from kchaos.reports.terminal import show
 
     try:
@@ -229,34 +231,33 @@ def _tell(result: Result, where: str, as_json: bool, quiet: bool, kept_in: str) 
         else:
             show(result, Console(), where, quiet)
             if kept_in and not quiet:
-                click.echo(harmless(f"Failures are kept in {kept_in}, to be tried first next time (commit them)"))
+                click.echo(harmless(f"Failures are saved in {kept_in} and tried first next time (commit them)"))
             sys.stdout.flush()
-    except (BrokenPipeError, SystemExit):  # rich makes the second of the first
+    except (BrokenPipeError, SystemExit):  # rich converts BrokenPipeError to SystemExit
         mute()
     except OSError:
         Console(stderr=True).print(harmless(headline(result)), markup=False, highlight=False, soft_wrap=True)
         raise
 
 
-def _say_next(result: Result, folder: Path, can_fix: bool) -> None:
-    """Say how the change is applied; without one, by which command it is searched for."""
+def _print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
+    """Print how to apply the fix or, without one, the command that searches for it."""
     from kchaos.commands.fix import how_to_apply
 
     if result.change is not None:
         lines = how_to_apply(result.change, folder)
     else:
-        loud = can_fix and any(one.fails(Severity.WARNING) for one in result.findings)
-        lines = (
-            [f"What to change? This tries small edits, and shows the smallest that mends it: {result.command} --fix"]
-            if loud
-            else []
-        )
+        fixable = can_fix and any(one.fails(Severity.WARNING) for one in result.findings)
+        lines = [f"To search for the smallest edit that fixes this: {result.command} --fix"] if fixable else []
     for line in lines:
         click.echo(harmless(line))
 
 
-def _fit_sweep(options: dict[str, Any]) -> None:
-    """Refuse what a sweep would not heed: those over writes know no findings, and events are known only when all operations have run."""
+def _check_sweep_options(options: dict[str, Any]) -> None:
+    """Reject options that the chosen sweep would ignore.
+
+    Write sweeps produce no findings, and trigger events are known only after all operations have run.
+    """
     refused = {
         "writes": ("baseline", "shard", "fix"),
         "stale": ("baseline", "shard", "fix"),
@@ -264,11 +265,13 @@ def _fit_sweep(options: dict[str, Any]) -> None:
     }
     if options["fix"] and options["shard"] is not None:
         raise InvalidScenario(
-            "--fix is not for --shard: no part knows what the others find", hint="run it without --shard"
+            "--fix can't be used with --shard: no shard knows what the others find", hint="run it without --shard"
         )
     for name in refused.get(options["sweep"], ()):
         if options[name] not in (None, False):
-            raise InvalidScenario(f"--{name} is not for --sweep {options['sweep']}", hint="leave out one of the two")
+            raise InvalidScenario(
+                f"--{name} can't be used with --sweep {options['sweep']}", hint="leave out one of the two"
+            )
 
 
 def _command() -> str:
@@ -287,9 +290,9 @@ def _write(
     out: Path,
     unfinished: bool = False,
 ) -> tuple[Result, Path | None, list[str]]:
-    """Write reports, scenarios and replays; return the result with their paths in it, the folder, and what went wrong.
+    """Write reports, scenarios and replays. Return the result with their paths, the folder, and any problems.
 
-    ``unfinished``: it is written on the way, in case that the run is killed: `kchaos report` makes the reports of it that anybody wants.
+    ``unfinished`` saves a partial result in case the run is killed; `kchaos report` can render it.
     """
     placed = result
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from kchaos.commands.file_types import SCENARIO_FILE, refuse
+from kchaos.commands.file_types import SCENARIO_FILE, require_type
 from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
 from kchaos.engine.inputs.files import only_files
 from kchaos.engine.results.replay_command import replay_command
@@ -21,9 +21,12 @@ SUFFIX = ".scenario.json"
 
 
 def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int:
-    """Do it; exit 1, as what is written fails; Ctrl-C keeps the smallest so far. Raises InvalidScenario for a scenario that violates nothing (of that rule)."""
+    """Shrink the scenario and exit 1, because the written scenario fails. Ctrl-C keeps the smallest one so far.
+
+    Raises InvalidScenario if the scenario violates nothing, or does not violate ``rule``.
+    """
     only_files(file)
-    refuse(file, SCENARIO_FILE)
+    require_type(file, SCENARIO_FILE)
     systems = Systems()
     scenario = load(file)
     try:
@@ -32,7 +35,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
         raise InvalidScenario(error.message, location=Location(str(file)), hint=error.hint) from error
     where = target or file.with_name(file.name.removesuffix(SUFFIX) + ".small" + SUFFIX)
     if where.is_dir() or not where.parent.is_dir():
-        what = "a folder" if where.is_dir() else "in no folder that exists"
+        what = "a folder" if where.is_dir() else "in a folder that does not exist"
         raise InvalidScenario(f"{where} is {what}", hint="give the name of a file to write")
     wanted = _wanted(file, run(system, booted, scenario), rule)
     found = shrink_scenario(scenario, wanted, systems, tries=tries)
@@ -44,7 +47,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
     for sentence in story(again.run, wanted.object):
         click.echo(harmless(sentence))
     violation = wanted.best(again.violations)
-    assert violation is not None, "the shrinker returned what does not fail"
+    assert violation is not None, "the shrinker returned a scenario that does not fail"
     click.echo(harmless(f"\n{violation.severity.value} {wanted.id} {violation.object}: {violation.summary}"))
     early = (
         " (interrupted: the smallest so far)"
@@ -54,7 +57,7 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
         else " (--tries ended the search)"
     )
     click.echo(harmless(f"{_sizes(scenario, found.scenario)} in {found.tried} tries{early}"))
-    click.echo(harmless(f"the same again: {replay_command(str(where))}"))
+    click.echo(harmless(f"reproduce: {replay_command(str(where))}"))
     if found.stopped is not None:
         return TERMINATED if isinstance(found.stopped, Terminated) else INTERRUPTED
     return int(ExitCode.VIOLATION)
@@ -63,10 +66,14 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
 def _wanted(file: Path, outcome: Outcome, rule: str | None) -> Wanted:
     violations = [pair for pair in outcome.violations if rule is None or pair[0].id.upper() == rule.upper()]
     if not violations:
-        what = f"nothing of {rule}" if rule else "nothing"
+        what = f"does not violate {rule}" if rule else "violates nothing"
         known = ", ".join(sorted({prop.id: None for prop, _ in outcome.violations}))
-        hint = f"it violates {known}" if known else "only what fails can be shrunk; `kchaos replay` shows what it does"
-        raise InvalidScenario(f"this scenario violates {what}", location=Location(str(file)), hint=hint)
+        hint = (
+            f"it violates {known}"
+            if known
+            else "only a failing scenario can be shrunk; `kchaos replay` shows what it does"
+        )
+        raise InvalidScenario(f"this scenario {what}", location=Location(str(file)), hint=hint)
     prop, violation = min(violations, key=lambda pair: (pair[1].severity.rank, pair[1].t))
     return Wanted.of(prop, violation)
 

@@ -24,23 +24,27 @@ from kchaos.models.manifests.load import visible
 SHOWN = 5
 
 
-class Sort(NamedTuple):
-    """One sort of sweep over writes: how it disturbs, and what the command says of it."""
+class SweepKind(NamedTuple):
+    """A kind of write sweep: the disturbance, and its wording in the output."""
 
     disturb: Disturb
     title: str
     noun: str
 
 
-SORTS = {
-    "writes": Sort(crash, "a crash after", "crashes"),
-    "stale": Sort(stale, "an old view (kept, and restarted into) at", "old views"),
+SWEEPS = {
+    "writes": SweepKind(crash, "a crash after", "crashes"),
+    "stale": SweepKind(stale, "a stale view (with and without a restart) at", "stale views"),
 }
 
 
-def writes(sort: str, question: Question, as_json: bool, quiet: bool) -> int:
-    """Do it; exit 1 if an end state differs, more is destroyed or safety is violated, 3 if a case did not come about or time ran out."""
-    prepared = prepare(_with_masters(question) if sort == "stale" else question)
+def writes(kind: str, question: Question, as_json: bool, quiet: bool) -> int:
+    """Run the sweep and return the exit code.
+
+    1: an end state differs, extra objects are deleted, or safety is violated. 3: a case did not trigger, or the budget
+    ran out.
+    """
+    prepared = prepare(_with_masters(question) if kind == "stale" else question)
     system, booted = prepared.system, prepared.booted
     names = choose(question.faults, catalog()) if question.faults is not None else None
     rows: list[dict[str, Any]] = []
@@ -48,11 +52,11 @@ def writes(sort: str, question: Question, as_json: bool, quiet: bool) -> int:
     bar = Console(stderr=True)
     for operation in operations(system, booted, names):
         found: list[CaseResult] = []
-        for one in sweep_writes(system, booted, operation, SORTS[sort].disturb, question.seed):
+        for one in sweep_writes(system, booted, operation, SWEEPS[kind].disturb, question.seed):
             found.append(one)
             ran += 1
             if bar.is_terminal and not quiet:
-                bar.print(f"{ran} {SORTS[sort].noun} tried", end="\r")
+                bar.print(f"{ran} {SWEEPS[kind].noun} tried", end="\r")
             if question.budget.spent(ran, time.monotonic() - began):
                 cut = True
                 break
@@ -69,7 +73,7 @@ def writes(sort: str, question: Question, as_json: bool, quiet: bool) -> int:
     if as_json:
         document = {
             "schema_version": 1,
-            "sweep": sort,
+            "sweep": kind,
             "verdict": verdict,
             "seed": question.seed,
             **total,
@@ -79,8 +83,9 @@ def writes(sort: str, question: Question, as_json: bool, quiet: bool) -> int:
         sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
         return int(code)
     click.echo(
-        f"{verdict.upper()}: {SORTS[sort].title} each of {total['writes']} writes of {len(rows)} operations: {total['came_about']} of "
-        f"{total['cases']} came about, {total['equal']} ended as the undisturbed run did"
+        f"{verdict.upper()}: {SWEEPS[kind].title} each of {total['writes']} writes of {len(rows)} operations: "
+        f"{total['came_about']} of "
+        f"{total['cases']} triggered, {total['equal']} ended as the undisturbed run did"
         + (" (cut short by the budget)" if cut else "")
     )
     if names == []:
@@ -89,18 +94,16 @@ def writes(sort: str, question: Question, as_json: bool, quiet: bool) -> int:
         click.echo("no workload here can be rolled, scaled down or drained")
     for name in idle if not cut else ():
         click.echo(
-            visible(
-                f"{name} brings about no write, so nothing is known: name operations, such as --faults rollout,drain"
-            )
+            visible(f"{name} causes no write, so nothing is known: name operations, such as --faults rollout,drain")
         )
     if not quiet:
         for row in rows:
-            _show(row, SORTS[sort].noun)
+            _show(row, SWEEPS[kind].noun)
     return int(code)
 
 
 def _with_masters(question: Question) -> Question:
-    """Ask the same of machines with enough API servers."""
+    """Return the same question for a cluster with enough API servers."""
 
     def machines(objects: Sequence[Obj]) -> Machines:
         found = question.machines(objects)
@@ -134,13 +137,16 @@ def _row(do: str, target: str, found: list[CaseResult]) -> dict[str, Any]:
 def _show(row: dict[str, Any], noun: str) -> None:
     click.echo(
         visible(
-            f"  {row['operation']} of {row['target']}: {row['came_about']}/{row['cases']} {noun}, {row['equal']} equal end states"
+            f"  {row['operation']} of {row['target']}: {row['came_about']}/{row['cases']} {noun}, "
+            f"{row['equal']} equal end states"
         )
     )
     for one in row["findings"][:SHOWN]:
-        said = [f"another end: {', '.join(one['other_end'][:SHOWN])}"] if one["other_end"] else []
-        said += [f"deleted although wanted: {', '.join(one['destroyed'][:SHOWN])}"] if one["destroyed"] else []
-        said += one["violations"][:2]
-        click.echo(visible(f"    {one['case']}: {'; '.join(said)}"))
+        problems = [f"different end state: {', '.join(one['other_end'][:SHOWN])}"] if one["other_end"] else []
+        problems += (
+            [f"deleted although still needed: {', '.join(one['destroyed'][:SHOWN])}"] if one["destroyed"] else []
+        )
+        problems += one["violations"][:2]
+        click.echo(visible(f"    {one['case']}: {'; '.join(problems)}"))
     if len(row["findings"]) > SHOWN:
-        click.echo(f"    and {len(row['findings']) - SHOWN} more (--json tells all)")
+        click.echo(f"    and {len(row['findings']) - SHOWN} more (--json lists all)")

@@ -1,4 +1,4 @@
-"""What the command writes fits every code page: on Windows, output that is piped is in no UTF-8."""
+"""Output works with every code page. On Windows, piped output is not UTF-8."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from kchaos.__main__ import write_anywhere
+from kchaos.__main__ import configure_streams
 
 
 @pytest.mark.parametrize(
@@ -22,27 +22,27 @@ from kchaos.__main__ import write_anywhere
     ],
 )
 @pytest.mark.parametrize("stream", ["stdout", "stderr"])
-def test_signs_that_a_code_page_lacks(
+def test_characters_that_a_code_page_lacks(
     monkeypatch: pytest.MonkeyPatch, encoding: str, expected: str, stream: str
 ) -> None:
-    """They are written in plain signs; all others stay."""
+    """Missing characters are replaced with ASCII, and all others are kept."""
     written = io.BytesIO()
     monkeypatch.setattr(sys, stream, io.TextIOWrapper(written, encoding=encoding))
-    write_anywhere()
+    configure_streams()
     print("→ run more … “two” я", file=getattr(sys, stream), flush=True)
     assert written.getvalue().decode(encoding) == expected + "\n"
 
 
 def test_closed_streams_stay_closed(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A program without standard output has none to mend."""
+    """A missing standard output is left alone."""
     monkeypatch.setattr(sys, "stdout", None)
-    write_anywhere()
+    configure_streams()
     assert sys.stdout is None
 
 
 @pytest.mark.parametrize("encoding", ["cp1252", "ascii"])
 def test_a_message_with_the_users_own_words(encoding: str) -> None:
-    """Errors are told in the same place and with the same exit code, whatever the user's file is called."""
+    """An error goes to the same stream with the same exit code, whatever the user's file is called."""
     done = subprocess.run(
         [sys.executable, "-m", "kchaos", "run", "файл→.yaml"],
         capture_output=True,

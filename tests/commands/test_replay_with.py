@@ -1,4 +1,4 @@
-"""`kchaos replay --with`: an old failure on today's files."""
+"""`kchaos replay --with`: replaying a saved failure on the current files."""
 
 from __future__ import annotations
 
@@ -27,19 +27,22 @@ spec:
 
 
 def files(folder: Path, name: str) -> None:
-    """Let the application be another."""
+    """Replace the application with the named situation."""
     (folder / "k8s").mkdir(exist_ok=True)
     (folder / "k8s" / "shop.yaml").write_bytes((SITUATIONS / f"{name}.yaml").read_bytes())
 
 
-def test_an_old_failure_on_todays_files(
+def test_an_old_failure_on_the_current_files(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """The command that a run prints shows the same failure with the same digest, until the files are mended; without --with it stays."""
+    """The printed command reproduces the failure and digest until the files are fixed.
+
+    Without --with it still fails.
+    """
     monkeypatch.chdir(tmp_path)
     files(tmp_path, "budget-blocks-drain")
     assert run_cli(["run", "k8s", "--faults", "drain", "--budget", "10", "--nodes", "4", "--corpus", "none"]) == 1
-    printed = re.search(r"the same again: kchaos (.*)", capfd.readouterr().out)
+    printed = re.search(r"reproduce: kchaos (.*)", capfd.readouterr().out)
     assert printed is not None
     command = shlex.split(printed[1])
     assert command[2:] == ["--with", "k8s", "--nodes", "4"]
@@ -65,7 +68,7 @@ def test_an_old_failure_on_todays_files(
 def test_what_can_not_be_tried_is_no_pass(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """A node that has no pods any more shows nothing; a workload that is gone is named; options about files need files."""
+    """Draining an empty node proves nothing, a missing workload is named, and input options need --with."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "web.yaml").write_text(ONE, encoding="utf-8")
     run_cli(["run", "web.yaml", "--faults", "drain,rollout", "--budget", "3", "--corpus", "none", "--quiet"])
@@ -88,8 +91,8 @@ def test_what_can_not_be_tried_is_no_pass(
     assert "--nodes is for --with" in capfd.readouterr().err
 
 
-def test_what_is_needed_again() -> None:
-    """Defaults are left out, names are quoted, and what has no path can't be read again."""
+def test_replay_options() -> None:
+    """Defaults are omitted, names are quoted, and input without a path gives no options."""
     text = again(
         ["k8s dir", "*.yaml"], {"nodes": 3, "namespace": "default", "values": ("a.yaml", "b.yaml"), "config": None}
     )

@@ -1,4 +1,4 @@
-"""Files of version 1, as the first release wrote them (tests/stored), open whole; and each file of today is understood or refused by its name."""
+"""Files from the first release (tests/stored) still work, and every file kchaos writes is accepted or identified."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ NAME = "KC203-ba5d2fd7"
 
 @pytest.fixture
 def stored(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Return a folder with the files, which is the current one."""
+    """Copy the stored files to a temporary folder and change into it."""
     shutil.copytree(STORED, tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
 
 def test_scenario_and_run(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The failure is shown again, on the scenario's own objects and on the files; its run tells its story; it can be made smaller."""
+    """The failure replays on the saved objects and on the files. Both scenario and run can be explained."""
     for command in (
         ["replay", f"{NAME}.scenario.json"],
         ["replay", f"{NAME}.scenario.json", "--with", "shop.yaml", "--nodes", "2", "--zones", "2"],
@@ -37,7 +37,7 @@ def test_scenario_and_run(stored: Path, capfd: pytest.CaptureFixture[str]) -> No
 
 
 def test_result_corpus_baseline_and_settings(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The old result makes reports and is a baseline that knows its finding; the corpus is tried first; kchaos.yaml counts."""
+    """The old result renders and works as a baseline, the corpus is tried first, and kchaos.yaml is used."""
     assert run_cli(["report", "result.json", "-o", "html,junit,sarif,md", "--out", "again"]) == 0
     assert {one.name for one in (stored / "again").iterdir()} == {
         "report.html",
@@ -82,7 +82,7 @@ REFUSED = {
 
 
 def test_each_file_that_is_written(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """By explain, replay, shrink and report: all that a run writes is taken, or told by name with the command that takes it."""
+    """explain, replay, shrink and report accept each file, or name its type and the command that reads it."""
     command = [
         "run",
         "shop.yaml",
@@ -107,15 +107,15 @@ def test_each_file_that_is_written(stored: Path, capfd: pytest.CaptureFixture[st
     assert {one.name for one in files} > REFUSED.keys()
     capfd.readouterr()
     for file in files:
-        told = run_cli(["explain", str(file)]), capfd.readouterr()
+        explained = run_cli(["explain", str(file)]), capfd.readouterr()
         if file.name in REFUSED:
-            assert told[0] == 2 and f"this is {REFUSED[file.name]}, not a scenario" in told[1].err, file
+            assert explained[0] == 2 and f"this is {REFUSED[file.name]}, not a scenario" in explained[1].err, file
         else:
-            assert (told[0] == 0 and "KC203" in told[1].out) or file.name.endswith(".run.jsonl"), file
+            assert (explained[0] == 0 and "KC203" in explained[1].out) or file.name.endswith(".run.jsonl"), file
         if file.name != "result.json":
             assert run_cli(["report", str(file), "--out", "made"]) == 2
-            said = capfd.readouterr().err
-            assert "this is " in said and ", not the result of a run" in said, said
+            message = capfd.readouterr().err
+            assert "this is " in message and ", not the result of a run" in message, message
     for command in (["replay"], ["shrink"]):
         assert run_cli([*command, "out/result.json"]) == 2
         assert "`kchaos report" in capfd.readouterr().err
@@ -124,7 +124,7 @@ def test_each_file_that_is_written(stored: Path, capfd: pytest.CaptureFixture[st
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ('{"format": "kchaos-run", "scenario": {"system": "etcd"}}\n{}', "`kchaos etcd check it` judges it"),
+        ('{"format": "kchaos-run", "scenario": {"system": "etcd"}}\n{}', "`kchaos etcd check it` checks it"),
         ('{\n "schema_version": 1, "verdict": "pass", "backend": "process"}', "this is the result of a run of etcd"),
         ('{"format": "kchaos-session", "campaigns": []}', "this is the report of a pytest session"),
         ("<!doctype html>\n<title>kchaos etcd: pass</title>", "this is an HTML report"),
@@ -135,7 +135,7 @@ def test_each_file_that_is_written(stored: Path, capfd: pytest.CaptureFixture[st
 def test_other_files_by_name(
     text: str, says: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """What `kchaos etcd` and pytest write; what nobody knows is said to be no scenario."""
+    """Files from `kchaos etcd` and pytest are identified. An unknown file is reported as not a scenario."""
     monkeypatch.chdir(tmp_path)
     Path("it").write_text(text, encoding="utf-8")
     assert run_cli(["explain", "it"]) == 2

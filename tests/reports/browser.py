@@ -1,4 +1,4 @@
-"""A page in a real browser: what it looks like, and what its document is after scripts have run."""
+"""Opens a page in a real browser, to take a screenshot or read the DOM after its scripts have run."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from pathlib import Path
 
 from tests.conftest import tool
 
-PATIENCE_S = 240
+TIMEOUT_S = 240
 
 
 class Browser:
-    """Chromium without a screen; ``folder`` takes its profile and copies of pages."""
+    """Headless Chromium. ``folder`` holds its profile and copies of pages."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -34,7 +34,7 @@ class Browser:
         return target.read_bytes()
 
     def document(self, page: Path, script: str = "", width: int = 1200, dark: bool = False) -> str:
-        """Return the document after its scripts, and one more that only a copy has, have run."""
+        """Return the DOM after the page's scripts have run. An extra ``script`` is run on a copy of the page."""
         if script:
             text = re.sub(r"<meta http-equiv[^>]*>", "", page.read_text(encoding="utf-8"))
             page = self._folder / "copy.html"
@@ -50,5 +50,5 @@ class Browser:
 
     def _run(self, page: Path, *options: str) -> bytes:
         return subprocess.run(
-            [*self._base, *options, page.as_uri()], check=True, capture_output=True, timeout=PATIENCE_S
+            [*self._base, *options, page.as_uri()], check=True, capture_output=True, timeout=TIMEOUT_S
         ).stdout

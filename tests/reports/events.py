@@ -1,4 +1,4 @@
-"""A run of as many events as asked for, and the report of it: pods that come and go, turn ready and unready, lose requests."""
+"""Generates a run of any size, and its report: pods are replaced, change readiness and lose requests."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def pod(number: int, ready: bool, life: int) -> dict[str, Any]:
 
 
 def many(events: int) -> Run:
-    """Return the run."""
+    """Return a run with at least this many events."""
     owner = {"kind": "Deployment", "name": "web", "uid": "0", "controller": True}
     nodes = {
         f"node-{n}": {
@@ -109,14 +109,14 @@ def many(events: int) -> Run:
 
 
 def findings() -> list[Finding]:
-    """Return as many as get pictures, about one workload, its Service, and the cluster."""
+    """Return as many findings as get a diagram, about a workload, its Service, a node and the cluster."""
     about = (WEB, "Service/shop/web", "Node/node-1", WEB, "Cluster")
     return [
         Finding(
             id="KC202",
             property="no-outage",
             severity=Severity.ERROR,
-            summary="nobody answers",
+            summary="no pod serves",
             object=name,
             fingerprint=f"{number:016x}",
             t=3.0,
@@ -127,12 +127,12 @@ def findings() -> list[Finding]:
 
 
 def report(run: Run, beside: Result | None = None) -> str:
-    """Return the page of a run that shows five findings; ``beside``: what else the result has."""
+    """Return the HTML report of five findings in a run. ``beside`` supplies the rest of the result."""
     found = findings()
     replays = {one.fingerprint: Replay("", Scenario(), run, sentences(run, one.object)) for one in found}
-    told = tuple(
+    with_stories = tuple(
         msgspec.structs.replace(one, story=tuple(numbered(replays[one.fingerprint].sentences))) for one in found
     )
-    pictures = timelines(told, replays, {})
+    pictures = timelines(with_stories, replays, {})
     base = beside if beside is not None else large()
-    return html(msgspec.structs.replace(base, findings=(*told, *base.findings), timelines=pictures))
+    return html(msgspec.structs.replace(base, findings=(*with_stories, *base.findings), timelines=pictures))

@@ -1,4 +1,4 @@
-"""A result with names that try to break out of each kind of report, and one that is large."""
+"""Sample results: one with names that try to break out of each report format, and a very large one."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ NASTY = (
     "https://evil.example/x.js",
     "url(https://evil.example)",
 )
-"""Names as a hostile file could have them."""
+"""Names that a malicious file could contain."""
 FAULTS = tuple(name for _, names in COLUMNS for name in names)
 
 
@@ -60,7 +60,7 @@ def finding(
         id="KC202",
         property="served",
         severity=severity,
-        summary=f"{text} was away",
+        summary=f"{text} was down",
         object=f"Deployment/{text}/{text}",
         accepted=accepted,
         fingerprint=f"{number:016x}",
@@ -76,7 +76,7 @@ def finding(
 
 
 def timeline(text: str, lanes: int = 2, bars: int = 2, parts: int = 2) -> data.Timeline:
-    """Return a picture's data with a text in every field that may come from a file."""
+    """Return a timeline with ``text`` in every field that may come from a file."""
     stretches = tuple(data.Part(float(n), n + 1.0, "ready" if n % 2 else "unready") for n in range(parts))
     return data.Timeline(
         steps=(f"at 0 s: drain of {text}",),
@@ -96,7 +96,7 @@ def timeline(text: str, lanes: int = 2, bars: int = 2, parts: int = 2) -> data.T
 
 
 def moment(text: str, t: float, first: int, many: int = 1) -> data.Moment:
-    """Return one with a text in every field that may come from a file."""
+    """Return a moment with ``text`` in every field that may come from a file."""
     changes = (data.Change(what=f"Pod {text}", before=text, after=text),) * many
     places = tuple(
         data.Place(name=f"{text}{n}", zone=f"{text}{n % 3}", state="hit", says=text, pods={"ready": many})
@@ -108,7 +108,7 @@ def moment(text: str, t: float, first: int, many: int = 1) -> data.Moment:
 
 
 def full_timeline(text: str) -> data.Timeline:
-    """Return one that has as much of everything as a picture may have."""
+    """Return a timeline of the maximum size."""
     found = timeline(text, lanes_.LANES, lanes_.BARS, lanes_.STRETCHES // lanes_.LANES // lanes_.BARS)
     band = data.Band(label=f"{text} " * 3, start=0.0, end=9.0, lanes=tuple(lane.name for lane in found.lanes))
     ticks = tuple(data.Tick(t=n / 2, text=(f"{text} " * 8)[: pictures.SAID]) for n in range(pictures.TICKS))
@@ -117,14 +117,14 @@ def full_timeline(text: str) -> data.Timeline:
         label=pictures.ANSWERING,
         points=tuple((n / 9, float(n % 3)) for n in range(pictures.POINTS // pictures.CURVES)),
     )
-    told = tuple(moment((f"{text} " * 8)[:100], float(n), 1 + 12 * n, 12) for n in range(moments_.MOMENTS))
+    all_moments = tuple(moment((f"{text} " * 8)[:100], float(n), 1 + 12 * n, 12) for n in range(moments_.MOMENTS))
     return msgspec.structs.replace(
-        found, bands=(band,) * pictures.BANDS, ticks=ticks, curves=(curve,) * pictures.CURVES, moments=told
+        found, bands=(band,) * pictures.BANDS, ticks=ticks, curves=(curve,) * pictures.CURVES, moments=all_moments
     )
 
 
 def comparison(texts: tuple[str, ...]) -> Comparison:
-    """Return one with a text in every field that may come from a file; it fits :func:`result`."""
+    """Return a comparison that matches :func:`result`, with the texts in every field that may come from a file."""
     return Comparison(
         file=texts[0],
         verdict="fail",
@@ -208,7 +208,7 @@ def result(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
 
 
 def whole(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
-    """Return a result that has what only some runs have, too: what to change, and properties of users."""
+    """Return a result that also has the optional parts: a suggested fix and user-defined properties."""
     return msgspec.structs.replace(
         result(texts, verdict),
         change=ChangeResult(
@@ -242,7 +242,7 @@ def whole(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
 
 
 def large() -> Result:
-    """Return what a thousand workloads under all faults could give."""
+    """Return a result for a thousand workloads under all faults."""
     cell = Cell(outage_s=353.2, lost_requests=3532, examples=6, severity="warning")
     names = tuple(f"Deployment/namespace-{n % 7}/application-with-a-long-name-{n}" for n in range(1000))
     row = dict.fromkeys(FAULTS, cell)

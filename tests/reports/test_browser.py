@@ -1,4 +1,4 @@
-"""The report in a real browser: it opens from a file, everybody can read it, and its buttons do what they say."""
+"""The report in a real browser: it opens from a file, is accessible, and its buttons work."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from tests.reports.hostile import NASTY, whole
 from tests.support import GUESTBOOK, SITUATIONS, ask
 
 TAGS = ("wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice")
-"""What axe-core looks for: WCAG 2.2 AA, and what it takes for good practice."""
+"""The axe-core rule sets: WCAG 2.2 AA and best practices."""
 ALL_OPEN = "for (const one of document.querySelectorAll('details')) one.open = true;"
-TOLD = "const told = document.createElement('pre'); told.id = 'told'; document.body.append(told);"
+OUTPUT = "const output = document.createElement('pre'); output.id = 'output'; document.body.append(output);"
 
 
 @pytest.fixture(scope="module")
@@ -35,9 +35,9 @@ def report(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return page
 
 
-def told(document: str) -> Any:
-    """Return what a script of :data:`TOLD` told."""
-    found = re.search(r'<pre id="told">(.*?)</pre>', document, re.DOTALL)
+def output(document: str) -> Any:
+    """Return the JSON that a script wrote into the :data:`OUTPUT` element."""
+    found = re.search(r'<pre id="output">(.*?)</pre>', document, re.DOTALL)
     assert found is not None, document[-2000:]
     return json.loads(text_.unescape(found[1]))
 
@@ -57,7 +57,7 @@ def test_the_report_opens(tmp_path: Path) -> None:
 
 @pytest.mark.needs("browser")
 def test_the_report_of_a_session_opens(tmp_path: Path) -> None:
-    """A row for each campaign, and inside it the campaign's own report, drawn."""
+    """Each campaign has a row, in which its own report is rendered."""
     result = ask([SITUATIONS / "budget-blocks-drain.yaml"], faults="drain", budget="4").result
     entry = {
         "name": "test_app.py::test_it",
@@ -83,12 +83,17 @@ def test_the_report_of_a_session_opens(tmp_path: Path) -> None:
 
 def violations(page: Path, tmp_path: Path, before: str = "", **look: Any) -> list[str]:
     """Return what axe-core finds."""
-    run = f"axe.run(document, {{runOnly: {json.dumps(TAGS)}}}).then((found) => {{ told.textContent = JSON.stringify({{"
-    run += "found: found.violations.map((one) => one.id + ': ' + one.nodes.slice(0, 3).map((node) => node.html.slice(0, 200)"
+    run = (
+        f"axe.run(document, {{runOnly: {json.dumps(TAGS)}}}).then((found) => {{ output.textContent = JSON.stringify({{"
+    )
+    run += (
+        "found: found.violations.map((one) => one.id + ': ' + one.nodes.slice(0, 3).map((node) => node.html.slice(0, "
+        "200)"
+    )
     run += " + ' (' + (node.any[0]?.message ?? '') + ')').join(' | ')), passed: found.passes.length,"
     run += " dark: matchMedia('(prefers-color-scheme: dark)').matches}); });"
-    found = told(
-        Browser(tmp_path).document(page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{TOLD}{run}", **look)
+    found = output(
+        Browser(tmp_path).document(page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{OUTPUT}{run}", **look)
     )
     assert found["passed"] > 15 and found["dark"] == look.get("dark", False)
     problems: list[str] = found["found"]
@@ -97,13 +102,13 @@ def violations(page: Path, tmp_path: Path, before: str = "", **look: Any) -> lis
 
 @pytest.mark.needs("browser", "axe-core")
 @pytest.mark.parametrize("look", [{}, {"dark": True}, {"width": 400}], ids=["light", "dark", "narrow"])
-def test_everybody_can_read_it(report: Path, tmp_path: Path, look: dict[str, Any]) -> None:
-    """axe-core finds nothing, whatever is open, by day, by night and on a phone."""
+def test_it_is_accessible(report: Path, tmp_path: Path, look: dict[str, Any]) -> None:
+    """axe-core finds nothing with all sections open, in light mode, in dark mode and on a phone."""
     assert violations(report, tmp_path, **look) == []
 
 
 @pytest.mark.needs("browser", "axe-core")
-def test_everybody_can_read_it_on_paper_and_without_scripts(report: Path, tmp_path: Path) -> None:
+def test_it_is_accessible_on_paper_and_without_scripts(report: Path, tmp_path: Path) -> None:
     """With the rules for print, and without the page's own script."""
     text = report.read_text(encoding="utf-8")
     paper, still = tmp_path / "paper.html", tmp_path / "still.html"
@@ -114,8 +119,8 @@ def test_everybody_can_read_it_on_paper_and_without_scripts(report: Path, tmp_pa
 
 
 @pytest.mark.needs("browser", "axe-core")
-def test_everybody_can_read_hostile_names(tmp_path: Path) -> None:
-    """A result with every section, and names that no one would choose: nothing of them runs either."""
+def test_it_is_accessible_with_hostile_names(tmp_path: Path) -> None:
+    """A report with every section and hostile names is accessible, and no name runs as a script."""
     page = tmp_path / "report.html"
     page.write_text(html(whole(NASTY)), encoding="utf-8")
     assert violations(page, tmp_path, "window.alert = () => { throw new Error('a name has run'); };", dark=True) == []
@@ -123,18 +128,20 @@ def test_everybody_can_read_hostile_names(tmp_path: Path) -> None:
 
 @pytest.mark.needs("browser")
 def test_time_can_be_stretched(report: Path, tmp_path: Path) -> None:
-    """Twice as long: what has a time moves, names and heights stay; and all is as it was after "all"."""
+    """Zooming doubles widths on the time axis and keeps heights; "all" restores the diagram."""
     script = """
     const one = diagrams[0], wide = one.svg.viewBox.baseVal.width, high = one.svg.viewBox.baseVal.height;
     const bar = one.svg.querySelector('rect.ready'), was = Number(bar.getAttribute('width'));
     const [less, more, all] = one.tools.querySelectorAll('button');
     more.click();
-    const now = Number(bar.getAttribute('width')), wider = one.svg.viewBox.baseVal.width, higher = one.svg.viewBox.baseVal.height;
+    const now = Number(bar.getAttribute('width'));
+    const wider = one.svg.viewBox.baseVal.width, higher = one.svg.viewBox.baseVal.height;
     all.click();
     const again = Number(bar.getAttribute('width'));
-    told.textContent = JSON.stringify({was, now, again, wide, wider, high, higher, off: less.disabled && !more.disabled});
+    const off = less.disabled && !more.disabled;
+    output.textContent = JSON.stringify({was, now, again, wide, wider, high, higher, off});
     """
-    found = told(Browser(tmp_path).document(report, f"{TOLD}{script}"))
+    found = output(Browser(tmp_path).document(report, f"{OUTPUT}{script}"))
     assert (
         abs(found["now"] - 2 * found["was"]) < 0.5
         and found["wider"] > 1.8 * found["wide"]

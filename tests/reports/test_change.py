@@ -1,4 +1,4 @@
-"""What to change, as it is told: how far it gets in a sentence, what it costs, and nothing that can steer a terminal or a page."""
+"""The "What to change" section: its headline, its costs, and escaping for terminals and Markdown."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ import msgspec
 from rich.console import Console
 
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
-from kchaos.reports.change import facts, headline, markdown, show
+from kchaos.reports.change import facts, headline, show
+from kchaos.reports.markdown import change_section
 
 FOUND = ChangeResult(
     edits=("Deployment default/web: spec.replicas: 1 → 2",),
@@ -40,10 +41,8 @@ def printed(change: ChangeResult) -> str:
 
 
 def test_a_sentence_says_how_far_it_gets() -> None:
-    """All mended, some, none, nothing to do; and that the search was cut short."""
-    assert (
-        headline(FOUND) == "2 lines, and nothing is left to mend: level 1 passes 9/9 (tried 3 changes in 40 examples)"
-    )
+    """Everything fixed, some of it, none of it, nothing to fix, and a search that ended early."""
+    assert headline(FOUND) == "2 lines, and nothing is left to fix: level 1 passes 9/9 (tried 3 changes in 40 examples)"
     some = msgspec.structs.replace(FOUND, after=(0, 1), stopped="budget")
     assert headline(some).startswith(
         "the verdict is pass: from 1 error and 2 warnings to 1 warning; level 1 passes 9/9"
@@ -51,30 +50,33 @@ def test_a_sentence_says_how_far_it_gets() -> None:
     assert headline(some).endswith("; the budget was spent)")
     assert headline(msgspec.structs.replace(some, passes=False)).startswith("not enough to pass: ")
     none = ChangeResult(before=(0, 1), after=(0, 1), tried=1, examples=5, stopped="interrupted")
-    assert headline(none) == "no edit was found that helps (tried 1 change in 5 examples; interrupted): 1 warning stays"
-    assert headline(ChangeResult(passes=True)) == "nothing to mend: no error and no warning"
+    assert (
+        headline(none) == "no edit was found that helps (tried 1 change in 5 examples; interrupted): 1 warning remains"
+    )
+    assert headline(ChangeResult(passes=True)) == "nothing to fix: no error and no warning"
     doubts = ("level 1 is unfinished",)
     assert (
         headline(ChangeResult(passes=True, doubts=doubts))
-        == "what ran shows nothing to mend, but that is no pass: level 1 is unfinished"
+        == "the examples that ran show nothing to fix, but this is not a pass: level 1 is unfinished"
     )
 
 
-def test_the_sentence_says_what_is_mended() -> None:
-    """Also where a disk that outlasts its pod brings more warnings than there were: it weighs more than they do."""
+def test_the_sentence_says_what_is_fixed() -> None:
+    """Even if a persistent disk adds warnings: the data loss that it fixes is more serious."""
     data = msgspec.structs.replace(
         FOUND, before=(0, 3), after=(0, 4), mends=("KC213 of Deployment/d/db",), brings=("KC201 of Deployment/d/db",)
     )
     assert headline(data).startswith(
-        "the verdict is pass: it mends KC213 of Deployment/d/db, and brings KC201 of Deployment/d/db, which weighs less; 4 warnings are left; level 1"
+        "the verdict is pass: it fixes KC213 of Deployment/d/db, and introduces KC201 of Deployment/d/db, "
+        "which is less serious; 4 warnings are left; level 1"
     )
     many = msgspec.structs.replace(data, after=(0, 1), mends=tuple(f"KC202 of Deployment/d/{name}" for name in "abcde"))
-    assert ": from 3 warnings to 1 warning: it mends KC202 of Deployment/d/a, " in headline(
+    assert ": from 3 warnings to 1 warning: it fixes KC202 of Deployment/d/a, " in headline(
         many
     ) and "/c and 2 more; level 1" in headline(many)
 
 
-def test_costs_and_doubts_are_told() -> None:
+def test_costs_and_caveats_are_listed() -> None:
     more = msgspec.structs.replace(
         FOUND, nodes=2, needs=("a class",), gives_up=("a thing",), left=("KC201 x",), refused=("an anchor",)
     )
@@ -89,21 +91,21 @@ def test_costs_and_doubts_are_told() -> None:
 
 
 def test_commands_stand_alone() -> None:
-    """Each on a line that can be copied."""
+    """Each command is on its own line, so that it can be copied."""
     text = printed(ChangeResult(before=(0, 1), after=(0, 1), commands=(COMMAND,)))
     assert (
-        "no edit mends KC202 of StatefulSet/default/q (at 0 s: node-pause of node-1), an operator does: all pods serve again 12 s after it\n"
-        in text
+        "no edit fixes KC202 of StatefulSet/default/q (at 0 s: node-pause of node-1), but an operator can: "
+        "all pods serve again 12 s later\n" in text
     )
     assert "\n    kubectl taint nodes node-1 a=b:NoExecute\n    (only once the node is off)\n" in text
 
 
-def test_a_diff_steers_nothing() -> None:
-    """Escape sequences in files are shown, not obeyed; carriage returns are not told; a fence in a file ends no fence."""
+def test_a_diff_is_escaped() -> None:
+    """Escape sequences are made visible, carriage returns are dropped, and backticks do not close the fence."""
     bad = msgspec.structs.replace(FOUND, diff="--- a/x\n+++ b/x\n@@ -1 +1 @@\n-\x1b[31mred\r\n+```\n")
     assert "\x1b" not in printed(bad) and "\r" not in printed(bad)
     assert "  +```\n" in printed(bad)
-    rows = markdown(bad, 10_000)
+    rows = change_section(bad, 10_000)
     assert rows[4] == "````diff" and rows[6] == "````"
-    assert not any("@@" in row for row in markdown(bad, 10)), "a diff that is too long is told in words"
-    assert markdown(None, 10) == []
+    assert not any("@@" in row for row in change_section(bad, 10)), "a diff that is too long becomes a list of edits"
+    assert change_section(None, 10) == []

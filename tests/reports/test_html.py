@@ -1,4 +1,4 @@
-"""The HTML report: one file that asks for nothing, in which names are text, and that stays small."""
+"""The HTML report is one self-contained file, escapes all names, and stays small."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from kchaos.reports.html import Limits, html
 from kchaos.reports.offline import MOST
 from tests.reports.events import many, report
 from tests.reports.hostile import NASTY, finding, large, result, whole
-from tests.support import ROOT, SITUATIONS
+from tests.support import SITUATIONS
 
 VOID = {"meta", "br", "hr", "img", "link", "input"}
 TAGS = {
@@ -103,7 +103,7 @@ DRAWN = {
 
 
 class Page(HTMLParser):
-    """Tags, attributes and text of a page; says whether every tag is closed in order."""
+    """Collects the tags, attributes and text of a page, and checks that tags are closed in order."""
 
     def __init__(self, text: str) -> None:
         super().__init__(convert_charrefs=True)
@@ -138,15 +138,15 @@ class Page(HTMLParser):
 
 @pytest.mark.parametrize("verdict", ["pass", "fail", "unknown"])
 def test_names_are_text(verdict: str) -> None:
-    """No tag and no attribute but the template's own; each name is readable as it was written."""
+    """Only the template's tags and attributes occur, and each name appears as written."""
     page = Page(html(whole(verdict=verdict)))
     assert page.open == []
     assert page.tags <= TAGS
     assert page.attributes <= ATTRIBUTES | DRAWN
     text = "".join(page.text)
     for name in NASTY[:7]:
-        assert f"{name} was away" in text
-    for name in NASTY[: Limits().pictures]:
+        assert f"{name} was down" in text
+    for name in NASTY[: Limits().diagrams]:
         assert f"drain of {name}, 1.0 s to 9.0 s" in text and f"Pod {name}: {name} → {name}" in text
 
 
@@ -168,16 +168,16 @@ LONG = "-".join(["name"] * 50)[:253]
     ],
 )
 def test_each_name_is_text(name: str) -> None:
-    """Whatever closes a tag, ends an attribute, runs from right to left, or is as long as names may be."""
+    """Names that close a tag, end an attribute, run from right to left, or have the maximum length."""
     page = Page(html(whole((name,))))
     assert page.open == [] and page.tags <= TAGS and page.attributes <= ATTRIBUTES | DRAWN
-    assert f"{name} was away" in "".join(page.text)
+    assert f"{name} was down" in "".join(page.text)
     assert len(page.script) == len(page.style) == 1
 
 
 @pytest.mark.parametrize("make", [whole, large])
-def test_it_asks_for_nothing(make: object) -> None:
-    """No link, no picture, no import, one script that is our own; a policy forbids what could slip through."""
+def test_it_loads_nothing_external(make: object) -> None:
+    """No external link, image or import, and only our script. A Content-Security-Policy blocks anything else."""
     assert callable(make)
     page = Page(html(make()))
     assert not page.tags & {"link", "img", "iframe", "object", "embed", "base", "form", "use", "image"}
@@ -194,7 +194,7 @@ def test_it_asks_for_nothing(make: object) -> None:
 
 
 def test_a_large_result_stays_small() -> None:
-    """Under a megabyte for a thousand workloads, a thousand findings and 5,000 files; what is left out is said."""
+    """Under a megabyte for a thousand workloads, a thousand findings and 5,000 files. Omissions are counted."""
     text = html(large())
     assert len(text.encode("utf-8")) <= MOST
     assert Page(text).open == []
@@ -203,7 +203,7 @@ def test_a_large_result_stays_small() -> None:
 
 
 def test_many_events_stay_small() -> None:
-    """A run of 100,000 events, shown in five findings, stays below a megabyte as a page and as data, and what is put together is said."""
+    """Five findings in a run of 100,000 events stay under a megabyte, and the page says what was merged."""
     text = report(many(100_000), result(("x",)))
     assert len(text.encode("utf-8")) < MOST
     assert Page(text).open == [] and "closer together" in text and "and 8 more nodes" in text
@@ -216,30 +216,30 @@ def test_what_fits_is_shown() -> None:
     assert text.count("<article") == 2 * len(NASTY)
 
 
-def test_what_is_known_and_what_is_mended() -> None:
-    """Against a baseline: known findings are marked, mended ones are listed, and it is said that the known decide nothing."""
+def test_what_is_known_and_what_is_fixed() -> None:
+    """With a baseline, known findings are marked and fixed ones are listed."""
     one = result()
     known = tuple(msgspec.structs.replace(finding, known=True) for finding in one.findings)
     baseline = BaselineResult(file="old.json", known=len(known), mended=(finding("gone", 77),))
     page = Page(html(msgspec.structs.replace(one, findings=known, baseline=baseline)))
     text = " ".join(page.text)
-    assert "old.json" in text and "gone was away" in text and "mended" in text and "known" in text
+    assert "old.json" in text and "gone was down" in text and "fixed" in text and "known" in text
 
 
-def test_the_nine_nouns() -> None:
-    """Each is explained, as docs/README.md names them."""
-    named = re.findall(r"\[(\w+)\]\(\1\.md\)", (ROOT / "docs" / "README.md").read_text(encoding="utf-8"))
+def test_the_glossary() -> None:
+    """The glossary explains each of the nine core terms."""
+    named = ("scenario", "runtime", "step", "fault", "run", "property", "verdict", "finding", "campaign")
     text = html(result())
-    assert len(named) == 9 and all(f"<dt>{noun}</dt>" in text for noun in named)
+    assert text.count("<dt>") == len(named) and all(f"<dt>{noun}</dt>" in text for noun in named)
 
 
 def test_it_can_be_written(tmp_path: Path) -> None:
-    """Whatever characters a name has."""
+    """The page can be encoded whatever characters a name has."""
     (tmp_path / "report.html").write_text(html(result()), encoding="utf-8")
 
 
 def test_report_renders_the_same_again(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """`kchaos report` makes from result.json what `kchaos run` made: HTML and JUnit, byte for byte."""
+    """`kchaos report` renders the same HTML and JUnit from result.json as `kchaos run`, byte for byte."""
     first, again = tmp_path / "first", tmp_path / "again"
     app = SITUATIONS / "budget-blocks-drain.yaml"
     assert (
@@ -298,7 +298,7 @@ def _luminance(colour: str) -> float:
 
 @pytest.mark.parametrize("scheme", [0, 1], ids=["light", "dark"])
 def test_contrast(scheme: int) -> None:
-    """Text has 4.5 : 1 and what is drawn 3 : 1 against what is behind it (WCAG 2.2, 1.4.3 and 1.4.11)."""
+    """Text has a contrast of 4.5:1 and graphics 3:1 against their background (WCAG 2.2, 1.4.3 and 1.4.11)."""
     root = re.findall(r":root \{([^}]*)\}", "".join(Page(html(result())).style))[scheme]
     colours = dict(re.findall(r"--([a-z-]+): (#[0-9a-f]+)", root))
 

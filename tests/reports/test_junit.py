@@ -1,4 +1,4 @@
-"""JUnit XML: well-formed whatever the names are; failures are findings as bad as the bar."""
+"""JUnit XML is well-formed for any names, and findings at or above ``--fail-on`` are failures."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ def test_hostile_names(text: str) -> None:
     root = suite(junit(result((text,))))
     message = next(root.iter("failure")).get("message", "")
     if text.isprintable() and text.isascii():
-        assert message == f"Deployment/{text}/{text}: {text} was away"
-    assert "was away" in message
+        assert message == f"Deployment/{text}/{text}: {text} was down"
+    assert "was down" in message
     assert {node.tag for node in root.iter()} <= {"testsuite", "testcase", "failure", "system-out", "skipped", "error"}
 
 
 def test_every_finding_is_a_case() -> None:
-    """And so is every rule without one, which passes; accepted and known findings are skipped, what kchaos did wrong is left out."""
+    """Rules without findings pass, accepted and known findings are skipped, and bugs in kchaos are omitted."""
     findings = (
         finding("a"),
         finding("a", 1),
@@ -54,8 +54,8 @@ def test_every_finding_is_a_case() -> None:
     ]
 
 
-def test_the_bar() -> None:
-    """--fail-on warning turns warnings into failures; below the bar they are output."""
+def test_fail_on() -> None:
+    """--fail-on warning turns warnings into failures; otherwise they are plain output."""
     assert [len(list(suite(junit(large(), bar)).iter("failure"))) for bar in (Severity.ERROR, Severity.WARNING)] == [
         0,
         500,
@@ -66,21 +66,21 @@ def test_the_bar() -> None:
 
 
 def test_unknown_is_an_error() -> None:
-    """Never shown green."""
+    """An unknown verdict is never shown as green."""
     root = suite(junit(result(("a",), verdict="unknown")))
     assert root.get("errors") == "1"
     assert [node.get("message") for node in root.iter("error")] == ["a"]
 
 
 def test_where_and_what_to_change() -> None:
-    """All of it is text of the element, for GitLab shows no attribute: what, where, what to change, how it came about."""
+    """Summary, location, advice and story are all in the element's text, because GitLab shows no attributes."""
     text = str(next(suite(junit(result(("a",)))).iter("failure")).text)
     assert text.splitlines() == [
-        "error: Deployment/a/a: a was away",
+        "error: Deployment/a/a: a was down",
         "a.yaml:3",
         "→ change a",
         "0. a",
         "1. a",
         "2. a",
-        "The same again: kchaos replay a.json",
+        "Reproduce: kchaos replay a.json",
     ]

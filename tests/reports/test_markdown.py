@@ -31,25 +31,25 @@ def test_hostile_names(text: str) -> None:
 def test_what_a_reader_needs() -> None:
     """Verdict, file and line, what to change, the story folded, the replay, the command."""
     page = markdown(result(("web",)))
-    assert page.startswith("### ❌ FAIL: 1 error, ")
-    assert "| error | KC202 | `web.yaml:3` | Deployment web/web: web was away<br>→ change web |" in page
-    assert "<details><summary>How it came to KC202" in page and "\n1. web\n2. web\n3. web\n\n</details>" in page
-    assert "The same again: `kchaos replay web.json`" in page
+    assert page.startswith("### ❌ FAIL: 1 error in web,")
+    assert "| error | KC202 | `web.yaml:3` | Deployment web/web: web was down<br>→ change web |" in page
+    assert "<details><summary>How KC202 happened" in page and "\n1. web\n2. web\n3. web\n\n</details>" in page
+    assert "Reproduce: `kchaos replay web.json`" in page
     assert "Not in the table: 1 of level info, 1 accepted in kchaos.yaml." in page
-    assert page.endswith("Run by `kchaos run web`\n")
+    assert page.endswith("Command: `kchaos run web`\n")
 
 
 def test_unknown_says_why() -> None:
-    """A pass has no reasons to tell; what is unknown has."""
+    """Reasons are listed for an unknown verdict, but not for a pass."""
     assert "### ❔ UNKNOWN: web" in (page := markdown(result(("web",), "unknown"))) and "\n- web\n" in page
     assert "\n- web\n" not in markdown(result(("web",), "pass"))
 
 
 def test_a_large_result_fits() -> None:
-    """Also if every character has to be escaped; what is left out is counted."""
+    """Even if every character must be escaped. Omitted findings are counted."""
     one = large()
     assert "more findings, no worse than these" in markdown(one)
-    worst = tuple(finding("&" * 5000, n, Severity.ERROR, lines=900) for n in range(500))
+    worst = tuple(finding("&" * 5000 + str(n), n, Severity.ERROR, lines=900) for n in range(500))
     page = markdown(
         msgspec.structs.replace(one, findings=worst, reasons=("&" * 9000,) * 90, verdict="unknown", command="&" * 9000)
     )
@@ -58,13 +58,13 @@ def test_a_large_result_fits() -> None:
 
 
 def test_code_spans() -> None:
-    """Nothing in it ends one; bars end cells even there."""
+    """Content cannot close a code span, and ``|`` is escaped in table cells."""
     assert code("a``b`c") == "```a``b`c```"
     assert code("`a") == "`` `a ``"
     assert cell("a|b") == "`a\\|b`" and code("a|b") == "`a|b`"
 
 
 def test_prose_has_no_lists() -> None:
-    """`1.` or `-` at the beginning would be one; elsewhere they stay as they are."""
+    """`1.` and `-` are escaped only at the start, where they would begin a list."""
     assert prose("- a") == "\\- a" and prose("--- a (--b)") == "\\--- a (--b)" and prose("1) a") == "1\\) a"
     assert prose("1. a\n2. b") == "1\\. a 2. b"

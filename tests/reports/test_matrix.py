@@ -1,4 +1,4 @@
-"""The matrix of properties and classes of faults: what is counted, and what it says at least."""
+"""The table of properties and fault classes: its counts and lower bounds."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from tests.support import SITUATIONS, ask
     ("held", "examples", "least"), [(0, 0, 0.0), (0, 9, 0.0), (1, 1, 0.2699), (10, 10, 0.7870), (50, 100, 0.4188)]
 )
 def test_lower_bound(held: int, examples: int, least: float) -> None:
-    """Of the Wilson score interval; of all of n it is n / (n + z²)."""
+    """The Wilson lower bound. For n of n it is n / (n + z²)."""
     assert wilson(held, examples) == pytest.approx(least, abs=5e-4)
 
 
 def test_rows() -> None:
-    """Broken properties have a row each, the most broken first; the others share one; a class that never bit has no figure."""
+    """Violated properties get a row each, worst first; the others share one. An unexercised class has no figure."""
     few, many = {"node": Violated(examples=1, first="a")}, {"node": Violated(examples=3, first="b")}
     found = table(
         Matrix(
@@ -40,7 +40,7 @@ def test_rows() -> None:
 
 
 def test_a_campaign_is_counted() -> None:
-    """An example counts for the classes of faults that bit in it; what was never tried says so."""
+    """An example counts for the fault classes that had an effect in it. Untried classes are marked."""
     result = ask([SITUATIONS / "budget-blocks-drain.yaml"], faults="drain", budget="4").result
     assert result.matrix.classes[NO_FAULT] == 1 and result.matrix.classes["disk"] == 0
     row = next(one for one in result.matrix.properties if one.id == "KC203")

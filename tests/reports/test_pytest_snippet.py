@@ -1,4 +1,4 @@
-"""What is copied from the report's page does what it says."""
+"""The pytest files and commands that can be copied from a report work."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def _copied(page: str) -> str:
     )
 
 
-def test_the_pytest_file_of_a_finding_fails_until_the_files_are_mended(
+def test_the_pytest_file_of_a_finding_fails_until_the_files_are_fixed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Copied from the page into a file, in the folder where the command was given."""
@@ -70,15 +70,15 @@ def test_names_of_manifests_stay_text_in_the_pytest_file() -> None:
     assert {one.replay, *paths} <= {node.value for node in ast.walk(function) if isinstance(node, ast.Constant)}
 
 
-def test_each_report_has_the_command_that_tries_the_files_of_today() -> None:
-    """The same in all of them, quoted for a shell."""
-    told = result(("k8s",))
-    findings = tuple(msgspec.structs.replace(one, replay="a b.json") for one in told.findings)
-    told = msgspec.structs.replace(told, findings=findings, again=again(["my k8s"], {"nodes": 4}))
+def test_each_report_has_the_command_that_replays_on_the_current_files() -> None:
+    """All formats show the same command, quoted for a shell."""
+    sample = result(("k8s",))
+    findings = tuple(msgspec.structs.replace(one, replay="a b.json") for one in sample.findings)
+    sample = msgspec.structs.replace(sample, findings=findings, again=again(["my k8s"], {"nodes": 4}))
     console = Console(width=200)
     with console.capture() as capture:
-        show(told, console)
-    pages = {name: unescape(FORMATS[name].render(told).decode()) for name in ("html", "md", "sarif", "junit")} | {
+        show(sample, console)
+    pages = {name: unescape(FORMATS[name].render(sample).decode()) for name in ("html", "md", "sarif", "junit")} | {
         "terminal": capture.get()
     }
     assert [

@@ -1,7 +1,7 @@
-"""SARIF 2.1.0: valid whatever the names are, with places that a repository's viewer finds.
+"""SARIF 2.1.0 output is valid for any names, and has locations that a repository viewer can resolve.
 
-The schema here is written by hand after the specification, and stricter: nothing may stand where we write that it does not name. The
-official one (sarif-schema-2.1.0.json) is OASIS's, and no copy of it is kept here.
+The schema here follows the specification but is stricter: it allows only the members it names. The official
+sarif-schema-2.1.0.json belongs to OASIS and is not copied into this repository.
 """
 
 from __future__ import annotations
@@ -127,13 +127,13 @@ def test_hostile_names(text: str) -> None:
     run = run_of(result((text,)))
     assert len(run["results"]) == 2
     for one in run["results"]:
-        assert "was away" in one["message"]["text"]
+        assert "was down" in one["message"]["text"]
         assert all(c.isprintable() or c in "\n\t\u202e" for c in one["message"]["text"])
     json.dumps(run, ensure_ascii=False).encode()
 
 
 def test_every_rule_has_its_source() -> None:
-    """Ids are those of `kchaos properties`; each result points to its rule, also one of a version to come."""
+    """Rule ids match `kchaos properties`. Each result points to its rule, even one from a future version."""
     one = result(("a",))
     strange = msgspec.structs.replace(one.findings[0], id="KC999", property="of-tomorrow")
     run = run_of(msgspec.structs.replace(one, findings=(*one.findings, strange)))
@@ -155,8 +155,8 @@ def test_levels() -> None:
 @pytest.mark.parametrize(
     "settled", [{"accepted": "on purpose"}, {"known": True}, {"please_report": True}, {"file": "-"}]
 )
-def test_what_nobody_has_to_look_at_is_no_alert(settled: dict[str, Any]) -> None:
-    """Accepted, known, a mistake of kchaos, or without a file: code scanning would show each as open."""
+def test_findings_that_need_no_attention_are_omitted(settled: dict[str, Any]) -> None:
+    """Accepted or known findings, bugs in kchaos and findings without a file would all show as open alerts."""
     found = msgspec.structs.replace(finding("a"), **settled)
     assert run_of(msgspec.structs.replace(result(("a",)), findings=(finding("b"), found)))["results"][0]["message"][
         "text"
@@ -197,7 +197,7 @@ def test_places_are_relative_to_the_repository() -> None:
         "region": {"startLine": 1},
     }
     assert placed("")["physicalLocation"]["artifactLocation"]["uri"] == "a", (
-        "what no file declares stands at the first input"
+        "an object that no file declares is located at the first input"
     )
 
 
@@ -220,7 +220,7 @@ def test_the_invocation(verdict: str, success: bool) -> None:
 
 
 def test_no_name_is_a_link() -> None:
-    """`[x](y)` would be one in a message."""
+    """`[x](y)` in a message would become a link."""
     run = run_of(result(("[click](https://evil.example)",)))
     assert "\\[click\\](https" in run["results"][0]["message"]["text"]
 

@@ -1,4 +1,4 @@
-"""Places of findings: in the files that people edit, whatever was rendered from them."""
+"""Findings are located in the files that people edit, not in rendered output."""
 
 from __future__ import annotations
 
@@ -7,17 +7,24 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from kchaos.reports.source_locations import Places, line_hashes
+from kchaos.reports.source_locations import Locator, line_hashes
 from tests.reports.hostile import finding
 
 CHART = {
     "shop/Chart.yaml": "name: shop\n",
-    "shop/templates/web.yaml": "{{- if .Values.web }}\napiVersion: v1\nkind: Service\n---\napiVersion: apps/v1\nkind: Deployment\n{{- end }}\n",
+    "shop/templates/web.yaml": (
+        "{{- if .Values.web }}\napiVersion: v1\nkind: Service\n---\napiVersion: apps/v1\nkind: Deployment\n{{- end }}\n"
+    ),
 }
 OVERLAYS = {
     "base/kustomization.yaml": "resources: [web.yaml]\n",
-    "base/web.yaml": "apiVersion: v1\nkind: Service\nmetadata: {name: web}\n---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n",
-    "live/kustomization.yaml": "resources: [../base, more.yaml, 'https://example.org/remote.yaml']\nnamePrefix: live-\n",
+    "base/web.yaml": (
+        "apiVersion: v1\nkind: Service\nmetadata: {name: web}\n---\napiVersion: apps/v1\nkind: Deployment\n"
+        "metadata: {name: web}\n"
+    ),
+    "live/kustomization.yaml": (
+        "resources: [../base, more.yaml, 'https://example.org/remote.yaml']\nnamePrefix: live-\n"
+    ),
     "live/more.yaml": "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web-cache}\n",
 }
 
@@ -35,14 +42,14 @@ OVERLAYS = {
         ("", 0, "Node//node-1", ("base/web.yaml", 1)),
     ],
 )
-def test_a_finding_stands_where_people_edit(
+def test_a_finding_is_located_where_people_edit(
     file: str, line: int, ident: str, wanted: tuple[str, int], tmp_path: Path
 ) -> None:
-    """In the template, in the source of a kustomization, in the chart that a packed one is in; else in the first input."""
+    """In the template, in a kustomization's source, in a packaged subchart's parent, or else in the first input."""
     for name, text in {**CHART, **OVERLAYS}.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text, encoding="utf-8")
-    place = Places(tmp_path, ["-", "base/web.yaml"]).of(
+    place = Locator(tmp_path, ["-", "base/web.yaml"]).locate(
         msgspec.structs.replace(finding("a"), file=file, line=line, object=ident)
     )
     assert place is not None
@@ -51,12 +58,12 @@ def test_a_finding_stands_where_people_edit(
 
 
 def test_standard_input_has_no_place() -> None:
-    assert Places(Path("/nowhere"), ["-"]).of(msgspec.structs.replace(finding("a"), file="-")) is None
-    assert Places(Path("/nowhere"), ["-"]).of(msgspec.structs.replace(finding("a"), file="")) is None
+    assert Locator(Path("/nowhere"), ["-"]).locate(msgspec.structs.replace(finding("a"), file="-")) is None
+    assert Locator(Path("/nowhere"), ["-"]).locate(msgspec.structs.replace(finding("a"), file="")) is None
 
 
-def test_lines_are_known_again() -> None:
-    """Blanks and kinds of line ends do not count; equal lines are numbered."""
+def test_line_hashes_are_stable() -> None:
+    """Blanks and line ending styles are ignored, and equal lines are numbered."""
     text = "a: 1\nb: 2\n" + "x\n" * 120
     assert line_hashes(text) == line_hashes(text.replace("\n", "\r\n").replace(": ", ":\t "))
     assert [one.partition(":")[2] for one in line_hashes("x\n" * 120)[:3]] == ["1", "2", "3"]

@@ -1,4 +1,4 @@
-"""The terminal: names can't steer it, NO_COLOR is obeyed, and the verdict comes first."""
+"""Terminal output: names are escaped, NO_COLOR is obeyed, and the verdict comes first."""
 
 from __future__ import annotations
 
@@ -19,34 +19,34 @@ from kchaos.reports.terminal import show
 from tests.reports.hostile import NASTY, large, result
 from tests.support import ROOT, SITUATIONS
 
-STEERS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
 
 def printed(one: object, **options: object) -> str:
-    """Return what is printed of a result."""
+    """Return the terminal output for a result."""
     out = io.StringIO()
     show(one, Console(file=out, width=120, **options), "out/report.html")  # type: ignore[arg-type]
     return out.getvalue()
 
 
-def test_names_can_not_steer_the_terminal() -> None:
-    """Neither by escape codes nor by markup, even where colours are on."""
+def test_names_cannot_control_the_terminal() -> None:
+    """Neither escape codes nor markup take effect, even with colours on."""
     plain = printed(result(), no_color=True, force_terminal=False)
-    assert STEERS.search(plain) is None
+    assert CONTROL_CHARACTERS.search(plain) is None
     assert "[bold red]x[/]" in plain and "<script>" in plain
     coloured = printed(result(), force_terminal=True, color_system="standard")
     codes = set(re.findall("\x1b[^m]*m", coloured))
     assert codes and all(re.fullmatch("\x1b\\[[0-9;]*m", code) for code in codes)
-    assert STEERS.search(re.sub("\x1b\\[[0-9;]*m", "", coloured)) is None
+    assert CONTROL_CHARACTERS.search(re.sub("\x1b\\[[0-9;]*m", "", coloured)) is None
 
 
 @pytest.mark.parametrize("width", [40, 160])
 def test_it_fits(width: int) -> None:
-    """The verdict is the first line at any width; long lists are cut, and it is said."""
+    """The verdict is the first line at any width. Long lists are shortened, with a note."""
     out = io.StringIO()
     show(large(), Console(file=out, width=width), "out/report.html")
     text = out.getvalue()
-    assert text.startswith("PASS: 500 warnings in 20000 examples")
+    assert text.startswith("PASS: 500 warnings in application-with-a-long-name-0, ") and "Ran 20000 examples" in text
     assert text.rstrip().endswith("Report: out/report.html")
     assert "more workloads" in text and "more: see the report" in text
     assert len(text.splitlines()) < 250
@@ -69,7 +69,7 @@ def workload(name: str) -> WorkloadResult:
     ],
 )
 def test_names_in_80_columns(name: str, shown: str) -> None:
-    """Columns give way first; what is still too long loses its middle; nothing breaks in the midst of a word."""
+    """Columns shrink first, then a long name loses its middle. No word is split."""
     out = io.StringIO()
     one = msgspec.structs.replace(result(NASTY[:1]), workloads=(workload(name),))
     show(one, Console(file=out, width=80))
@@ -84,18 +84,18 @@ def test_names_in_80_columns(name: str, shown: str) -> None:
 @pytest.mark.parametrize(
     ("severities", "says"),
     [
-        (["error"], "1 finding:"),
-        (["error", "warning", "info"], "2 findings and 1 remark:"),
-        (["info", "info"], "2 remarks:"),
+        (["error"], ["FAIL: 1 error in "]),
+        (["error", "warning", "info"], ["FAIL: 1 error and 1 warning in ", "\n1 remark:\n"]),
+        (["info", "info"], [": no finding in ", "\n2 remarks:\n"]),
     ],
 )
-def test_what_is_counted(severities: list[str], says: str) -> None:
-    """Findings and remarks of level info, apart."""
+def test_what_is_counted(severities: list[str], says: list[str]) -> None:
+    """Errors and warnings are counted in the first line, and remarks of level info separately."""
     out = io.StringIO()
     first = result(NASTY[:1])
     found = tuple(msgspec.structs.replace(first.findings[0], severity=Severity(one), accepted="") for one in severities)
     show(msgspec.structs.replace(first, findings=found), Console(file=out, width=120))
-    assert says in out.getvalue().splitlines()
+    assert all(part in out.getvalue() for part in says)
 
 
 def test_quiet_is_one_line() -> None:
@@ -107,7 +107,7 @@ def test_quiet_is_one_line() -> None:
 
 @pytest.mark.parametrize("variable", [{"NO_COLOR": "1"}, {}])
 def test_no_codes_without_a_terminal(variable: dict[str, str], tmp_path: Path) -> None:
-    """In a pipe there is no code, with NO_COLOR or without."""
+    """A pipe gets no escape codes, with or without NO_COLOR."""
     app = tmp_path / "app.yaml"
     app.write_text((SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8"), encoding="utf-8")
     kept = {key: value for key, value in os.environ.items() if key not in ("NO_COLOR", "FORCE_COLOR", "TERM")}
@@ -121,12 +121,12 @@ def test_no_codes_without_a_terminal(variable: dict[str, str], tmp_path: Path) -
         check=False,
     )
     assert done.returncode in (0, 1), done.stderr.decode("utf-8", "replace")
-    assert STEERS.search((done.stdout + done.stderr).decode("utf-8").replace("\r\n", "\n")) is None
+    assert CONTROL_CHARACTERS.search((done.stdout + done.stderr).decode("utf-8").replace("\r\n", "\n")) is None
     assert done.stdout
 
 
 def test_columns_that_are_ok_everywhere_give_way_first() -> None:
-    """In 80 columns five have room."""
+    """Five columns fit into 80 characters."""
     bad, fine = Cell(outage_s=353.0, examples=1, severity="warning"), Cell(examples=1)
     faults = {
         "node-power-loss": bad,
@@ -141,5 +141,5 @@ def test_columns_that_are_ok_everywhere_give_way_first() -> None:
     out = io.StringIO()
     show(msgspec.structs.replace(result(NASTY[:1]), workloads=(one,)), Console(file=out, width=80))
     text = out.getvalue()
-    assert "ok everywhere, and left out for want of room: zone lost, drain" in text
-    assert text.count("353 s") == 5 and "the report has them" not in text
+    assert "not shown, ok everywhere: zone lost, drain" in text
+    assert text.count("353 s") == 5 and "for lack of space" not in text

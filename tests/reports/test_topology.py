@@ -1,4 +1,4 @@
-"""The small topology: every pod is a mark or counted, nothing sticks out, and words say the same."""
+"""The topology diagram draws or counts every pod, stays within its bounds, and has a matching description."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from kchaos.reports.topology import ORDER, WIDTH, shape, states, topologies
 
 
 def moment(nodes: int, zones: int, pods: int = 1, says: str = "") -> Moment:
-    """Return one with equal nodes."""
+    """Return a moment with identical nodes."""
     counts = {"ready": pods} if pods else {}
     places = [
         Place(
@@ -27,7 +27,7 @@ def moment(nodes: int, zones: int, pods: int = 1, says: str = "") -> Moment:
 @pytest.mark.parametrize("zones", [0, 1, 3, 5])
 @pytest.mark.parametrize("nodes", [1, 6, 12])
 def test_all_nodes_are_drawn(nodes: int, zones: int) -> None:
-    """Once each, inside the picture, none over another."""
+    """Each node is drawn once, within the diagram and without overlap."""
     (found,) = topologies([moment(nodes, zones)])
     boxes = [one for one in found.rects if one.kind.startswith("node")]
     assert len(boxes) == nodes and len(found.marks) == nodes + 2
@@ -50,17 +50,17 @@ def test_many_pods_are_counted() -> None:
     assert [one.text for one in found.labels if one.text.startswith("+")] == [f"+{100 - per_node}"] * 3
 
 
-def test_words_say_the_same() -> None:
+def test_the_description() -> None:
     """Nodes with pods or trouble, pods on no node, and how many other nodes there are."""
     (found,) = topologies([moment(2, 2, says="off")])
     assert (
-        found.words
-        == "node-0 (zone-0): off; 1 ready. node-1 (zone-1): off; 1 ready. on no node: 2. 3 other nodes without pods of it"
+        found.description
+        == "node-0 (zone-0): off; 1 ready. node-1 (zone-1): off; 1 ready. on no node: 2. 3 other nodes without its pods"
     )
 
 
 def test_states_differ_in_shape() -> None:
-    """Of the states in use each has its own mark, but for rings, of which one is dashed and the other filled."""
+    """Each state has its own shape, except the circles, which differ by dashes and fill."""
     pods = dict.fromkeys(ORDER, 1)
     found = states([Moment(t=0.0, places=(Place(name="a", pods=pods),))])
     assert [state for state, _, _ in found] == list(ORDER)

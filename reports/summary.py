@@ -1,0 +1,164 @@
+"""The statements that all reports share: the application's name, the headline, findings by cause, and what ran."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding
+from kchaos.engine.results.replay_command import WITH, read
+from kchaos.engine.results.result import Result
+
+LONG_OUTAGE_S = 60.0
+"""An outage of this length or more is named in the headline, and makes a pass look like a warning."""
+_GENERIC = re.compile(
+    r"\.*|.*[*?\[].*|k8s|kube|kubernetes|manifests?|deploy|deployments?|charts?|helm|kustomize|kustomization|base"
+    r"|overlays|config|yaml|tmp",
+    re.IGNORECASE,
+)
+"""Parts of a path that do not identify an application: dots, globs and conventional folder names."""
+_EXTENSION = re.compile(r"\.(ya?ml|json|tgz)$", re.IGNORECASE)
+
+
+class Cause(NamedTuple):
+    """One entry of a report: the worst finding of a cause, and the others that the same change fixes."""
+
+    worst: Finding
+    others: list[Finding]
+
+
+def plural(count: int, noun: str) -> str:
+    """Return ``1 error`` or ``2 errors``."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
+def first_few(names: Sequence[str], limit: int = 3) -> str:
+    """Return the first names and the number of remaining ones: ``a, b, c and 2 more``."""
+    return ", ".join(names[:limit]) + (f" and {len(names) - limit} more" if len(names) > limit else "")
+
+
+def object_label(finding: Finding) -> str:
+    """Return the finding's object as ``Deployment default/web``."""
+    kind, _, rest = finding.object.partition("/")
+    return f"{kind} {rest.strip('/')}".strip()
+
+
+def application_name(result: Result) -> str:
+    """Return a name for the application, taken from its paths, else from its namespace, else from its workloads.
+
+    Only the result is used, not the current folder, so that a saved result gives the same report anywhere.
+    """
+    names = [name for path in read(result.again).get(WITH, ()) if (name := _name_in_path(path))]
+    if not names:
+        namespaces = {one.workload.split("/")[1] for one in result.workloads}
+        if len(namespaces) == 1 and not namespaces & {"default", ""}:
+            return namespaces.pop()
+        names = [one.workload.rpartition("/")[2] for one in result.workloads]
+    return first_few(list(dict.fromkeys(names))) or "the manifests"
+
+
+def _name_in_path(path: str) -> str:
+    """Return ``shop`` for ``shop/k8s/*.yaml``, ``shop/prod`` for ``shop/overlays/prod``, and nothing for ``./k8s``."""
+    parts = re.split(r"[/\\]", _EXTENSION.sub("", path))
+    specific = [part for part in parts if not _GENERIC.fullmatch(part)]
+    return "/".join(specific[-2:] if "overlays" in parts else specific[-1:])
+
+
+def open_findings(result: Result) -> list[Finding]:
+    """Return the application's errors and warnings that are neither accepted nor in the baseline."""
+    return [one for one in result.findings if one.fails(Severity.WARNING)]
+
+
+def by_cause(findings: Iterable[Finding]) -> list[Cause]:
+    """Group findings that have the same rule, object and advice, keeping their order.
+
+    A new finding is never grouped with a known or accepted one, which would hide it.
+    """
+    groups: dict[object, list[Finding]] = {}
+    for index, one in enumerate(findings):
+        key = (one.id, one.object, one.advice, one.known, one.accepted) if one.advice and one.object else index
+        groups.setdefault(key, []).append(one)
+    return [Cause(group[0], group[1:]) for group in groups.values()]
+
+
+def _outages(result: Result) -> Iterator[tuple[float, str]]:
+    """Yield seconds and workload for each outage of an open finding; infinity if it does not end by itself."""
+    cells = {one.workload: one.faults.values() for one in result.workloads}
+    for finding in open_findings(result):
+        if "outage_s" in finding.figures:
+            yield math.inf if finding.figures.get("unbounded") else float(finding.figures["outage_s"]), finding.object
+            continue
+        # Some findings name the reason for an outage, such as an unschedulable pod. Its length is in the table.
+        for cell in cells.get(finding.object, ()):
+            if cell.rule == finding.id and cell.severity == finding.severity.value and cell.outage_s:
+                yield math.inf if cell.unbounded else cell.outage_s, finding.object
+
+
+def long_outage(result: Result) -> str:
+    """Describe the longest outage, or return an empty string if it is shorter than :data:`LONG_OUTAGE_S`."""
+    seconds, workload = max(_outages(result), key=lambda outage: outage[0], default=(0.0, ""))
+    if seconds < LONG_OUTAGE_S:
+        return ""
+    duration = "until the fault is repaired" if math.isinf(seconds) else f"for {seconds / 60:.0f} min"
+    return f"{workload.rpartition('/')[2]} can be down {duration}"
+
+
+def tone(result: Result) -> str:
+    """Return the key for the colour and icon of a result: its verdict, or ``warning`` for a pass with a long outage."""
+    return "warning" if result.verdict == "pass" and long_outage(result) else result.verdict
+
+
+def verdict_label(result: Result) -> str:
+    """Return the verdict with its qualifiers. It always begins with PASS, FAIL or UNKNOWN."""
+    return (
+        result.verdict.upper()
+        + (" with a long outage" if tone(result) == "warning" else "")
+        + (f" (shard {result.shard})" if result.shard else "")
+        + (" (interrupted)" if result.examples.interrupted else "")
+    )
+
+
+def headline(result: Result) -> str:
+    """Return one line with the verdict, the number of findings, the application and any long outage."""
+    found = f"{_count_findings(result)} in {application_name(result)}"
+    if result.examples.level1 <= 1 and result.examples.run <= 1 and not result.examples.corpus:
+        found += ", and no fault was tried"
+    reason = ""
+    if result.verdict == "unknown" and result.reasons:
+        reason, *others = result.reasons
+        reason += f" (and {plural(len(others), 'more reason')})" if others else ""
+    return f"{verdict_label(result)}: " + "; ".join(part for part in (reason, found, long_outage(result)) if part)
+
+
+def _count_findings(result: Result) -> str:
+    """Return ``2 errors and 1 warning``, or with a baseline ``no new finding (1 known, 0 fixed)``."""
+    levels = [one.severity.value for one in open_findings(result)]
+    new = "" if result.baseline is None else "new "
+    counts = [plural(levels.count(level), new + level) for level in ("error", "warning") if level in levels]
+    text = " and ".join(counts) or f"no {new}finding"
+    if result.baseline is None:
+        return text
+    return f"{text} ({result.baseline.known} known, {len(result.baseline.mended)} fixed)"
+
+
+def what_ran(result: Result) -> str:
+    """Return the closing line of a report: the number of examples, the cluster and the seed."""
+    return (
+        f"Ran {plural(result.examples.run, 'example')} ({result.examples.words()}) on {result.topology}; "
+        f"Kubernetes {result.kubernetes}, seed {result.seed}"
+    )
+
+
+def inert_faults(result: Result) -> list[str]:
+    """Return faults that were tried without effect, as ``drain (1 of 35)``. Those that never had one come first."""
+    always = [f"{one.name} ({one.exercised} of {one.exercised})" for one in result.faults if not one.bit]
+    return always + [f"{one.name} ({one.inert} of {one.exercised})" for one in result.faults if one.bit and one.inert]
+
+
+def untried_faults(result: Result) -> list[str]:
+    """Return the faults that have a target but were never tried. ``coverage.never`` also has the inert ones."""
+    tried = {one.name for one in result.faults}
+    return [name for name in result.coverage.never if name not in tried]

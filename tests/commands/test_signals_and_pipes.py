@@ -1,0 +1,159 @@
+"""The command as a real process: Ctrl-C, SIGTERM, worker processes, broken pipes and a full disk."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.commands.test_cli import BAD, ROLLOUT
+from tests.support import GUESTBOOK, ROOT
+
+UP = """
+import sys
+from kchaos.__main__ import main
+
+class Up:
+    def find_spec(self, name, path=None, target=None):
+        if name == "kchaos.cli":
+            sys.stderr.write("up")
+            sys.stderr.flush()
+
+sys.meta_path.insert(0, Up())
+main()
+"""
+"""The installed command, which reports when it starts loading. kchaos cannot handle signals before that."""
+
+
+def _started(*arguments: object, folder: Path) -> subprocess.Popen[str]:
+    command = [sys.executable, "-c", UP, *(str(one) for one in arguments)]
+    env = {**os.environ, "PYTHONPATH": str(ROOT)}
+    started = subprocess.Popen(
+        command,
+        cwd=folder,
+        env=env,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        encoding="utf-8",
+        start_new_session=True,
+    )
+    assert started.stderr is not None
+    assert started.stderr.read(2) == "up"
+    return started
+
+
+posix = pytest.mark.skipif(sys.platform == "win32", reason="signals are POSIX")
+LONG = ("run", ROOT / "fixtures" / "applications" / "online-boutique", "--budget", "5000")
+CODES = {signal.SIGINT: (130, "interrupted"), signal.SIGTERM: (143, "terminated")}
+
+
+def _stopped(folder: Path, jobs: int, number: signal.Signals, *after_s: float) -> tuple[int, str, str]:
+    """Start a long run and signal it after each delay (Ctrl-C goes to all its processes). Return how it ended."""
+    running = _started(*LONG, "-j", jobs, folder=folder)
+    try:
+        for pause in after_s:
+            time.sleep(pause)
+            if running.poll() is None:
+                os.killpg(running.pid, number) if number is signal.SIGINT else running.send_signal(number)
+        out, err = running.communicate(timeout=60)
+    finally:
+        running.kill()
+    assert "Traceback" not in out + err and "never awaited" not in err and "Exception ignored" not in err
+    return running.returncode, out, err
+
+
+def _alive(session: int) -> list[str]:
+    """Return the living processes of a session."""
+    listed = subprocess.run(
+        ["ps", "-s", str(session), "-o", "stat=,args="], capture_output=True, text=True, check=False, encoding="utf-8"
+    )
+    return [line for line in listed.stdout.splitlines() if not line.startswith("Z")]
+
+
+@posix
+@pytest.mark.parametrize("number", list(CODES), ids=["ctrl-c", "sigterm"])
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_interrupt_prints_what_is_known(jobs: int, number: signal.Signals, tmp_path: Path) -> None:
+    """An interrupt while examples run prints the partial result and has its own exit code."""
+    for after_s in (3, 10, 40):  # on a busy machine the first example may take its time
+        code, out, err = _stopped(tmp_path, jobs, number, after_s)
+        if out:
+            break
+    assert (code, err) == (CODES[number][0], f"{CODES[number][1]}: this is what is known so far\n")
+    assert out.startswith(
+        ("UNKNOWN (interrupted)", "PASS (interrupted)", "PASS with a long outage (interrupted)", "FAIL (interrupted)")
+    )
+
+
+@posix
+@pytest.mark.parametrize("after_s", [0.02, 0.05, 0.1, 0.2, 0.4, 0.6, 0.9, 1.3])
+def test_an_early_interrupt_is_quiet(after_s: float, tmp_path: Path) -> None:
+    """No traceback while Python loads, the cluster boots or worker processes start."""
+    code, _, err = _stopped(tmp_path, 2, signal.SIGINT, after_s)
+    assert code == 130 and len(err.split()) < 10
+
+
+@posix
+@pytest.mark.parametrize("jobs", [1, 2])
+@pytest.mark.parametrize("pauses", [(2, 0.02), (2, 0.1), (2, 0.01, 0.01, 0.01, 0.01)], ids=["at once", "soon", "many"])
+def test_a_second_interrupt_ends_at_once_and_quietly(jobs: int, pauses: tuple[float, ...], tmp_path: Path) -> None:
+    code, _, err = _stopped(tmp_path, jobs, signal.SIGINT, *pauses)
+    assert code == 130 and "interrupted" in err
+
+
+@posix
+@pytest.mark.parametrize("after_s", [1.0, 5.0])
+def test_workers_end_with_their_parent(after_s: float, tmp_path: Path) -> None:
+    """Even if the parent is killed."""
+    running = _started(*LONG, "-j", "2", folder=tmp_path)
+    time.sleep(after_s)
+    assert _alive(running.pid)
+    running.kill()
+    running.communicate(timeout=10)
+    until = time.monotonic() + 10
+    while (left := _alive(running.pid)) and time.monotonic() < until:
+        time.sleep(0.1)
+    assert left == []
+
+
+def test_no_colour_codes_in_a_pipe(tmp_path: Path) -> None:
+    done = _started("run", GUESTBOOK, "--faults", "drain", folder=tmp_path)
+    out, err = done.communicate(timeout=120)
+    assert "\x1b" not in out + err
+
+
+@posix
+def test_a_broken_pipe_keeps_the_exit_code(tmp_path: Path) -> None:
+    """`kchaos run … | head -1`: the exit code is still that of the verdict."""
+    running = _started("run", BAD, *ROLLOUT, folder=tmp_path)
+    assert running.stdout is not None and running.stderr is not None
+    running.stdout.close()
+    err = running.stderr.read()
+    running.stderr.close()
+    assert (running.wait(120), "rror" in err) == (1, False)
+
+
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
+@pytest.mark.parametrize("options", [(), ("--json",)], ids=["text", "json"])
+def test_output_that_can_not_be_written(options: tuple[str, ...], tmp_path: Path) -> None:
+    """The verdict is printed on standard error."""
+    command = [sys.executable, "-m", "kchaos.cli", "run", str(BAD), *ROLLOUT, *options]
+    with Path("/dev/full").open("w", encoding="utf-8") as full:
+        done = subprocess.run(
+            command,
+            cwd=tmp_path,
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            stdout=full,
+            stderr=subprocess.PIPE,
+            text=True,
+            encoding="utf-8",
+            check=False,
+        )
+    assert done.returncode == 4 and done.stderr.startswith("FAIL: 1 error")
+    assert "can't write to standard output" in done.stderr and "Traceback" not in done.stderr
