@@ -1,4 +1,4 @@
-"""What a fault takes beside its target, as data: checks, defaults, documentation and drawn campaigns read the same declaration."""
+"""Declarations of fault arguments, shared by validation, defaults, documentation and random campaigns."""
 
 from __future__ import annotations
 
@@ -13,10 +13,14 @@ from kchaos.hints import did_you_mean
 
 
 class Argument(msgspec.Struct, frozen=True):
-    """One argument: a number from ``low`` to ``high``, one of ``choices``, a target of the sort ``target``, or a JSON object (``tree``).
+    """One argument of a fault, other than its target.
 
-    ``usual``: the part of the range that a drawn campaign draws from; None: all of it. ``whole``: no fractions.
-    ``required``: it must be given, and ``default`` is only an example.
+    It is a number from ``low`` to ``high``, one of ``choices``, a target of type ``target``, or a JSON object
+    (``tree``).
+
+    - ``usual``: the part of the range that random campaigns use; None for the whole range.
+    - ``whole``: the number must be an integer.
+    - ``required``: the argument must be given, and ``default`` is only an example.
     """
 
     name: str
@@ -32,12 +36,12 @@ class Argument(msgspec.Struct, frozen=True):
 
     @property
     def drawn(self) -> tuple[float, float]:
-        """Return the bounds for drawing a number; both are finite."""
+        """Return the finite bounds for a random value."""
         return self.usual or (self.low, self.high)
 
     @property
     def words(self) -> str:
-        """Return in words what it may be."""
+        """Describe the allowed values."""
         if self.tree:
             return "a JSON object"
         if self.target:
@@ -45,24 +49,26 @@ class Argument(msgspec.Struct, frozen=True):
         if self.choices:
             *most, last = map(str, self.choices)
             return f"{', '.join(most)} or {last}" if most else last
-        sort = "a whole number" if self.whole else "a number"
+        expected = "a whole number" if self.whole else "a number"
         if self.low == -math.inf:
-            return sort
+            return expected
         return (
-            f"{sort}, {self.low:g} or more" if self.high == math.inf else f"{sort} from {self.low:g} to {self.high:g}"
+            f"{expected}, {self.low:g} or more"
+            if self.high == math.inf
+            else f"{expected} from {self.low:g} to {self.high:g}"
         )
 
     def has(self, value: Any) -> bool:
-        """Tell whether it may have a value."""
+        """Return whether a value is allowed."""
         if self.tree:
             return isinstance(value, dict)
         if self.target:
             return isinstance(value, str) and bool(value)
         if self.choices:
             return any(type(value) is type(one) and value == one for one in self.choices)
-        sort = int if self.whole else (int, float)
+        expected = int if self.whole else (int, float)
         return (
-            isinstance(value, sort)
+            isinstance(value, expected)
             and not isinstance(value, bool)
             and math.isfinite(value)
             and self.low <= value <= self.high
@@ -70,7 +76,7 @@ class Argument(msgspec.Struct, frozen=True):
 
 
 def complete(fault: str, arguments: Sequence[Argument], given: Mapping[str, Any]) -> dict[str, Any]:
-    """Return ``given`` with the defaults of what is left out. Raises InvalidScenario for what a fault does not take."""
+    """Return ``given`` with defaults filled in. Raises InvalidScenario for missing, unknown or invalid arguments."""
     known = {one.name: one for one in arguments}
     for one in arguments:
         if one.required and one.name not in given:

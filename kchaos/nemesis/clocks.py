@@ -1,4 +1,4 @@
-"""Faults of clocks: a step, a constant skew, a drift. Timers run on the monotonic clock, timestamps on the wall clock."""
+"""Clock faults: skew and drift. Timers use the monotonic clock; timestamps use the wall clock."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from kchaos.sim.world import World
 
 
 class Skew:
-    """A host's wall clock is ``by_s`` seconds off until healing (a step each time)."""
+    """A host's wall clock jumps by ``by_s`` seconds, and jumps back when the fault is healed."""
 
     def __init__(self, world: World, host: str, by_s: float) -> None:
         self._host = world.hosts[host]
@@ -15,7 +15,7 @@ class Skew:
         self._host.skew_s += by_s
 
     def undo(self) -> None:
-        """Step back."""
+        """Remove the skew."""
         self._host.skew_s -= self._by_s
 
     def evidence(self) -> Evidence:
@@ -35,7 +35,7 @@ class Drift:
         self._host.set_rate(self._began, self._host.rate * rate)
 
     def undo(self) -> None:
-        """Run as before again (another drift may go on); what was gained or lost stays."""
+        """Remove this drift from the clock's rate. Other drifts continue, and the time gained or lost remains."""
         now = self._world.loop.time()
         self._off = (now - self._began) * (self._rate - 1.0)
         self._host.set_rate(now, round(self._host.rate / self._rate, 12))

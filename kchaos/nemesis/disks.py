@@ -1,4 +1,4 @@
-"""Faults of disks: one that runs full. Writes that need room fail with ENOSPC; what is there can be read, replaced by less, and removed."""
+"""The full-disk fault. Writes that need space fail with ENOSPC; files can still be read, shrunk and removed."""
 
 from __future__ import annotations
 
@@ -7,25 +7,25 @@ from kchaos.sim.world import World
 
 
 class FullDisk:
-    """Something takes a host's disk up to ``free`` of its size (0: nothing is left) until healing."""
+    """Fills a host's disk until only the fraction ``free`` is left, and frees the space when healed."""
 
     def __init__(self, world: World, host: str, free: float = 0.0) -> None:
         self._disk = world.hosts[host].disk
         self._errors = self._disk.errors
         self._free = free
-        self._taken = self._most = 0.0
+        self._taken = self._peak = 0.0
         self._disk.fillers.append(self._fill)
         self._fill()
 
     def _fill(self) -> None:
-        """Take what is free: at first, and again when another one has given room back."""
+        """Use up the free space. Called at the start, and whenever another fault frees space."""
         more = max(0.0, self._disk.free_share() - self._free)
         self._taken += more
-        self._most = max(self._most, self._taken)
+        self._peak = max(self._peak, self._taken)
         self._disk.taken_share += more
 
     def undo(self) -> None:
-        """Give the room back; a second time does nothing."""
+        """Free the space. A second call does nothing."""
         if self._fill in self._disk.fillers:
             self._disk.fillers.remove(self._fill)
             self._disk.taken_share = max(0.0, self._disk.taken_share - self._taken)
@@ -33,5 +33,5 @@ class FullDisk:
                 fill()
 
     def evidence(self) -> Evidence:
-        """Return which part of the disk was taken, and how many writes failed."""
-        return {"share_taken": round(self._most, 6), "writes_failed": self._disk.errors - self._errors}
+        """Return the fraction of the disk that was filled and the number of failed writes."""
+        return {"share_taken": round(self._peak, 6), "writes_failed": self._disk.errors - self._errors}

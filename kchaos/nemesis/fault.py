@@ -1,7 +1,7 @@
-"""What a fault is: frozen data, a way to inject it, its undo, and the evidence that it bit.
+"""The definition of a fault: its declaration, how it is injected and undone, and the evidence of its effect.
 
-A backend registers kinds in a :class:`Catalog`; a scenario's step names one and gives its arguments. A fault without evidence is
-*inert*: it never counts as survived.
+A backend registers kinds in a :class:`Catalog`. A scenario step names one kind and gives its arguments. A fault without
+evidence is *inert*: it never counts as survived.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ class Active(Protocol):
     """A fault that has been injected."""
 
     def undo(self) -> None:
-        """Heal it; called once. A fault that has ended by itself does nothing."""
+        """Heal the fault. Called once; does nothing if the fault has already ended."""
 
     def evidence(self) -> Evidence:
-        """Return counters of what it really did; all zero or empty means inert."""
+        """Return counters of the fault's actual effects. If they are all zero or empty, the fault was inert."""
 
 
 class Once:
-    """An :class:`Active` for what is done at once and has no undo."""
+    """An :class:`Active` for a fault that is over immediately and cannot be undone."""
 
     def __init__(self, evidence: Evidence) -> None:
         self._evidence = evidence
@@ -41,23 +41,23 @@ class Once:
         """Do nothing."""
 
     def evidence(self) -> Evidence:
-        """Return what was done."""
+        """Return the evidence collected at injection."""
         return self._evidence
 
 
 class Together:
-    """Several injected faults as one :class:`Active`: undone last first, numbers of their evidence added up."""
+    """Combines several injected faults into one :class:`Active`."""
 
     def __init__(self, parts: Sequence[Active]) -> None:
         self._parts = tuple(parts)
 
     def undo(self) -> None:
-        """Heal all."""
+        """Heal all faults in reverse order."""
         for part in reversed(self._parts):
             part.undo()
 
     def evidence(self) -> Evidence:
-        """Return the sums."""
+        """Return the evidence of all faults, with counters added up."""
         out: Evidence = {}
         for part in self._parts:
             for name, value in part.evidence().items():
@@ -67,13 +67,13 @@ class Together:
 
 
 class Trait(Flag):
-    """What a kind of fault does. Properties, sweeps and reports ask for traits, so they need no lists of fault names."""
+    """What a kind of fault does. Properties, sweeps and reports check traits instead of listing fault names."""
 
     NONE = 0
     AT_ONCE = auto()
     """It is over as soon as it is injected. Other faults last until they are healed."""
     TAKES_NODE = auto()
-    """It takes a node, or all nodes of a zone, away from the application."""
+    """It makes a node, or all nodes of a zone, unavailable to the application."""
     SILENCES_NODE = auto()
     """The control plane stops hearing from the node."""
     CUTS_POWER = auto()
@@ -93,68 +93,82 @@ class Trait(Flag):
     RESIZES_UNTIL_HEALED = auto()
     """It changes the size of a workload; healing restores the size."""
     STAGING = auto()
-    """It is no fault itself, and only sets up the work that a fault then hits."""
+    """It is not a fault itself, and only sets up the work that a fault then hits."""
     KEEPS_VIEWS_FRESH = auto()
-    """It touches no request, watch or process of the controllers, so they never act on stale data because of it."""
+    """It affects no request, watch or process of the controllers, so it never makes them act on stale data."""
 
 
 class Needs(msgspec.Struct, frozen=True, kw_only=True):
-    """What a sweep requires before it tries a fault. A fault that cannot have an effect must not count as survived."""
+    """Preconditions for a sweep to try a fault. A fault that cannot have an effect must not count as survived."""
 
     kinds: tuple[str, ...] | None = None
-    """Kinds of workload that it applies to; None for all that keep running."""
+    """The workload kinds that the fault applies to; None for all long-running kinds."""
     replicas: int = 0
+    """The minimum number of replicas of the workload."""
     probes: bool = False
+    """Whether the workload must have probes."""
     masters: int = 0
+    """The minimum number of masters."""
 
 
 class Kind(msgspec.Struct, Generic[C], frozen=True, kw_only=True):
-    """One kind of fault or user operation.
-
-    ``klass``: process, network, disk, clock, api, node, zone, container, workload. ``planned``: somebody means to do it (drain,
-    rollout, scale), so an application should lose nothing. ``target``: what ``args["target"]`` names. ``evidence`` says what counts.
-    ``level1``: part of the sweep that asks the obvious questions; the others are tried when they are named. ``arguments``: what it
-    takes beside its target. ``one_pod``: of a workload it takes one pod, so that a target may say which.
-    """
+    """The declaration of one kind of fault or user operation."""
 
     name: str
+    """The name used in scenarios and on the command line."""
     summary: str
+    """What happens, as one phrase. Shown by `kchaos faults`, in reports and in the reference."""
     klass: str
+    """The group that it belongs to, such as process, network, disk, clock, api, node, zone, container or workload."""
     target: str
+    """The type of thing that ``args["target"]`` names, such as node, zone or workload."""
     planned: bool = False
+    """Whether it is done on purpose (drain, rollout, scaling), so that an application should lose nothing."""
     operation: bool = False
+    """Whether it is a user operation rather than a failure."""
     level1: bool = True
+    """Whether the default sweep includes it. Other faults are tried when they are selected."""
     evidence: str = ""
+    """What is counted to show that it had an effect, as a phrase for the reference."""
     arguments: tuple[Argument, ...] = ()
+    """Its arguments other than the target."""
     one_pod: bool = False
+    """Whether it affects only one pod of a workload, so that the target may name that pod."""
     traits: Trait = Trait.NONE
+    """What it does, for code that treats similar faults alike."""
     needs: Needs = Needs()
+    """The preconditions for a sweep to try it."""
     column: str = ""
     """Its column in the table of a report; empty for none."""
     weakness: str = ""
-    """Faults with the same value expose the same weakness and give one finding. Part of fingerprints: never reword it."""
+    """Faults with the same value expose the same weakness and give one finding. Used in fingerprints: never reword."""
     node_state: str = ""
     """How diagrams label an affected node; empty for the name of the fault."""
     inject: Callable[[C, dict[str, Any]], Active]
+    """Injects the fault, given the cluster and the arguments with defaults filled in."""
 
     def complete(self, args: Mapping[str, Any]) -> dict[str, Any]:
-        """Return a step's arguments with all defaults: what ``inject`` is given. Raises InvalidScenario for what it does not take."""
+        """Return a step's arguments with defaults filled in, for ``inject``. Raises InvalidScenario if invalid."""
         return complete(self.name, self.arguments, args)
 
 
 Resolve = Callable[[C, Kind[C], str, str, str], Resolved]
-"""Called when a fault fires with (cluster, kind, sort of target, text, and for an argument the name of the step's own target)."""
+"""Resolves a target when a fault fires.
+
+Receives the cluster, the kind, the target type, the text to resolve and, if that text is an argument, the step's
+target.
+"""
 
 
-def _plain(_cluster: Any, _kind: Any, _sort: str, text: str, _of: str) -> Resolved:
-    """Take every target for a name."""
+def _resolve_literally(_cluster: Any, _kind: Any, _target_type: str, text: str, _step_target: str) -> Resolved:
+    """Treat every target as a plain name."""
     return Resolved((text,))
 
 
 class Catalog(Generic[C]):
-    """The kinds that one backend knows, in the order in which they were registered. ``resolve`` knows its symbolic targets."""
+    """The fault kinds of one backend, in order of registration. ``resolve`` resolves its symbolic targets."""
 
-    def __init__(self, resolve: Resolve[C] = _plain) -> None:
+    def __init__(self, resolve: Resolve[C] = _resolve_literally) -> None:
         self._kinds: dict[str, Kind[C]] = {}
         self.resolve = resolve
 
@@ -172,7 +186,7 @@ class Catalog(Generic[C]):
         return name in self._kinds
 
     def get(self, name: str) -> Kind[C]:
-        """Return the kind of that name. Raises InvalidScenario with near misses."""
+        """Return the kind with this name. Raises InvalidScenario, which suggests similar names."""
         found = self._kinds.get(name)
         if found is None:
             near = similar(name, self._kinds)
@@ -182,5 +196,5 @@ class Catalog(Generic[C]):
 
 
 def bit(evidence: Evidence) -> bool:
-    """Tell whether evidence shows that a fault did something."""
+    """Return whether the evidence shows that a fault had an effect."""
     return any(bool(value) for value in evidence.values())

@@ -22,7 +22,7 @@ class CutLinks:
         return sum(self._network.link(a, b).held_total for a, b in self._directions)
 
     def undo(self) -> None:
-        """Let what was held arrive."""
+        """Restore the links and deliver the held messages."""
         for source, target in self._directions:
             self._network.heal(source, target)
 
@@ -32,9 +32,9 @@ class CutLinks:
 
 
 class PoorLinks:
-    """Messages on the given directions are late, lost (and sent again), doubled or out of order until healing.
+    """Delays, loses (and resends), duplicates or reorders messages in the given directions until healed.
 
-    ``delay_s``, ``jitter_s``: seconds; ``loss``, ``duplicate``, ``reorder``: probabilities.
+    ``delay_s`` and ``jitter_s`` are seconds; ``loss``, ``duplicate`` and ``reorder`` are probabilities.
     """
 
     def __init__(
@@ -73,12 +73,12 @@ class PoorLinks:
         )
 
     def undo(self) -> None:
-        """Make the links good again."""
+        """Restore the links."""
         self._passed = self._world.network.sent - self._sent
         self._apply(-1.0)
 
     def evidence(self) -> Evidence:
-        """Return how many messages were lost, doubled, reordered; and how many passed while links were slow."""
+        """Return how many messages were lost, duplicated, reordered, and sent while the links were slow."""
         now = self._counts()
         lost, doubled, reordered = (b - a for a, b in zip(self._before, now, strict=True))
         slow = self._passed if any(self._delay) else 0

@@ -1,9 +1,11 @@
-"""The nemesis: arms the triggers of a scenario's steps, fires them, heals them, and records each with its evidence.
+"""The nemesis: arms the triggers of a scenario's steps, fires and heals the steps, and records their evidence.
 
-Steps with an event as trigger wait for it here; those with a time are fired and undone by whoever drives the run (:meth:`Nemesis.fire`,
-:meth:`Nemesis.undo`), so that a run that is made up as it goes and one that follows a scenario are the same. Triggers fire outside any
-process's context. Symbolic targets are resolved when their step fires; one that means nothing then makes its step inert, with the reason.
-Healing first disarms what is still pending, then undoes what is active, last first.
+Steps triggered by an event wait for it here. Timed steps are fired and undone by the driver of the run
+(:meth:`Nemesis.fire`, :meth:`Nemesis.undo`), so an interactive run behaves exactly like one that follows a scenario.
+Triggers fire outside the context of any process.
+
+Symbolic targets are resolved when their step fires. If a target matches nothing, the step is inert and the reason is
+recorded.
 """
 
 from __future__ import annotations
@@ -38,12 +40,12 @@ class _Fired:
 
     @property
     def active(self) -> Active:
-        """Return all that was injected as one."""
+        """Return all injected faults as one."""
         return self.actives[0] if len(self.actives) == 1 else Together(self.actives)
 
 
 class Nemesis(Generic[C]):
-    """The faults of one run. ``later`` schedules a callback of the world, ``mark`` records."""
+    """The faults of one run. ``later`` schedules a callback outside any process; ``mark`` writes to the history."""
 
     def __init__(self, cluster: C, catalog: Catalog[C], steps: Sequence[Step], later: Schedule, mark: Mark) -> None:
         self._cluster = cluster
@@ -58,7 +60,7 @@ class Nemesis(Generic[C]):
             self.add(step)
 
     def add(self, step: Step) -> int:
-        """Take one more step, and return its index: from now on it waits for its event, or for :meth:`fire`."""
+        """Add a step and return its index. The step waits for its event, or for :meth:`fire`."""
         index = len(self._steps)
         self._steps.append(step)
         if isinstance(step.when, At):
@@ -74,20 +76,20 @@ class Nemesis(Generic[C]):
 
     @property
     def listens(self) -> bool:
-        """Tell whether any trigger still waits for an event."""
+        """Return whether any trigger still waits for an event."""
         return bool(self._waiting)
 
     def observe(self, event: dict[str, str]) -> None:
-        """Show one event to the triggers that wait for an n-th one; those that are due fire at once."""
+        """Count an event for the triggers that match it, and fire those that have reached their n-th event."""
         due = []
-        for index, (trigger, seen) in list(self._waiting.items()):
+        for index, (trigger, count) in list(self._waiting.items()):
             if all(fnmatchcase(event.get(key, ""), pattern) for key, pattern in trigger.event.items()):
-                seen += 1
-                if seen >= trigger.n:
+                count += 1
+                if count >= trigger.n:
                     del self._waiting[index]
                     due.append(index)
                 else:
-                    self._waiting[index] = (trigger, seen)
+                    self._waiting[index] = (trigger, count)
         for index in due:
             self.fire(index)
 
@@ -104,8 +106,10 @@ class Nemesis(Generic[C]):
             args = self._arguments(kind, {**step.args, "target": name}, fired)
             if args is None:
                 continue
-            said = {"asked": step.args["target"], "words": found.words} if found.words else {}
-            self._mark("fault", step=index, name=step.do, action="injected", args=args, planned=kind.planned, **said)
+            symbolic = {"asked": step.args["target"], "words": found.words} if found.words else {}
+            self._mark(
+                "fault", step=index, name=step.do, action="injected", args=args, planned=kind.planned, **symbolic
+            )
             fired.targets.append(name)
             fired.actives.append(kind.inject(self._cluster, kind.complete(args)))
         if not fired.actives:
@@ -129,11 +133,11 @@ class Nemesis(Generic[C]):
         return tuple(active for fired in self._fired if fired.index == index for active in fired.actives)
 
     def lasted(self, index: int, for_s: float) -> None:
-        """Write down for how long a step's fault was left: what :meth:`undo` was called after."""
+        """Record in a step how long its fault lasted before :meth:`undo` was called."""
         self._steps[index] = msgspec.structs.replace(self._steps[index], for_s=for_s)
 
     def _arguments(self, kind: Kind[C], args: dict[str, Any], fired: _Fired) -> dict[str, Any] | None:
-        """Return a step's arguments with those that are targets resolved to names, None (and why) if one is nothing now."""
+        """Return a step's arguments with targets resolved. If one matches nothing, set ``fired.why``, return None."""
         for one in kind.arguments:
             if one.target:
                 found = self._catalog.resolve(
@@ -146,7 +150,7 @@ class Nemesis(Generic[C]):
         return args
 
     def targets(self, names: Collection[str]) -> tuple[str, ...]:
-        """Return what steps of some names were done to, as far as they have fired."""
+        """Return the targets of the steps that have fired and have one of these fault names."""
         return tuple(target for fired in self._fired if fired.step.do in names for target in fired.targets)
 
     def _heal(self, fired: _Fired) -> None:
@@ -158,7 +162,7 @@ class Nemesis(Generic[C]):
             self._mark("fault", step=fired.index, name=fired.step.do, action="healed")
 
     def heal(self) -> None:
-        """Disarm what is pending, then undo what is active, last first."""
+        """Disarm the pending steps, then undo the active faults in reverse order."""
         for index in self._timed:
             self._mark("fault", step=index, name=self._steps[index].do, action="disarmed")
         for index in self._waiting:
@@ -169,9 +173,9 @@ class Nemesis(Generic[C]):
             self._heal(fired)
 
     def report(self) -> list[dict[str, Any]]:
-        """Return what each step came to: name, args, ``status`` bit | inert | disarmed, evidence; record it too.
+        """Record and return the outcome of each step: name, args, ``status`` (bit, inert or disarmed), evidence.
 
-        With a symbolic target also ``targets``, what it was then, and ``why`` if it was nothing.
+        A step with a symbolic target also has ``targets`` (the resolved names), or ``why`` if nothing matched.
         """
         out: list[dict[str, Any]] = []
         fired = {one.index: one for one in self._fired}

@@ -1,7 +1,8 @@
-"""Shapes of network partitions, as pure functions of host names: which directed links are cut.
+"""Shapes of network partitions: pure functions from host names to the directed links that are cut.
 
-The vocabulary is Jepsen's (jepsen/src/jepsen/nemesis.clj): isolate, halves, bridge, majorities ring. A cut is a pair (source, target):
-what source sends does not arrive at target. No shape names a pair twice or a host to itself; order follows the arguments.
+The vocabulary is Jepsen's (jepsen/src/jepsen/nemesis.clj): isolate, halves, bridge, majorities ring. A cut is a pair
+(source, target): messages from source do not reach target. No shape repeats a pair or cuts a host off from itself. The
+order of the cuts follows the arguments.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ Groups = Sequence[Sequence[str]]
 
 
 def one_way(sources: Sequence[str], targets: Sequence[str]) -> Cuts:
-    """Nothing that ``sources`` send arrives at ``targets``; what comes back does."""
+    """Cut the links from ``sources`` to ``targets``, but not the reverse direction."""
     return tuple(dict.fromkeys((a, b) for a in sources for b in targets if a != b))
 
 
@@ -28,16 +29,16 @@ def isolate(host: str, hosts: Sequence[str]) -> Cuts:
 
 
 def apart(groups: Groups) -> Cuts:
-    """Nothing passes between any two groups; inside each everything does. A host in several groups talks to all of these."""
-    home: dict[str, list[int]] = {}
+    """Cut all links between groups. A host that is in several groups reaches all of them."""
+    groups_of: dict[str, list[int]] = {}
     for index, group in enumerate(groups):
         for host in group:
-            home.setdefault(host, []).append(index)
-    return tuple((a, b) for a in home for b in home if a != b and not set(home[a]) & set(home[b]))
+            groups_of.setdefault(host, []).append(index)
+    return tuple((a, b) for a in groups_of for b in groups_of if a != b and not set(groups_of[a]) & set(groups_of[b]))
 
 
 def halves(hosts: Sequence[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return two groups; the first is the larger if their number is odd: the majority."""
+    """Split the hosts into two groups. With an odd number of hosts, the first group is the majority."""
     middle = (len(hosts) + 1) // 2
     return tuple(hosts[:middle]), tuple(hosts[middle:])
 
@@ -48,17 +49,17 @@ def bridge(some: Sequence[str], middle: str, others: Sequence[str]) -> Cuts:
 
 
 def ring(hosts: Sequence[str]) -> Cuts:
-    """Every host reaches a majority (itself and its neighbours on a ring), no two the same one. Three or fewer all reach each other."""
+    """Let each host reach a different majority: itself and its ring neighbours. Cuts nothing for up to three hosts."""
     count = len(hosts)
-    reach = (count // 2 + 1) // 2  # so many to each side, and itself, are more than half
+    reach = (count // 2 + 1) // 2  # this many on each side, plus the host itself, are a majority
     far = [(i, j) for i in range(count) for j in range(count) if min((i - j) % count, (j - i) % count) > reach]
     return tuple((hosts[i], hosts[j]) for i, j in far)
 
 
 def each_its_own(clients: Sequence[str], servers: Sequence[str]) -> Cuts:
-    """Every client reaches one server only, in turn, so that each server has its own clients."""
+    """Let each client reach only one server, assigned round-robin."""
     cuts: list[tuple[str, str]] = []
     for index, client in enumerate(clients):
-        own = servers[index % len(servers)]
-        cuts += between((client,), [server for server in servers if server != own])
+        assigned = servers[index % len(servers)]
+        cuts += between((client,), [server for server in servers if server != assigned])
     return tuple(cuts)

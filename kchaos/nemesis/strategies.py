@@ -1,9 +1,9 @@
-"""Draws values from Hypothesis strategies in bulk and reproducibly: for campaigns, where each example is run elsewhere and later.
+"""Reproducible bulk generation from Hypothesis strategies, for campaigns that run each example later.
 
-Generation only (DESIGN: Hypothesis would shrink for up to 300 s, and a shrunk seed is an unrelated run). The choices come from a provider of
-ours (https://hypothesis.readthedocs.io/en/latest/extensions.html#alternative-backends): Hypothesis' own one mixes in constants that it
-finds in the modules of whoever runs it, so that the same seed would draw other scenarios in another project. No file is read or written,
-and no profile (``CI=1`` sets one) has a say.
+There is no shrinking: Hypothesis would shrink for up to 300 s, and a shrunk seed gives an unrelated run. Choices come
+from a custom provider (https://hypothesis.readthedocs.io/en/latest/extensions.html#alternative-backends). The default
+provider mixes in constants from the caller's modules, so the same seed would generate different scenarios in another
+project. No file is read or written, and profiles (``CI=1`` sets one) have no effect.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Streamed(PrimitiveProvider):
         weights: dict[int, float] | None = None,
         shrink_towards: int = 0,
     ) -> int:
-        """Return an integer: uniform where both bounds are given, else within 2**32 of the one, or of ``shrink_towards``."""
+        """Return a uniform integer. A missing bound is 2**32 away from the other bound, or from ``shrink_towards``."""
         low = min_value if min_value is not None else (max_value if max_value is not None else shrink_towards) - 2**32
         high = max_value if max_value is not None else (min_value if min_value is not None else shrink_towards) + 2**32
         if weights is not None:
@@ -68,7 +68,7 @@ class Streamed(PrimitiveProvider):
         return self._random.uniform(max(min_value, -1e9), min(max_value, 1e9))
 
     def draw_string(self, intervals: IntervalSet, *, min_size: int = 0, max_size: int = 2**16) -> str:
-        """Return text of the allowed characters, at most 16 longer than it must be."""
+        """Return a string of allowed characters, at most 16 longer than ``min_size``."""
         size = self._random.randint(min_size, min(max_size, min_size + 16))
         return (
             "".join(chr(intervals[self._random.randrange(len(intervals))]) for _ in range(size))
@@ -77,12 +77,12 @@ class Streamed(PrimitiveProvider):
         )
 
     def draw_bytes(self, min_size: int = 0, max_size: int = 2**16) -> bytes:
-        """Return bytes, at most 16 more than there must be."""
+        """Return random bytes, at most 16 more than ``min_size``."""
         return self._random.randbytes(self._random.randint(min_size, min(max_size, min_size + 16)))
 
 
 def draw(strategy: SearchStrategy[T], count: int, seed: str) -> Sequence[T]:
-    """Return ``count`` values of a strategy (fewer if it has no more); the same for the same ``seed``, everywhere."""
+    """Return ``count`` values of a strategy, or fewer if it runs out. The same ``seed`` always gives the same ones."""
     found: list[T] = []
     AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{Streamed.__name__}"
 

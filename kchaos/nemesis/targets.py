@@ -1,7 +1,7 @@
 """Symbolic targets: text such as ``leader(kube-scheduler)`` in a step, resolved to names when the fault fires.
 
-A backend says what its words mean; here is only how they are written and what resolving returns. A target that means nothing at that
-moment is no error: the fault is inert, and says why.
+This module defines only the syntax and the result type; each backend defines its own symbols. A target that matches
+nothing is not an error: the fault is inert and reports why.
 """
 
 from __future__ import annotations
@@ -20,13 +20,16 @@ class Call(NamedTuple):
 
     @classmethod
     def of(cls, text: str) -> Call | None:
-        """Return what a target says, None for a plain name."""
+        """Parse a symbolic target. Return None for a plain name."""
         found = _FORM.fullmatch(text.strip())
         return cls(found[1], found[2]) if found is not None else None
 
 
 class Resolved(NamedTuple):
-    """What a target stands for now: names, and in words what they are (empty for a plain name). No names: ``words`` says why."""
+    """The names that a target currently matches.
+
+    ``words`` describes them, and is empty for a plain name. If there are no names, it gives the reason.
+    """
 
     names: tuple[str, ...]
     words: str = ""

@@ -1,4 +1,4 @@
-"""All faults and user operations that speak Kubernetes, in one catalog."""
+"""The catalog of all Kubernetes faults and user operations."""
 
 from __future__ import annotations
 
@@ -10,14 +10,16 @@ from kchaos.models.faults import (
     controlplane,
     corruption,
     disks,
+    drain,
     jobs,
     links,
     network,
     nodes,
     objects,
-    operations,
     partitions,
     requests,
+    rollouts,
+    scaling,
     watches,
     webhooks,
 )
@@ -26,13 +28,15 @@ from kchaos.nemesis.fault import Catalog, Trait
 
 
 def catalog() -> Catalog[Cluster]:
-    """Return the catalog."""
+    """Return the catalog. Its order decides which scenarios a seed generates, so changing it changes digests."""
     out: Catalog[Cluster] = Catalog(resolve)
     for module in (
         nodes,
         disks,
         containers,
-        operations,
+        drain,
+        rollouts,
+        scaling,
         objects,
         jobs,
         controlplane,

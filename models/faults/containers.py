@@ -18,13 +18,13 @@ from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Active, Evidence, Kind, Needs, Once, Trait
 
 
-def _machines(cluster: Cluster, target: str) -> list[tuple[Kubelet, PodMachine]]:
+def _running_pods(cluster: Cluster, target: str) -> list[tuple[Kubelet, PodMachine]]:
     out = []
     for pod in pods_of(cluster, target):
         kubelet = cluster.kubelets.get(pod["spec"].get("nodeName", ""))
-        machine = kubelet.machine_of(f"{namespace(pod)}/{name(pod)}") if kubelet is not None else None
-        if kubelet is not None and machine is not None and machine.running:
-            out.append((kubelet, machine))
+        state = kubelet.machine_of(f"{namespace(pod)}/{name(pod)}") if kubelet is not None else None
+        if kubelet is not None and state is not None and state.running:
+            out.append((kubelet, state))
     return out
 
 
@@ -37,8 +37,8 @@ def _as_node(cluster: Cluster, kubelet: Kubelet, action: Callable[[], Any]) -> A
 
 def _kill(cluster: Cluster, args: dict[str, Any], reason: str) -> Active:
     killed = 0
-    for kubelet, machine in _machines(cluster, args["target"])[:1]:
-        killed += _as_node(cluster, kubelet, partial(kubelet.runtime.kill, machine, "", 137, reason))
+    for kubelet, state in _running_pods(cluster, args["target"])[:1]:
+        killed += _as_node(cluster, kubelet, partial(kubelet.runtime.kill, state, "", 137, reason))
     cluster.traffic_changed()
     return Once({"containers_killed": killed})
 
@@ -68,7 +68,7 @@ class _PodKill:
 
 
 class _SlowStart:
-    """New containers of the workload take longer to start; a restart shows it."""
+    """Makes new containers of the workload start slowly, and restarts the workload so that this has an effect."""
 
     def __init__(self, cluster: Cluster, target: str, extra_s: float) -> None:
         self._cluster = cluster
@@ -87,7 +87,7 @@ class _SlowStart:
 
 
 class _BadImage:
-    """The registry does not answer for this workload; a restart needs it."""
+    """Makes the workload's image pulls fail, and restarts the workload so that this has an effect."""
 
     def __init__(self, cluster: Cluster, target: str) -> None:
         self._cluster = cluster
@@ -107,8 +107,8 @@ class _BadImage:
 
 def _flap(cluster: Cluster, args: dict[str, Any]) -> Active:
     noticed = 0
-    for kubelet, machine in _machines(cluster, args["target"])[:1]:
-        noticed += _as_node(cluster, kubelet, partial(kubelet.runtime.flap, machine, float(args["for_s"])))
+    for kubelet, state in _running_pods(cluster, args["target"])[:1]:
+        noticed += _as_node(cluster, kubelet, partial(kubelet.runtime.flap, state, float(args["for_s"])))
     return Once({"pods_flapped": noticed})
 
 
@@ -116,7 +116,7 @@ _kind = partial(Kind[Cluster], klass="container", target="workload", one_pod=Tru
 KINDS: tuple[Kind[Cluster], ...] = (
     _kind(
         name="pod-kill",
-        summary="one pod is deleted without grace",
+        summary="one pod is deleted without a grace period",
         evidence="pods deleted",
         traits=Trait.AT_ONCE | Trait.KILLS_POD | Trait.KEEPS_VIEWS_FRESH,
         column="crash",
@@ -143,7 +143,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="slow-start",
-        summary="containers take a minute longer to start, during a restart of the workload",
+        summary="containers take a minute longer to start during a restart of the workload",
         evidence="slow starts",
         one_pod=False,
         arguments=(Argument("extra_s", 60.0, usual=(5.0, 300.0)),),
@@ -156,7 +156,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     _kind(
         name="probe-flap",
         summary="all probes of one pod fail for 45 s",
-        evidence="pods that turn unready or are killed",
+        evidence="pods that become unready or are killed",
         arguments=(Argument("for_s", 45.0, usual=(5.0, 120.0)),),
         traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
         needs=Needs(probes=True),
@@ -166,7 +166,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="image-pull-failure",
-        summary="images can't be pulled, during a restart of the workload",
+        summary="images cannot be pulled during a restart of the workload",
         evidence="failed pulls",
         one_pod=False,
         traits=Trait.ROLLS | Trait.BLOCKS_NEW_PODS | Trait.KEEPS_VIEWS_FRESH,

@@ -1,7 +1,8 @@
-"""Faults of control-plane processes: crashes, a leader that can't renew, two that think they lead, an API server that goes or stales.
+"""Control-plane faults: a leader crashes, loses its lease or freezes; an API server crashes or becomes stale.
 
-Sources: client-go/tools/leaderelection (no fencing: an old leader writes until it notices); what a static pod's kubelet does after an
-exit; staging/src/k8s.io/apiserver/pkg/storage/cacher (a cache may trail, reads at resourceVersion 0 see it).
+Sources: client-go/tools/leaderelection (no fencing: an old leader writes until it notices); the kubelet's restart of a
+static pod; staging/src/k8s.io/apiserver/pkg/storage/cacher (a cache may lag, and reads at resourceVersion 0 come from
+it).
 """
 
 from __future__ import annotations
@@ -31,9 +32,10 @@ def component(args: dict[str, Any]) -> str:
 
 
 def _crash(cluster: Cluster, args: dict[str, Any]) -> Active:
-    """Let the leader of a component die now; its kubelet starts it again.
+    """Crash the leader of a component; its kubelet restarts it.
 
-    ``server``: the master whose API server it then asks, as a load balancer may choose; by default the one beside it.
+    ``server`` is the master whose API server it uses afterwards, as a load balancer might choose. The default is the
+    local one.
     """
     process = component(args)
     server = _server(cluster, {"target": str(args["server"]).partition(",")[0]})
@@ -64,13 +66,13 @@ class _NoRenewal(Refusing):
 
 
 class _TwoLeaders:
-    """The leader's process freezes for longer than its lease; awake again it writes until it notices that another leads."""
+    """Freezes the leader for longer than its lease. Afterwards it keeps writing until it notices the new leader."""
 
     def __init__(self, cluster: Cluster, process: str) -> None:
         self._cluster = cluster
         self._process = process
         self._host = cluster.control.leader(process)
-        self._another = 0
+        self._taken_over = 0
         if self._host is not None:
             self._owner = cluster.world.processes[f"{self._host}/{process}"].owner
             self._owner.paused = cluster.holds.take(self._owner, True)
@@ -80,13 +82,13 @@ class _TwoLeaders:
         if self._host is None:
             return
         holder = self._cluster.control.store.get("leases", f"kube-system/{self._process}")
-        self._another = int(holder is not None and holder["spec"].get("holderIdentity") != self._host)
+        self._taken_over = int(holder is not None and holder["spec"].get("holderIdentity") != self._host)
         if self._cluster.holds.let_go(self._owner):
             self._cluster.world.loop.resume(self._owner)
         self._cluster.disturbed()
 
     def evidence(self) -> Evidence:
-        return {"leaders_frozen": int(self._host is not None), "others_took_over": self._another}
+        return {"leaders_frozen": int(self._host is not None), "others_took_over": self._taken_over}
 
 
 def _server(cluster: Cluster, args: dict[str, Any]) -> str:
@@ -97,7 +99,7 @@ def _server(cluster: Cluster, args: dict[str, Any]) -> str:
 
 
 class _ApiCrash:
-    """One API server dies; its clients go to another one, or wait; its kubelet starts it again."""
+    """Crashes one API server. Its clients switch to another one or wait until its kubelet restarts it."""
 
     def __init__(self, cluster: Cluster, host: str) -> None:
         watches = len(list(cluster.control.apis[host].cache.watchers()))
@@ -106,14 +108,14 @@ class _ApiCrash:
         cluster.disturbed()
 
     def undo(self) -> None:
-        """Nothing to undo: it has been started again."""
+        """Do nothing: the kubelet restarts the server."""
 
     def evidence(self) -> Evidence:
         return {"servers_crashed": self._crashed, "watches_lost": self._watches}
 
 
 class _Stale:
-    """One API server's cache stops following the store: its watches are silent, its reads at version 0 are old."""
+    """Freezes one API server's cache, so its watches are silent and reads at resourceVersion 0 are stale."""
 
     def __init__(self, cluster: Cluster, host: str) -> None:
         self._cluster = cluster
@@ -148,7 +150,7 @@ def _kind(name: str, summary: str, target: str, evidence: str, inject: Any, *arg
 KINDS = (
     _kind(
         "leader-crash",
-        "the leading controller manager or scheduler dies and is started again",
+        "the leading controller manager or scheduler crashes and is restarted",
         "component",
         "leaders crashed",
         _crash,
@@ -163,21 +165,21 @@ KINDS = (
     ),
     _kind(
         "two-leaders",
-        "the leader freezes, another takes over, and the first goes on until it notices",
+        "the leader freezes, another takes over, and the old leader resumes writing until it notices",
         "component",
         "leaders frozen",
         lambda cluster, args: _TwoLeaders(cluster, component(args)),
     ),
     _kind(
         "apiserver-crash",
-        "an API server dies and is started again",
+        "an API server crashes and is restarted",
         "master",
         "servers crashed",
         lambda cluster, args: _ApiCrash(cluster, _server(cluster, args)),
     ),
     _kind(
         "stale-apiserver",
-        "an API server's cache stops following the store",
+        "an API server's cache stops receiving updates from the store",
         "master",
         "revisions behind",
         lambda cluster, args: _Stale(cluster, _server(cluster, args)),

@@ -1,6 +1,7 @@
-"""What operators set on a node for a time, its cordon and the out-of-service taint: in force until the last step that wants it ends.
+"""Temporary node settings: the cordon and the out-of-service taint.
 
-Requests can overtake each other, and answers can be late: so each setting is written by one step at a time, which asks for what holds then.
+A setting stays until the last step that needs it ends. Requests can overtake each other and responses can be late, so
+only one step at a time writes a setting, and it always writes the currently desired value.
 """
 
 from __future__ import annotations
@@ -25,40 +26,40 @@ class Setting(ABC):
 
     @classmethod
     def of(cls, cluster: Cluster, node: str) -> Setting:
-        """Return the one that all steps on a node share."""
+        """Return the instance that all steps on this node share."""
         return cluster.holds.common((cls.__name__, node), lambda: cls(cluster, node))
 
     @abstractmethod
     def _read(self, node: Obj) -> bool:
-        """Tell whether it is set on a node."""
+        """Return whether it is set on a node."""
 
     @abstractmethod
     async def _write(self, on: bool) -> None:
-        """Set it, or take it away. Raises ApiError."""
+        """Apply or remove the setting. Raises ApiError."""
 
-    def stands(self) -> bool:
-        """Tell whether it is set."""
+    def is_set(self) -> bool:
+        """Return whether the stored node has the setting."""
         found = self._cluster.control.store.get("nodes", self._node)
         return found is not None and self._read(found)
 
     def hold(self) -> None:
-        """Want it set; `settle` does it."""
+        """Request the setting; `settle` applies it."""
         if not self._holders and not self._busy:
-            self._before = self.stands()
+            self._before = self.is_set()
         self._holders += 1
 
     def let_go(self) -> None:
-        """Want it no longer: after the last one it will be as before the first."""
+        """Withdraw a request. After the last one, the original value is restored."""
         self._holders -= 1
         self._cluster.user.client._rt.spawn(self.settle(), f"{type(self).__name__} of {self._node} ends")
 
     async def settle(self) -> None:
-        """Return when the node is as all steps want it, or gone."""
+        """Write the setting until the node has the desired value or no longer exists."""
         rt = self._cluster.user.client._rt
         while self._busy:
             await rt.sleep(0.1)
         self._busy = True
-        while self.stands() != (wanted := self._before or self._holders > 0):
+        while self.is_set() != (wanted := self._before or self._holders > 0):
             try:
                 await self._write(wanted)
             except ApiError as error:
@@ -80,7 +81,7 @@ class Cordon(Setting):
 
 
 class OutOfService(Setting):
-    """The taint that says of a node without power that it won't come back by itself (KEP-2268)."""
+    """The taint that declares that a powered-off node will not come back by itself (KEP-2268)."""
 
     def _read(self, node: Obj) -> bool:
         return any(taint["key"] == OUT_OF_SERVICE for taint in node["spec"].get("taints") or ())

@@ -1,13 +1,17 @@
-"""Stored objects that change behind the API server: a flipped bit, a restored backup of the store, a client that writes to etcd itself.
+"""Corruption of stored objects that bypasses the API server: a bit flip, a restored backup, a direct write to etcd.
 
-By class of the field, as Mutiny (Barletta and others, DSN 2024) injects them: identity, dependency, count, network. One field of one object
-changes by its lowest bit, and nothing that an API write would do happens: no validation, no admission, no generation. Watches tell of it,
-as of any change of the store. What somebody has written over is left alone at healing; what nobody has, is put back.
+Fields are grouped as in Mutiny (Barletta et al., DSN 2024): identity, dependency, count, network. Each fault flips the
+lowest bit of one field of one object, with no validation, admission or new generation. Watches report it like any other
+change. Healing restores the value unless it has been overwritten.
 
-Who is to repair what (``repairs``): a status belongs to its controller or kubelet, which is level-triggered and must make it right again.
-What users write (spec.replicas, a Service's selector) is the desired state: nobody can know better, so following it is right, and
-only putting it back ends the fault. An EndpointSlice is repaired when its Service or a pod changes, and not before: the controller takes
-metadata.generation for the sign that somebody wrote it (k8s.io/endpointslice/util/endpointslice_tracker.go: ShouldSync), which stays.
+Who must repair a field (``repairs``):
+
+- A status belongs to its controller or kubelet, which is level-triggered and must correct it.
+- Fields that users write (spec.replicas, a Service's selector) are the desired state. Controllers are right to follow
+  them, and only restoring the value ends the fault.
+- An EndpointSlice is repaired only when its Service or a pod changes. The controller detects foreign writes by
+  metadata.generation, which corruption leaves unchanged (k8s.io/endpointslice/util/endpointslice_tracker.go:
+  ShouldSync).
 """
 
 from __future__ import annotations
@@ -38,14 +42,14 @@ class Field(NamedTuple):
     path: Path
 
     @property
-    def words(self) -> str:
-        """Return ``status.readyReplicas of deployments default/web``."""
+    def description(self) -> str:
+        """Return text such as ``status.readyReplicas of deployments default/web``."""
         path = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in self.path)
         return f"{path.removeprefix('.')} of {self.resource} {self.key}"
 
 
 def flipped(value: Any) -> Any:
-    """Return a value whose lowest bit has changed: the last character's, of a text."""
+    """Return the value with its lowest bit flipped. In a string, the last character changes."""
     if isinstance(value, bool):
         return not value
     if isinstance(value, int):
@@ -64,7 +68,7 @@ def changed(obj: Any, path: Path, value: Any) -> Any:
 
 
 def at(obj: Obj | None, path: Path) -> Any:
-    """Return what is at ``path``, None if nothing is."""
+    """Return the value at ``path``, or None."""
     found: Any = obj
     for step in path:
         if isinstance(step, int):
@@ -74,7 +78,7 @@ def at(obj: Obj | None, path: Path) -> Any:
     return found
 
 
-# -- which field of a workload -----------------------------------------------------------------------------------------------------
+# -- finding the field to corrupt --
 
 
 def _pods(store: Store, target: str) -> list[tuple[Key, Obj]]:
@@ -94,7 +98,7 @@ def _plural(kind: str) -> str:
 
 
 def _controller(store: Store, pod: Obj) -> tuple[str, Key, Obj] | None:
-    """Return the object that owns a pod: of a Deployment, its ReplicaSet."""
+    """Return the direct owner of a pod, such as the ReplicaSet of a Deployment."""
     ref = controller_of(pod)
     if ref is None or by_kind(None, ref["kind"]) is None:
         return None
@@ -135,7 +139,7 @@ def _claim(store: Store, target: str) -> Iterable[Field]:
                 yield Field("persistentvolumes", volume, ("spec", "claimRef", "uid"))
 
 
-def _own(*path: str | int) -> Callable[[Store, str], Iterable[Field]]:
+def _workload_field(*path: str | int) -> Callable[[Store, str], Iterable[Field]]:
     def fields(store: Store, target: str) -> Iterable[Field]:
         kind, space, name = parts(target)
         if isinstance(at(store.get(_plural(kind), f"{space}/{name}"), path), int):
@@ -161,10 +165,10 @@ def _services(store: Store, target: str) -> Iterable[tuple[Key, Obj]]:
 def _endpoints(store: Store, target: str) -> Iterable[Field]:
     for key, _ in _services(store, target):
         space, _, name = key.partition("/")
-        for own, piece in sorted(store.table("endpointslices").items()):
-            mine = own.startswith(f"{space}/") and labels(piece).get("kubernetes.io/service-name") == name
-            if mine and at(piece, ("endpoints", 0, "addresses", 0)):
-                yield Field("endpointslices", own, ("endpoints", 0, "addresses", 0))
+        for slice_key, piece in sorted(store.table("endpointslices").items()):
+            belongs = slice_key.startswith(f"{space}/") and labels(piece).get("kubernetes.io/service-name") == name
+            if belongs and at(piece, ("endpoints", 0, "addresses", 0)):
+                yield Field("endpointslices", slice_key, ("endpoints", 0, "addresses", 0))
 
 
 def _selector(store: Store, target: str) -> Iterable[Field]:
@@ -172,8 +176,8 @@ def _selector(store: Store, target: str) -> Iterable[Field]:
         yield Field("services", key, ("spec", "selector", min(service["spec"]["selector"])))
 
 
-class _Class(NamedTuple):
-    """A fault: the class of its field, who has to repair it (empty: nobody can), where the field is."""
+class _Corruption(NamedTuple):
+    """One corruption fault: its field group, who must repair the field (empty if nobody can) and how to find it."""
 
     name: str
     group: str
@@ -185,79 +189,83 @@ class _Class(NamedTuple):
 CLASSES = {
     one.name: one
     for one in (
-        _Class("corrupt-labels", "identity", "a label of one pod changes: its controller loses it", "", _labels),
-        _Class("corrupt-uid", "identity", "the uid of the pods' owner changes: they have no owner any more", "", _uid),
-        _Class(
+        _Corruption(
+            "corrupt-labels", "identity", "a label of one pod changes: its controller no longer selects it", "", _labels
+        ),
+        _Corruption(
+            "corrupt-uid", "identity", "the uid of the pods' owner changes: the pods lose their owner", "", _uid
+        ),
+        _Corruption(
             "corrupt-owner",
             "dependency",
-            "the owner reference of one pod changes: it has no owner any more",
+            "the owner reference of one pod changes: the pod loses its owner",
             "",
             _owner,
         ),
-        _Class("corrupt-claim", "dependency", "a volume's reference to its claim changes", "", _claim),
-        _Class(
+        _Corruption("corrupt-claim", "dependency", "a volume's reference to its claim changes", "", _claim),
+        _Corruption(
             "corrupt-replicas",
             "count",
-            "the number of replicas that are asked for changes",
+            "the desired number of replicas changes",
             "",
-            _own("spec", "replicas"),
+            _workload_field("spec", "replicas"),
         ),
-        _Class(
+        _Corruption(
             "corrupt-status",
             "count",
-            "the number of replicas that are reported changes",
+            "the reported number of replicas changes",
             "its controller",
-            _own("status", "replicas"),
+            _workload_field("status", "replicas"),
         ),
-        _Class(
+        _Corruption(
             "corrupt-generation",
             "count",
             "status.observedGeneration changes",
             "its controller",
-            _own("status", "observedGeneration"),
+            _workload_field("status", "observedGeneration"),
         ),
-        _Class(
+        _Corruption(
             "corrupt-pod-ip",
             "network",
-            "the address of one pod, as reported, changes",
+            "the reported IP address of one pod changes",
             "its kubelet",
             _pod_field("status", "podIP"),
         ),
-        _Class("corrupt-endpoints", "network", "an address behind a Service changes", "", _endpoints),
-        _Class("corrupt-selector", "network", "a Service's selector changes: it finds no pods", "", _selector),
-        _Class("corrupt-node", "network", "the node of one pod changes", "", _pod_field("spec", "nodeName")),
+        _Corruption("corrupt-endpoints", "network", "an address behind a Service changes", "", _endpoints),
+        _Corruption("corrupt-selector", "network", "a Service's selector changes: it matches no pods", "", _selector),
+        _Corruption("corrupt-node", "network", "the node of one pod changes", "", _pod_field("spec", "nodeName")),
     )
 }
 
 
 def applies(fault: str, target: str, store: Store) -> bool:
-    """Tell whether a workload has the field that a fault changes."""
+    """Return whether a workload has the field that a fault changes."""
     return next(iter(CLASSES[fault].fields(store, target)), None) is not None
 
 
 class _Corrupted:
-    """One field of one object is another until somebody writes it, or healing puts it back."""
+    """Corrupts one field of one object until it is overwritten or the fault is healed."""
 
-    def __init__(self, cluster: Cluster, kind: _Class, target: str) -> None:
+    def __init__(self, cluster: Cluster, kind: _Corruption, target: str) -> None:
         self._store = cluster.control.store
         self._now = cluster.world.loop.time
         self._field = next(iter(kind.fields(self._store, target)), None)
         self._target, self._repairs = target, kind.repairs
         self._healed = False
-        self._by = ""
+        self._overwritten_by = ""
         self._restored = 0
-        self._all: dict[Field, Any] = cluster.holds.common("corrupted", dict)
-        """Fields that a fault has changed, and to what: changed once more, one of them would be right again."""
+        self._corrupted: dict[Field, Any] = cluster.holds.common("corrupted", dict)
+        """All corrupted fields and their wrong values. A second flip would restore the value, so it is skipped."""
         if self._field is None:
             return
         resource, key, path = self._field
         obj = self._store.get(resource, key)
         assert obj is not None
         self._before = at(obj, path)
-        if self._field in self._all and self._all[self._field] == self._before:
+        if self._field in self._corrupted and self._corrupted[self._field] == self._before:
             self._field = None
             return
-        self._wrong = self._all[self._field] = flipped(self._before)
+        self._wrong = self._corrupted[self._field] = flipped(self._before)
         self._since_s = self._now()
         self._after_s = 0.0
         cluster.recorder.mark(
@@ -267,43 +275,43 @@ class _Corrupted:
             target=target,
             resource=resource,
             key=key,
-            field=self._field.words,
+            field=self._field.description,
             before=self._before,
             after=self._wrong,
             repairs=kind.repairs,
         )
         self._mark = cluster.recorder.mark
-        self._store.subscribe(self._seen)
+        self._store.subscribe(self._on_event)
         self._store.put(resource, key, changed(obj, path, self._wrong), CORRUPTION)
         cluster.disturbed()
 
-    def _seen(self, event: Event) -> None:
-        """Look for the first write that is not ours and leaves another value."""
-        if self._field is None or self._by or self._healed or event.actor == CORRUPTION:
+    def _on_event(self, event: Event) -> None:
+        """Record the first regular write that replaces the wrong value or deletes the object."""
+        if self._field is None or self._overwritten_by or self._healed or event.actor == CORRUPTION:
             return
         if (event.resource, event.key) == self._field[:2]:
             gone = event.type == "DELETED"
             if gone or at(event.obj, self._field.path) != self._wrong:
-                self._by, self._after_s = event.actor or "the API server", self._now() - self._since_s
-                self._all.pop(self._field, None)
+                self._overwritten_by, self._after_s = event.actor or "the API server", self._now() - self._since_s
+                self._corrupted.pop(self._field, None)
                 self._mark(
                     "corruption",
                     state="gone" if gone else "repaired",
                     resource=event.resource,
                     key=event.key,
-                    field=self._field.words,
-                    by=self._by,
+                    field=self._field.description,
+                    by=self._overwritten_by,
                 )
 
     def undo(self) -> None:
-        """Put the value back, if it is still the wrong one."""
+        """Restore the value if it is still wrong."""
         self._healed = True
         if self._field is None:
             return
         obj = self._store.get(self._field.resource, self._field.key)
-        if not self._by:
-            self._all.pop(self._field, None)
-        if obj is not None and at(obj, self._field.path) == self._wrong and not self._by:
+        if not self._overwritten_by:
+            self._corrupted.pop(self._field, None)
+        if obj is not None and at(obj, self._field.path) == self._wrong and not self._overwritten_by:
             self._restored = 1
             self._mark(
                 "corruption",
@@ -312,25 +320,25 @@ class _Corrupted:
                 repairs=self._repairs,
                 resource=self._field.resource,
                 key=self._field.key,
-                field=self._field.words,
+                field=self._field.description,
             )
             self._store.put(
                 self._field.resource, self._field.key, changed(obj, self._field.path, self._before), CORRUPTION
             )
 
     def evidence(self) -> Evidence:
-        """Return which field changed, who made it another, and after how long."""
+        """Return which field was corrupted, who overwrote it, and after how long."""
         if self._field is None:
             return {"fields_changed": 0}
-        found: Evidence = {"fields_changed": 1, "field": self._field.words}
+        found: Evidence = {"fields_changed": 1, "field": self._field.description}
         return (
-            {**found, "written_by": self._by, "after_s": round(self._after_s, 3)}
-            if self._by
+            {**found, "written_by": self._overwritten_by, "after_s": round(self._after_s, 3)}
+            if self._overwritten_by
             else {**found, "restored": self._restored}
         )
 
 
-def _kind(one: _Class) -> Kind[Cluster]:
+def _kind(one: _Corruption) -> Kind[Cluster]:
     def inject(cluster: Cluster, args: dict[str, Any]) -> _Corrupted:
         return _Corrupted(cluster, one, args["target"])
 

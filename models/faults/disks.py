@@ -1,4 +1,4 @@
-"""A node's disk runs full: the kubelet reports DiskPressure, evicts pods and takes no more; what eviction can't free stays full."""
+"""A node's disk fills up: the kubelet reports DiskPressure, evicts pods and rejects new ones."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ HOST, POD = "host", "pod"
 
 
 class _DiskFull:
-    """Files of the host that no eviction frees, or of one pod: then they go with that pod."""
+    """Fills the disk with host files, which no eviction frees, or with one pod's files, which go when it stops."""
 
     def __init__(self, cluster: Cluster, node: str, filler: str, free: float) -> None:
         self._cluster = cluster
@@ -25,11 +25,11 @@ class _DiskFull:
         self._rejected = 0
         self._full = FullDisk(cluster.world, node, free)
         self._uid = self._filler() if filler == POD else ""
-        cluster.recorder.listeners.append(self._seen)
-        self._look()
+        cluster.recorder.listeners.append(self._on_entry)
+        self._notify_kubelet()
 
     def _filler(self) -> str:
-        """Return the uid of the first pod, by name, that runs here and can be evicted; it has written all that is taken."""
+        """Attribute all used space to the first evictable running pod, by name, and return its uid."""
         kubelet = self._cluster.kubelets[self._node]
         running = [one for one in kubelet.machines.values() if one.running and not critical(one.pod)]
         best = min(running, key=lambda one: one.key, default=None)
@@ -38,14 +38,14 @@ class _DiskFull:
         kubelet.eviction.written[best.uid] = 1 << 62
         return best.uid
 
-    def _look(self) -> None:
-        """Let the kubelet see it at its next look; a node without power sees it when it starts."""
-        living = self._cluster.world.processes.get(f"{self._node}/kubelet")
-        if living is not None and not living.owner.crashed:
+    def _notify_kubelet(self) -> None:
+        """Make the kubelet notice the full disk at its next check. A powered-off node notices it when it boots."""
+        process = self._cluster.world.processes.get(f"{self._node}/kubelet")
+        if process is not None and not process.owner.crashed:
             kubelet = self._cluster.kubelets[self._node]
-            self._cluster.world.loop.run_as(living.owner, partial(kubelet.rt.call_soon, kubelet.eviction.look))
+            self._cluster.world.loop.run_as(process.owner, partial(kubelet.rt.call_soon, kubelet.eviction.look))
 
-    def _seen(self, entry: Entry) -> None:
+    def _on_entry(self, entry: Entry) -> None:
         if isinstance(entry, Mark):
             if (
                 self._uid
@@ -70,9 +70,9 @@ class _DiskFull:
                 self._evicted += not rejected
 
     def undo(self) -> None:
-        """Make room; the node takes pods again after the kubelet's transition period."""
+        """Free the space. The node accepts pods again after the kubelet's transition period."""
         self._full.undo()
-        self._cluster.recorder.listeners.remove(self._seen)
+        self._cluster.recorder.listeners.remove(self._on_entry)
 
     def evidence(self) -> Evidence:
         """Return how many pods were evicted and refused."""
@@ -86,7 +86,7 @@ def _inject(cluster: Cluster, args: dict[str, Any]) -> _DiskFull:
 KINDS: tuple[Kind[Cluster], ...] = (
     Kind(
         name="disk-full",
-        summary="a node's disk runs full: its pods are evicted one by one, and it takes no others",
+        summary="a node's disk fills up: its pods are evicted one by one, and new pods are rejected",
         klass="disk",
         target="node",
         evidence="pods evicted or refused",

@@ -1,6 +1,7 @@
-"""A Job is made anew, so that faults meet it while it runs: as at install, or of a CronJob as for one run (`kubectl create job --from`).
+"""Recreates a Job so that faults can hit it while it runs.
 
-Not a fault by itself: it sets the stage for the one that follows.
+A Job is created as at install; a CronJob gets one manual run (`kubectl create job --from`). This is not a fault itself:
+it prepares for the fault that follows.
 """
 
 from __future__ import annotations
@@ -17,38 +18,40 @@ from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 RUN = "run-job"
 SUFFIX = "-run"
 MANUAL = "cronjob.kubernetes.io/instantiate"
-_NAME = 63
-"""A Job's name is also a label of its pods."""
+_MAX_NAME_LENGTH = 63
+"""The name of a Job is limited because it is also a label value on its pods."""
 
 
 def job_of(target: str) -> str:
-    """Return the Job that is made of ``Job/namespace/name`` or ``CronJob/namespace/name``: itself, or one named after it."""
+    """Return the id of the Job that runs for a target: the Job itself, or a Job named after the CronJob."""
     kind, space, name = target.split("/")
-    return target if kind == "Job" else f"Job/{space}/{name[: _NAME - len(SUFFIX)]}{SUFFIX}"
+    return target if kind == "Job" else f"Job/{space}/{name[: _MAX_NAME_LENGTH - len(SUFFIX)]}{SUFFIX}"
 
 
 def job_from(target: str, given: Obj, stored: Obj | None) -> Obj:
-    """Return the Job to create: as it was given, or from a CronJob's template; ``stored`` is the CronJob in the cluster."""
+    """Return the Job to create: as it was given, or from a CronJob's template; ``stored`` is the CronJob in the
+    cluster.
+    """
     _, space, name = parts(job_of(target))
     if given["kind"] == "Job":
         return given
     template = given["spec"]["jobTemplate"]
     meta = template.get("metadata") or {}
-    made: Obj = {
+    metadata: Obj = {
         "name": name,
         "namespace": space,
         "labels": meta.get("labels") or {},
         "annotations": {**(meta.get("annotations") or {}), MANUAL: "manual"},
     }
     if stored is not None:
-        own = {
+        owner = {
             "apiVersion": "batch/v1",
             "kind": "CronJob",
             "name": stored["metadata"]["name"],
             "uid": stored["metadata"]["uid"],
         }
-        made["ownerReferences"] = [own]  # no controller: a manual run is none of the schedule
-    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": made, "spec": template.get("spec") or {}}
+        metadata["ownerReferences"] = [owner]  # not a controller reference: a manual run is not scheduled
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": template.get("spec") or {}}
 
 
 class _Run:
@@ -57,7 +60,7 @@ class _Run:
     def __init__(self, cluster: Cluster, target: str) -> None:
         self._cluster = cluster
         self._target = target
-        self._made = 0
+        self._created = 0
         self._rt = cluster.user.client._rt
         if target in cluster.jobs:
             self._rt.spawn(self._run(), f"{RUN} {target}")
@@ -75,7 +78,7 @@ class _Run:
         stored = self._cluster.control.store.get("cronjobs", f"{space}/{parts(self._target)[2]}")
         try:
             await user.create("jobs", space, job_from(self._target, self._cluster.jobs[self._target], stored))
-            self._made += 1
+            self._created += 1
         except ApiError as error:
             self._refused(error)
 
@@ -83,10 +86,10 @@ class _Run:
         self._cluster.recorder.mark("operation", what=RUN, target=self._target, state="refused", why=error.message)
 
     def undo(self) -> None:
-        """It runs to its end."""
+        """Do nothing: the Job runs to completion."""
 
     def evidence(self) -> Evidence:
-        return {"jobs_made": self._made}
+        return {"jobs_made": self._created}
 
 
 def _run(cluster: Cluster, args: dict[str, Any]) -> _Run:
@@ -96,13 +99,13 @@ def _run(cluster: Cluster, args: dict[str, Any]) -> _Run:
 KINDS = (
     Kind[Cluster](
         name=RUN,
-        summary="a Job is made anew, as at install or for one run of its CronJob",
+        summary="a Job is created again, as at install or for one run of its CronJob",
         klass="workload",
         target="workload",
         planned=True,
         operation=True,
         level1=False,
-        evidence="Jobs made",
+        evidence="Jobs created",
         inject=_run,
         traits=Trait.STAGING | Trait.KEEPS_VIEWS_FRESH,
         needs=Needs(kinds=()),  # Jobs have scenarios of their own
@@ -111,7 +114,7 @@ KINDS = (
 
 
 def runs(objects: list[Obj]) -> dict[str, Obj]:
-    """Return the Jobs and CronJobs among objects that can be made anew, by target: those with a name that are not suspended."""
+    """Return the Jobs and CronJobs that can be run again, by target: those that have a name and are not suspended."""
     out = {}
     for obj in objects:
         meta = obj["metadata"]

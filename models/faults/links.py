@@ -1,7 +1,7 @@
-"""Links and clocks of nodes and masters: the general faults, with Kubernetes' names for the ends.
+"""The generic link and clock faults, applied to Kubernetes nodes and masters.
 
-Duplicated and reordered packets are not among them: clients of the API server speak TCP, which hides both.
-Masters do not talk to each other here: the members of the store are not modelled.
+Duplicated and reordered packets are left out because API clients use TCP, which hides both. There are no links between
+masters, because the members of the store are not modelled.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ def _both(cluster: Cluster, node: str) -> list[tuple[str, str]]:
     return _to_masters(cluster, node) + _from_masters(cluster, node)
 
 
-def _poor(cluster: Cluster, args: dict[str, Any]) -> Active:
+def _degrade(cluster: Cluster, args: dict[str, Any]) -> Active:
     rates = {name: float(value) for name, value in args.items() if name != "target"}
     cluster.disturbed()
     return PoorLinks(cluster.world, _both(cluster, args["target"]), **rates)
@@ -44,7 +44,7 @@ def _cut(directions: Callable[[Cluster, str], list[tuple[str, str]]]) -> Callabl
 
 
 class _Skew(Skew):
-    """A wrong clock; set right, it goes back: until it has caught up, a node's Lease seems not to be renewed."""
+    """A skewed node clock. After it jumps backwards, the node's Lease looks unrenewed until the clock catches up."""
 
     def __init__(self, cluster: Cluster, node: str, by_s: float) -> None:
         super().__init__(cluster.world, node, by_s)
@@ -52,7 +52,7 @@ class _Skew(Skew):
         cluster.disturbed(abs(by_s))
 
     def undo(self) -> None:
-        """Step back."""
+        """Remove the skew."""
         super().undo()
         self._cluster.disturbed(abs(self._by_s))
 
@@ -85,7 +85,7 @@ def _kind(
 KINDS = (
     _kind(
         "one-way-to-masters",
-        "what a node sends to the masters does not arrive; what they send does",
+        "messages from a node to the masters are blocked; the other direction works",
         "network",
         "node",
         "messages held",
@@ -93,7 +93,7 @@ KINDS = (
     ),
     _kind(
         "one-way-from-masters",
-        "what the masters send to a node does not arrive; what it sends does",
+        "messages from the masters to a node are blocked; the other direction works",
         "network",
         "node",
         "messages held",
@@ -104,18 +104,18 @@ KINDS = (
         "a node's messages to and from the masters take 0.5 s, with jitter",
         "network",
         "node",
-        "messages while slow",
-        _poor,
+        "messages sent during the delay",
+        _degrade,
         Argument("delay_s", 0.5, usual=(0.01, 5.0)),
         Argument("jitter_s", 0.5, usual=(0.0, 5.0)),
     ),
     _kind(
         "network-loss",
-        "a third of a node's messages is lost and sent again",
+        "a third of a node's messages are lost and resent",
         "network",
         "node",
         "messages lost",
-        _poor,
+        _degrade,
         Argument("loss", 0.33, high=1.0, usual=(0.05, 0.9)),
     ),
     _kind(

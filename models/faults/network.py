@@ -1,4 +1,4 @@
-"""Faults of the node network: lost overlay packets, stale entries, rules that are not synced, a dead DNS replica, a lost lease."""
+"""Node network faults: lost overlay packets, stale entries, unsynced rules, a dead DNS replica, a lost lease."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ REPLICAS = 2
 
 
 class _OverlayLoss:
-    """UDP 8472 to a node is dropped (a firewall rule, a security group): its pods are cut off from those of other nodes."""
+    """Drops UDP 8472 to a node, as a firewall or security group might. Its pods are cut off from other nodes' pods."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._holds = cluster.holds
@@ -35,7 +35,7 @@ class _OverlayLoss:
 
 
 class _StaleEntry:
-    """A node's FDB sends the packets for one other node to a third (or to an address that is gone), as after a missed lease event."""
+    """Points a node's FDB entry for one peer at a third node or an unused address, as after a missed lease event."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._holds = cluster.holds
@@ -59,7 +59,7 @@ class _StaleEntry:
 
 
 class _StoppedProxy:
-    """kube-proxy of one node writes no rules any more; those that it wrote stay, and grow stale."""
+    """Stops kube-proxy on one node from writing rules. The existing rules stay and become stale."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._cluster = cluster
@@ -84,19 +84,19 @@ class _StoppedProxy:
 
 
 class _DeadDns:
-    """One of two DNS replicas answers nothing; until its readiness probe fails, a part of the lookups runs into it."""
+    """One of two DNS replicas stops responding. It still receives lookups until its readiness probe fails."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._since_s = cluster.world.loop.time()
-        self._over_s: float | None = None
-        self._asked = bool(cluster.traffic.services)
+        self._ended_s: float | None = None
+        self._has_clients = bool(cluster.traffic.services)
         self._set(cluster.holds.take("dns", 1))
         cluster.world.loop.schedule(self._since_s + READINESS_S, self._end, (), None)
 
     def _end(self) -> None:
-        if self._over_s is None:
-            self._over_s = self._cluster.world.loop.time()
+        if self._ended_s is None:
+            self._ended_s = self._cluster.world.loop.time()
             if self._cluster.holds.let_go("dns"):
                 self._set(0)
 
@@ -110,12 +110,12 @@ class _DeadDns:
         self._end()
 
     def evidence(self) -> Evidence:
-        end = self._over_s if self._over_s is not None else self._cluster.world.loop.time()
-        return {"replica_dead_s": round(end - self._since_s, 3) if self._asked else 0}
+        end = self._ended_s if self._ended_s is not None else self._cluster.world.loop.time()
+        return {"replica_dead_s": round(end - self._since_s, 3) if self._has_clients else 0}
 
 
 class _LostLease:
-    """The lease of a node goes out of the store: other nodes take their route, ARP and FDB entries to its pods away."""
+    """Deletes a node's subnet lease, so other nodes remove their route, ARP and FDB entries for its pods."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._cluster = cluster
@@ -123,12 +123,12 @@ class _LostLease:
         self._lost = 0
         found = cluster.control.store.get("nodes", node)
         notes = (found or {}).get("metadata", {}).get("annotations") or {}
-        self._notes = {key: notes[key] for key in (PUBLIC_IP, BACKEND_DATA, MANAGED) if key in notes}
-        first = cluster.holds.take(("lease", node), self._notes)
-        if self._notes and found is not None and lease_of(found) is not None:
+        self._annotations = {key: notes[key] for key in (PUBLIC_IP, BACKEND_DATA, MANAGED) if key in notes}
+        first = cluster.holds.take(("lease", node), self._annotations)
+        if self._annotations and found is not None and lease_of(found) is not None:
             cluster.network.touched = True
-            cluster.user.client._rt.spawn(self._patch(dict.fromkeys(self._notes)), f"lose the lease of {node}")
-        self._notes = first
+            cluster.user.client._rt.spawn(self._patch(dict.fromkeys(self._annotations)), f"lose the lease of {node}")
+        self._annotations = first
 
     async def _patch(self, notes: dict[str, Any]) -> None:
         for _ in range(20):
@@ -145,8 +145,8 @@ class _LostLease:
                 await self._cluster.user.client._rt.sleep(1.0)
 
     def undo(self) -> None:
-        if self._cluster.holds.let_go(("lease", self._node)) and self._notes:
-            self._cluster.user.client._rt.spawn(self._patch(self._notes), f"lease {self._node} again")
+        if self._cluster.holds.let_go(("lease", self._node)) and self._annotations:
+            self._cluster.user.client._rt.spawn(self._patch(self._annotations), f"lease {self._node} again")
 
     def evidence(self) -> Evidence:
         return {"leases_lost": self._lost}
@@ -164,7 +164,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="stale-fdb",
-        summary="a node's forwarding entry for another node points elsewhere",
+        summary="a node's forwarding entry for another node points to the wrong address",
         evidence="paths lost",
         column="network",
         weakness="network",
@@ -172,7 +172,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="proxy-stopped",
-        summary="kube-proxy of a node syncs no more; its rules grow stale",
+        summary="kube-proxy on a node stops syncing; its rules become stale",
         evidence="changes missed",
         column="network",
         weakness="network",
@@ -180,7 +180,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="dns-replica-dead",
-        summary="one of two DNS replicas answers nothing until its probe fails",
+        summary="one of two DNS replicas stops responding and still receives lookups until its probe fails",
         evidence="seconds dead",
         target="cluster",
         column="network",
@@ -189,7 +189,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="lease-lost",
-        summary="a node's pod subnet lease vanishes; the others forget the way to its pods",
+        summary="a node's pod subnet lease is deleted; other nodes remove their routes to its pods",
         evidence="leases lost",
         column="network",
         weakness="network",

@@ -8,7 +8,7 @@ from kchaos.nemesis.fault import Evidence, Kind, Trait
 
 
 class _Power:
-    """One or more nodes without power; back on at healing."""
+    """Powers off one or more nodes until the fault is healed."""
 
     def __init__(self, cluster: Cluster, nodes: list[str]) -> None:
         self._cluster = cluster
@@ -54,7 +54,7 @@ class _Pause:
 
 
 class _Cut:
-    """No connection between a node and the masters; pods go on and reach each other."""
+    """Disconnects a node from the masters. Its pods keep running and can reach other pods."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._cluster = cluster
@@ -84,7 +84,7 @@ class _Cut:
 
 
 class _OutOfService:
-    """Power loss, and as soon as the node is seen to be unreachable an operator sets the out-of-service taint (KEP-2268)."""
+    """Powers off a node. Once it is reported unreachable, an operator sets the out-of-service taint (KEP-2268)."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._cluster = cluster
@@ -122,7 +122,7 @@ class _OutOfService:
 KINDS: tuple[Kind[Cluster], ...] = (
     Kind(
         name="node-power-loss",
-        summary="a node loses power; its disk keeps what was synced",
+        summary="a node loses power; its disk keeps synced data",
         klass="node",
         target="node",
         evidence="pods lost",
@@ -145,7 +145,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     Kind(
         name="node-pause",
-        summary="a node freezes (hung hypervisor) and goes on later",
+        summary="a node freezes (hung hypervisor) and resumes later",
         klass="node",
         target="node",
         evidence="pods frozen",
@@ -157,7 +157,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     Kind(
         name="network-partition",
-        summary="a node loses its connection to the control plane; its pods run on",
+        summary="a node loses its connection to the control plane; its pods keep running",
         klass="network",
         target="node",
         evidence="messages held",
@@ -169,7 +169,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     Kind(
         name="out-of-service",
-        summary="a node loses power for good; an operator sets the out-of-service taint",
+        summary="a node loses power permanently; an operator sets the out-of-service taint",
         klass="node",
         target="node",
         evidence="taint set",

@@ -1,6 +1,7 @@
-"""What users do to single objects: apply, patch, scale, delete. It stays: nothing is put back at healing.
+"""User operations on single objects: apply, patch, scale, delete and taint. Healing does not undo them.
 
-These need more than a target (an object, a patch, a number), so the sweep leaves them alone: scenarios and state machines name them.
+They need more than a target (an object, a patch, a number), so sweeps skip them. Scenarios and state machines use them
+by name.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from kchaos.nemesis.fault import Evidence, Kind, Trait
 
 KLASS = "user"
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
-"""Where kubectl keeps what it applied last (k8s.io/kubectl/pkg/util/apply.go): fields that are gone since then are removed."""
+"""Where kubectl stores the last applied manifest, to detect removed fields (k8s.io/kubectl/pkg/util/apply.go)."""
 
 
 def as_target(obj: Obj) -> str:
@@ -47,7 +48,7 @@ def place(target: str) -> tuple[Resource, str, str]:
 
 
 class Asked:
-    """One thing that the user asks about one object, refused or not. ``answered``: the last answer has come."""
+    """A user operation on one object. ``answered`` is set once the last response arrives, even if it is an error."""
 
     def __init__(self, cluster: Cluster, what: str, target: str) -> None:
         self.cluster = cluster
@@ -58,11 +59,11 @@ class Asked:
         self.answered = False
 
     def begin(self, request: Callable[[], Awaitable[bool]], **data: Any) -> None:
-        """Send it; ``request`` tells whether anything was changed."""
+        """Start the operation. ``request`` returns whether it changed anything."""
         self.cluster.recorder.mark("operation", what=self.what, target=self.target, state="begun", **data)
-        self.cluster.user.client._rt.spawn(self._ask(request), f"{self.what} {self.target}")
+        self.cluster.user.client._rt.spawn(self._send(request), f"{self.what} {self.target}")
 
-    async def _ask(self, request: Callable[[], Awaitable[bool]]) -> None:
+    async def _send(self, request: Callable[[], Awaitable[bool]]) -> None:
         try:
             self.changed += await request()
         except ApiError as error:
@@ -72,7 +73,7 @@ class Asked:
         self.answered = True
 
     def undo(self) -> None:
-        """It stays."""
+        """Do nothing: the change is permanent."""
 
     def evidence(self) -> Evidence:
         """Return how many objects it has changed."""
@@ -80,7 +81,7 @@ class Asked:
 
 
 class _Apply(Asked):
-    """`kubectl apply`: create the object, or patch what is there so that it becomes as the manifest says."""
+    """`kubectl apply`: create the object, or patch the existing one to match the manifest."""
 
     def __init__(self, cluster: Cluster, target: str, obj: Obj) -> None:
         super().__init__(cluster, "apply", target)
@@ -88,7 +89,7 @@ class _Apply(Asked):
         wanted = {key: value for key, value in {**obj, "metadata": meta}.items() if key != "status"}
         note = json.dumps(wanted, separators=(",", ":"), sort_keys=True)
         self._wanted = wanted
-        self._noted = {
+        self._annotated = {
             **wanted,
             "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), LAST_APPLIED: note}},
         }
@@ -101,30 +102,30 @@ class _Apply(Asked):
         except ApiError as error:
             if error.reason != "NotFound":
                 raise
-            await user.create(self.resource.plural, self.space, self._noted)
+            await user.create(self.resource.plural, self.space, self._annotated)
             return True
         before = (current["metadata"].get("annotations") or {}).get(LAST_APPLIED)
-        gone = _gone(json.loads(before), self._wanted) if before is not None else {}
-        after = await user.patch(self.resource.plural, self.space, self.name, _laid(self._noted, gone))
+        removals = _removals(json.loads(before), self._wanted) if before is not None else {}
+        after = await user.patch(self.resource.plural, self.space, self.name, _with_removals(self._annotated, removals))
         return bool(after["metadata"]["resourceVersion"] != current["metadata"]["resourceVersion"])
 
 
-def _gone(before: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a patch that removes the fields of ``before`` that ``wanted`` no longer has; lists are left to the patch itself."""
+def _removals(before: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a patch that removes the fields of ``before`` that ``wanted`` lacks. It does not look inside lists."""
     out: dict[str, Any] = {}
     for key, value in before.items():
         if key not in wanted:
             out[key] = None
-        elif isinstance(value, dict) and isinstance(wanted[key], dict) and (below := _gone(value, wanted[key])):
+        elif isinstance(value, dict) and isinstance(wanted[key], dict) and (below := _removals(value, wanted[key])):
             out[key] = below
     return out
 
 
-def _laid(patch: Mapping[str, Any], gone: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a patch with the removals of another in it."""
+def _with_removals(patch: Mapping[str, Any], removals: Mapping[str, Any]) -> dict[str, Any]:
+    """Return ``patch`` with the removals merged in."""
     out = dict(patch)
-    for key, value in gone.items():
-        out[key] = _laid(out[key], value) if isinstance(value, dict) else None
+    for key, value in removals.items():
+        out[key] = _with_removals(out[key], value) if isinstance(value, dict) else None
     return out
 
 
@@ -158,7 +159,7 @@ class _ScaleTo(Asked):
 
 
 class _Delete(Asked):
-    """`kubectl delete`, in the background; ``grace_s``: for pods, -1 is their own."""
+    """`kubectl delete` with background propagation. ``grace_s`` applies to pods; -1 uses the pod's grace period."""
 
     def __init__(self, cluster: Cluster, target: str, grace_s: int) -> None:
         super().__init__(cluster, "delete", target)
@@ -171,7 +172,7 @@ class _Delete(Asked):
 
 
 class _Taint(Asked):
-    """`kubectl taint nodes`: one taint more, in the place of one with the same key and effect."""
+    """`kubectl taint nodes`: add a taint, replacing any that has the same key and effect."""
 
     def __init__(self, cluster: Cluster, target: str, taint: Obj) -> None:
         super().__init__(cluster, "taint", target)
@@ -179,11 +180,11 @@ class _Taint(Asked):
         self.begin(self._run)
 
     async def _run(self) -> bool:
-        user, mine = self.cluster.user, (self._taint.get("key"), self._taint.get("effect"))
+        user, identity = self.cluster.user, (self._taint.get("key"), self._taint.get("effect"))
         node = await user.get(self.resource.plural, self.space, self.name)
-        taints = [one for one in node["spec"].get("taints") or () if (one["key"], one["effect"]) != mine]
-        seen = {"resourceVersion": node["metadata"]["resourceVersion"]}
-        body = {"metadata": seen, "spec": {"taints": [*taints, self._taint]}}
+        taints = [one for one in node["spec"].get("taints") or () if (one["key"], one["effect"]) != identity]
+        precondition = {"resourceVersion": node["metadata"]["resourceVersion"]}
+        body = {"metadata": precondition, "spec": {"taints": [*taints, self._taint]}}
         await user.patch(self.resource.plural, self.space, self.name, body, patch_type="merge")
         return True
 
@@ -192,7 +193,7 @@ _kind = partial(Kind[Cluster], klass=KLASS, planned=True, operation=True, level1
 KINDS: tuple[Kind[Cluster], ...] = (
     _kind(
         name="apply",
-        summary="an object is applied, as kubectl does it; it stays",
+        summary="an object is applied (kubectl apply); this is not undone",
         target="object",
         arguments=(Argument("object", {}, tree=True, required=True),),
         traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
@@ -201,7 +202,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="patch",
-        summary="an object is changed by a merge patch; it stays",
+        summary="an object is changed by a merge patch; this is not undone",
         target="object",
         arguments=(Argument("patch", {}, tree=True, required=True),),
         traits=Trait.AT_ONCE | Trait.KEEPS_VIEWS_FRESH,
@@ -210,7 +211,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="delete",
-        summary="an object is deleted; it stays away",
+        summary="an object is deleted; this is not undone",
         target="object",
         arguments=(Argument("grace_s", -1, low=-1, whole=True, usual=(0, 60)),),
         traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH,
@@ -219,7 +220,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="taint",
-        summary="a node gets a taint, as kubectl sets it; it stays",
+        summary="a node gets a taint (kubectl taint); this is not undone",
         target="object",
         arguments=(Argument("taint", {}, tree=True, required=True),),
         traits=Trait.AT_ONCE,
@@ -227,7 +228,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="scale",
-        summary="a workload gets that many replicas, and keeps them",
+        summary="a workload is scaled to the given number of replicas; this is not undone",
         target="workload",
         arguments=(Argument("replicas", 2, whole=True, usual=(0, 5), required=True),),
         traits=Trait.AT_ONCE | Trait.RESIZES | Trait.KEEPS_VIEWS_FRESH,

@@ -1,9 +1,11 @@
-"""Network partitions between nodes, masters and users, in every shape: the general shapes, with Kubernetes' hosts.
+"""Network partitions between nodes, masters and users, built from the shapes in ``kchaos.nemesis.shapes``.
 
-Masters are hosts of their own that stand in no zone. They do not talk to each other here, but the store has a member on each
-(kubeadm's stacked etcd): the API server of a master that is cut off from the others answers nothing, since its member has no quorum,
-and ends its watches (storage/etcd3/watcher.go asks with clientv3.WithRequireLeader). What passes between nodes are the requests of
-simulated traffic; a link that is cut loses them in both directions, since each is a round trip.
+Masters are separate hosts in no zone. They exchange no messages in this model, but each has a member of the store
+(kubeadm's stacked etcd). A master that is cut off from the others has no quorum, so its API server stops responding and
+closes its watches (storage/etcd3/watcher.go uses clientv3.WithRequireLeader).
+
+Links between nodes carry the simulated traffic. Each request is a round trip, so a cut link loses requests in both
+directions.
 """
 
 from __future__ import annotations
@@ -20,18 +22,18 @@ from kchaos.nemesis.shapes import Cuts, apart, between, bridge, each_its_own, ha
 
 
 class _Partition(CutLinks):
-    """Cut links; ``alone``: masters whose store member is left without quorum."""
+    """Cuts links. ``alone`` lists the masters whose store member loses its quorum."""
 
     def __init__(self, cluster: Cluster, cuts: Cuts, alone: Iterable[str] = ()) -> None:
         super().__init__(cluster.world, cuts)
         self._cluster = cluster
-        self._alone = tuple(_Alone(cluster, host) for host in alone)
+        self._alone = tuple(_WithoutQuorum(cluster, host) for host in alone)
         self._paths = _paths_cut(cluster)
         cluster.disturbed()
         cluster.traffic_changed()
 
     def undo(self) -> None:
-        """Let what was held arrive, and requests pass again."""
+        """Restore the links and deliver the held messages."""
         for one in self._alone:
             one.undo()
         super().undo()
@@ -39,27 +41,29 @@ class _Partition(CutLinks):
         self._cluster.traffic_changed()
 
     def evidence(self) -> Evidence:
-        """Return how many messages were held, and on how many ways from a node to a pod requests were lost."""
+        """Return how many messages were held, and on how many paths from a node to a pod requests were lost."""
         found: Evidence = {**super().evidence(), "ways_cut": self._paths}
         return {**found, **self._alone[0].evidence()} if self._alone else found
 
 
 def _paths_cut(cluster: Cluster) -> int:
-    """Return on how many ways from a node to a node with pods behind a Service requests are lost now."""
-    ways: dict[tuple[str, str], None] = {}
+    """Return how many paths from a node to another node with Service backends are currently cut."""
+    paths: dict[tuple[str, str], None] = {}
     for node, proxy in cluster.proxies.items():
         for service in cluster.traffic.services:
             entry = proxy.rules.get(service)
-            ways |= dict.fromkeys((node, backend.node) for _, backend in (entry.spread if entry is not None else ()))
-    return sum(cluster.world.network.is_cut(*way) for way in ways if way[0] != way[1])
+            paths |= dict.fromkeys((node, backend.node) for _, backend in (entry.spread if entry is not None else ()))
+    return sum(cluster.world.network.is_cut(*way) for way in paths if way[0] != way[1])
 
 
-def _apart(cluster: Cluster, args: dict[str, Any]) -> Active:
-    """Cut one member of the store off; a store of one member has its quorum always."""
-    return _Alone(cluster, args["target"]) if len(cluster.control.hosts) > 1 else Once({"requests_unanswered": 0})
+def _isolate_member(cluster: Cluster, args: dict[str, Any]) -> Active:
+    """Cut off one member of the store. This is inert with a single member, which always has a quorum."""
+    return (
+        _WithoutQuorum(cluster, args["target"]) if len(cluster.control.hosts) > 1 else Once({"requests_unanswered": 0})
+    )
 
 
-class _Alone:
+class _WithoutQuorum:
     """The API server of a master whose store member has no quorum."""
 
     def __init__(self, cluster: Cluster, host: str) -> None:
@@ -74,7 +78,7 @@ class _Alone:
         cluster.disturbed()
 
     def undo(self) -> None:
-        """Join the others again."""
+        """Reconnect the member to the others."""
         left = self._hooks.alone.pop(self._host) - 1
         if left:
             self._hooks.alone[self._host] = left
@@ -82,7 +86,7 @@ class _Alone:
         self._cluster.disturbed()
 
     def evidence(self) -> Evidence:
-        """Return what its clients lost."""
+        """Return how many requests got no response and how many watches were closed."""
         return {"requests_unanswered": self._hooks.unanswered - self._before, "watches_lost": self._watches}
 
 
@@ -98,8 +102,8 @@ def _directed(inside: list[str], outside: list[str], way: str) -> Cuts:
     return one_way(inside, outside) if way == "to" else one_way(outside, inside)
 
 
-def _servers(cluster: Cluster, args: dict[str, Any]) -> Active:
-    """The user keeps one of them: what a step is done with comes through."""
+def _cut_from_servers(cluster: Cluster, args: dict[str, Any]) -> Active:
+    """Cut a client off from API servers. The user always keeps one, so that later steps can still be carried out."""
     host = "user-host" if args["target"] == "user" else args["target"]
     if args["target"] == "user" and not set(cluster.control.hosts) - set(args["masters"].split(",")):
         return Once({"messages_held": 0})
@@ -108,9 +112,9 @@ def _servers(cluster: Cluster, args: dict[str, Any]) -> Active:
 
 def _halves(cluster: Cluster, args: dict[str, Any]) -> Active:
     """The first half keeps the majority of the masters; a minority of them, on the other side, has no quorum."""
-    masters, few = halves(cluster.control.hosts)
+    masters, minority = halves(cluster.control.hosts)
     first, second = halves(cluster.node_names())
-    return _Partition(cluster, apart(((*masters, *first), (*few, *second))), few)
+    return _Partition(cluster, apart(((*masters, *first), (*minority, *second))), minority)
 
 
 def _bridge(cluster: Cluster, args: dict[str, Any]) -> Active:
@@ -125,8 +129,8 @@ def _ring(cluster: Cluster, args: dict[str, Any]) -> Active:
     return _Partition(cluster, ring((*cluster.control.hosts, *cluster.node_names())))
 
 
-def _own(cluster: Cluster, args: dict[str, Any]) -> Active:
-    """Not the one that it asks first: every node has to go to another."""
+def _one_server_each(cluster: Cluster, args: dict[str, Any]) -> Active:
+    """Leave each node one API server, other than its first choice, so that every node has to switch."""
     masters = cluster.control.hosts
     return _Partition(cluster, each_its_own(cluster.node_names(), (*masters[1:], *masters[:1])))
 
@@ -138,7 +142,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         name="zone-partition",
         summary="a zone is cut off from the other zones and from the masters",
         target="zone",
-        evidence="messages held, ways cut",
+        evidence="messages held, paths cut",
         arguments=(_WAY,),
         column="network",
         weakness="network",
@@ -147,36 +151,36 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="apiserver-partition",
-        summary="the API server that it talks to can't be reached from a node, a master or the user",
+        summary="a node, a master or the user cannot reach its current API server",
         target="client",
         evidence="messages held",
         arguments=(Argument("masters", "server-of()", target="master"), _WAY),
         needs=Needs(masters=2),
         column="network",
-        inject=_servers,
+        inject=_cut_from_servers,
     ),
     _kind(
         name="apiserver-each",
-        summary="every node reaches one API server only",
+        summary="each node can reach only one API server",
         target="cluster",
         evidence="messages held",
         needs=Needs(masters=2),
         column="network",
-        inject=_own,
+        inject=_one_server_each,
     ),
     _kind(
         name="masters-apart",
-        summary="a master's store member is cut off from the others: its API server answers nothing",
+        summary="a master's store member is cut off from the others: its API server stops responding",
         target="master",
         evidence="requests unanswered, watches lost",
         needs=Needs(masters=2),
-        inject=_apart,
+        inject=_isolate_member,
     ),
     _kind(
         name="partition-halves",
-        summary="half of the nodes and the majority of the masters on one side, the rest on the other",
+        summary="half of the nodes and the majority of the masters are cut off from the rest",
         target="cluster",
-        evidence="messages held, ways cut",
+        evidence="messages held, paths cut",
         traits=Trait.SPLITS_CLUSTER,
         column="network",
         weakness="network",
@@ -186,7 +190,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         name="partition-bridge",
         summary="two halves of the nodes don't reach each other; one master reaches both",
         target="cluster",
-        evidence="messages held, ways cut",
+        evidence="messages held, paths cut",
         traits=Trait.SPLITS_CLUSTER,
         column="network",
         weakness="network",
@@ -194,9 +198,9 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="partition-ring",
-        summary="every host reaches its neighbours on a ring only, a majority, and no two the same",
+        summary="each host reaches only its neighbours on a ring, so each sees a different majority",
         target="cluster",
-        evidence="messages held, ways cut",
+        evidence="messages held, paths cut",
         traits=Trait.SPLITS_CLUSTER,
         column="network",
         weakness="network",

@@ -1,8 +1,12 @@
-"""Requests that fail before or after their commit: refused, timed out, out of space, unauthorised, answers that get lost.
+"""API requests that fail before or after their commit: refused, timed out, out of space, unauthorised, no response.
 
-``args``: ``target`` names who asks (``deployment-controller``, ``kubelet``; ``*`` for every component), ``code`` 0 (no answer) | 409 | 429 | 500 | 504 | 507,
-``phase`` before | after the commit, ``every``: each so-manieth matching write, ``n``: at most so many. The user's own requests are
-left alone: the step that shows a fault must itself come through.
+The user's requests never fail, so that the steps of a scenario can still be carried out. Arguments:
+
+- ``target``: the client, such as ``deployment-controller`` or ``kubelet``; ``*`` for every component.
+- ``code``: 0 (no response), 409, 429, 500, 504 or 507.
+- ``phase``: before or after the commit.
+- ``every``: one in this many matching writes fails.
+- ``n``: the maximum number of failures; 0 for no limit.
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ from kchaos.nemesis.fault import Evidence, Kind
 WRITES = ("create", "update", "patch", "delete", "deletecollection")
 CODES = (0, 409, 429, 500, 504, 507)
 LOST = 0
-"""Code of an answer that never leaves the server: the client times out and does not know the outcome."""
+"""The code for a response that is never sent: the client times out and does not know the outcome."""
 
 
 def _error(code: int, request: Request) -> ApiError:
@@ -37,7 +41,7 @@ def _error(code: int, request: Request) -> ApiError:
 
 
 class Refusing(ABC):
-    """Requests are refused by ``_refusal`` on every server until healing; ``evidence_name`` counts how many."""
+    """Base for faults that refuse requests on every server until healed. ``evidence_name`` names the counter."""
 
     evidence_name = "requests_refused"
 
@@ -49,7 +53,7 @@ class Refusing(ABC):
 
     @abstractmethod
     def _refusal(self, phase: str, request: Request) -> ApiError | None:
-        """Return the answer of a request that fails ``before`` or ``after`` its commit, None for one that does not."""
+        """Return the error for a request in this phase (``before`` or ``after`` its commit), or None if it passes."""
 
     def _intercept(self, phase: str, request: Request) -> ApiError | None:
         error = self._refusal(phase, request)
@@ -74,7 +78,7 @@ class _Failing(Refusing):
     def __init__(self, cluster: Cluster, actor: str, code: int, phase: str, every: int, n: int) -> None:
         self._actor, self._code, self._phase = actor, code, phase
         self._every, self._n = every, n
-        self._seen = 0
+        self._matched = 0
         super().__init__(cluster)
 
     def _refusal(self, phase: str, request: Request) -> ApiError | None:
@@ -83,12 +87,12 @@ class _Failing(Refusing):
             return None
         if not fnmatchcase(actor, self._actor) or (self._n and self._refused >= self._n):
             return None
-        self._seen += 1
-        return None if self._seen % self._every else _error(self._code, request)
+        self._matched += 1
+        return None if self._matched % self._every else _error(self._code, request)
 
 
 class _Expired(Refusing):
-    """A node's client certificate has expired: all its requests are refused, its Lease too, until it is renewed."""
+    """A node's client certificate has expired: all its requests, including Lease renewals, fail until healing."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._user = f"system:node:{node}"
@@ -99,7 +103,7 @@ class _Expired(Refusing):
 
 
 def _failing(name: str, summary: str, code: int, phase: str, every: int) -> Kind[Cluster]:
-    """Return the kind of fault under which every so-manieth write fails with ``code``."""
+    """Return a fault kind that fails one in ``every`` writes with ``code``."""
     arguments = (
         Argument("code", code, choices=CODES),
         Argument("phase", phase, choices=("before", "after")),
@@ -122,18 +126,16 @@ def _failing(name: str, summary: str, code: int, phase: str, every: int) -> Kind
 
 KINDS: tuple[Kind[Cluster], ...] = (
     _failing("request-refused", "every other write of a client is refused before its commit (500)", 500, "before", 2),
-    _failing("request-conflict", "every other write of a client is answered 409 Conflict", 409, "before", 2),
-    _failing("request-throttled", "every other write of a client is answered 429 Too Many Requests", 429, "before", 2),
+    _failing("request-conflict", "every other write of a client fails with 409 Conflict", 409, "before", 2),
+    _failing("request-throttled", "every other write of a client fails with 429 Too Many Requests", 429, "before", 2),
     _failing(
         "request-failed-after-commit",
-        "every other write of a client is carried out and answered with an error",
+        "every other write of a client is committed but returns an error",
         500,
         "after",
         2,
     ),
-    _failing(
-        "answer-lost", "every third write of a client is carried out, and its answer never arrives", LOST, "after", 3
-    ),
+    _failing("answer-lost", "every third write of a client is committed, but the response is lost", LOST, "after", 3),
     _failing("store-full", "the store is out of space: every write is refused", 507, "before", 1),
     Kind(
         name="certificate-expired",

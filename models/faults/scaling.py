@@ -1,77 +1,81 @@
-"""Scaling up and down, and back: what several steps add to one workload and take from it adds up, and ends with each of them.
+"""Temporary scaling of a workload. The changes of overlapping steps add up, and each ends with its step.
 
-Requests can overtake each other and answers can be late, so one writer for each workload asks for the number that holds now, until it stands.
-What somebody else writes meanwhile (`kubectl scale`, an autoscaler) is what its users want from then on: it is left as it is.
+Requests can overtake each other and responses can be late, so each workload has one writer, which writes until the
+current total is stored. A count that someone else writes in the meantime (`kubectl scale`, an autoscaler) becomes the
+new baseline and is left unchanged.
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
+from kchaos.models.api.workloads import SCALED
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import parts, plural_of
-from kchaos.nemesis.fault import Evidence
+from kchaos.nemesis.arguments import Argument
+from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 
 
 class _Replicas:
-    """The number of replicas of one workload, as its users want it and as steps change it for a time."""
+    """The replica count of one workload: the user's baseline plus the temporary changes of steps."""
 
     def __init__(self, cluster: Cluster, target: str) -> None:
         self._cluster = cluster
         self._target = target
         _, self._space, self._owner = parts(target)
         self._resource = plural_of(target)
-        self._wanted = self._asked = self._now()
-        self._more: dict[Scale, int] = {}
-        """What each step that is not undone adds."""
+        self._baseline = self._requested = self._stored()
+        self._deltas: dict[Scale, int] = {}
+        """The number of replicas that each active step adds."""
         self._waiting: list[Scale] = []
-        """Whose change has not been taken yet."""
+        """Steps whose change has not been written yet."""
         self._writing = False
 
-    def _now(self) -> int:
+    def _stored(self) -> int:
         found = self._cluster.control.store.get(self._resource, f"{self._space}/{self._owner}")
         return int(found["spec"].get("replicas", 1)) if found is not None else 0
 
-    def _look(self) -> None:
-        """Take what somebody else has written since for what is wanted."""
-        if not self._writing and (now := self._now()) != self._asked:
-            self._wanted = self._asked = now
-            self._more.clear()
+    def _refresh_baseline(self) -> None:
+        """If someone else has changed the replica count, use it as the new baseline."""
+        if not self._writing and (now := self._stored()) != self._requested:
+            self._baseline = self._requested = now
+            self._deltas.clear()
 
     def _sum(self) -> int:
-        """Return what holds now; nothing is scaled down to none."""
-        return max(min(1, self._wanted), self._wanted + sum(self._more.values()))
+        """Return the baseline plus all changes. Steps never scale a workload down to zero."""
+        return max(min(1, self._baseline), self._baseline + sum(self._deltas.values()))
 
     def add(self, step: Scale, by: int) -> tuple[int, int]:
         """Let a step add ``by``; return the numbers before and after."""
-        self._look()
+        self._refresh_baseline()
         before = self._sum()
-        self._more[step] = by
-        self._ask(step)
+        self._deltas[step] = by
+        self._request(step)
         return before, self._sum()
 
     def end(self, step: Scale) -> None:
-        """Take back what a step has added."""
-        self._look()
-        if self._more.pop(step, None) is not None:
-            self._ask(step)
+        """Undo the change of a step."""
+        self._refresh_baseline()
+        if self._deltas.pop(step, None) is not None:
+            self._request(step)
 
-    def _ask(self, step: Scale) -> None:
-        if self._asked == self._sum():
+    def _request(self, step: Scale) -> None:
+        if self._requested == self._sum():
             return
-        self._asked = self._sum()
+        self._requested = self._sum()
         self._waiting.append(step)
         if not self._writing:
             self._writing = True
             self._cluster.user.client._rt.spawn(self._write(), f"scale {self._target}")
 
     async def _write(self) -> None:
-        """Ask until the last number that was asked for stands."""
-        stands: int | None = None
-        while stands != self._asked:
-            stands = self._asked
-            body: dict[str, Any] = {"spec": {"replicas": stands}}
+        """Write until the most recently requested count is stored."""
+        written: int | None = None
+        while written != self._requested:
+            written = self._requested
+            body: dict[str, Any] = {"spec": {"replicas": written}}
             try:
                 await self._cluster.user.patch(
                     self._resource, self._space, self._owner, body, patch_type="merge", subresource="scale"
@@ -79,7 +83,7 @@ class _Replicas:
                 for step in self._waiting:
                     step.changed += 1
             except ApiError as error:
-                self._asked = stands = self._now()
+                self._requested = written = self._stored()
                 self._cluster.recorder.mark(
                     "operation", what="scale", target=self._target, state="refused", why=error.message
                 )
@@ -88,7 +92,7 @@ class _Replicas:
 
 
 class Scale:
-    """A step that adds replicas to a workload, or takes some from it, until it is undone."""
+    """A step that adds or removes replicas of a workload until it is undone."""
 
     def __init__(self, cluster: Cluster, target: str, by: int) -> None:
         self.changed = 0
@@ -98,9 +102,38 @@ class Scale:
         cluster.recorder.mark("operation", what=what, target=target, state="begun", replicas=after, before=before)
 
     def undo(self) -> None:
-        """Let the workload be as large as without this step."""
+        """Remove this step's change from the replica count."""
         self._replicas.end(self)
 
     def evidence(self) -> Evidence:
-        """Return how often the number was changed for it."""
+        """Return how many times the replica count was changed for this step."""
         return {"replicas_changed": self.changed}
+
+
+_kind = partial(Kind[Cluster], klass="workload", planned=True, operation=True)
+KINDS: tuple[Kind[Cluster], ...] = (
+    _kind(
+        name="scale-up",
+        summary="a workload is scaled up by one replica, and back afterwards",
+        target="workload",
+        evidence="scale changed",
+        arguments=(Argument("by", 1, low=1, whole=True, usual=(1, 3)),),
+        traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=SCALED),
+        column="scaling",
+        weakness="scaling",
+        inject=lambda cluster, args: Scale(cluster, args["target"], args["by"]),
+    ),
+    _kind(
+        name="scale-down",
+        summary="a workload is scaled down by one replica, and back afterwards",
+        target="workload",
+        evidence="scale changed",
+        arguments=(Argument("by", 1, low=1, whole=True, usual=(1, 1)),),
+        traits=Trait.AT_ONCE | Trait.RESIZES_UNTIL_HEALED | Trait.KEEPS_VIEWS_FRESH,
+        needs=Needs(kinds=SCALED, replicas=2),
+        column="scaling",
+        weakness="scaling",
+        inject=lambda cluster, args: Scale(cluster, args["target"], -args["by"]),
+    ),
+)

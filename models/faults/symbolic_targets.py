@@ -1,7 +1,7 @@
-"""What symbolic targets mean in Kubernetes: who leads, which node a pod is on, a minority of the masters; asked when a fault fires.
+"""Symbolic targets in Kubernetes, such as the current leader, the node of a pod or a minority of the masters.
 
-Each word stands for targets of some sorts. What can be known beforehand (does the workload exist, is the component one that elects a
-leader) is checked before anything runs; the rest, such as whether anybody leads, is only known when the fault fires.
+Each symbol fits certain target types. Static facts (the workload exists, the component elects a leader) are checked
+before the run. The rest, such as whether there is a leader, is resolved when the fault fires.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ COMPONENTS = (MANAGER, SCHEDULER)
 OWNERS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job", "CronJob", "Pod")
 """Kinds that ``owner(NAME)`` looks for, in this order."""
 Scope = Mapping[str, Iterable[str]]
-"""What exists in a scenario: names by sort of target."""
+"""The names that exist in a scenario, by target type."""
 
 
 class Symbol(NamedTuple):
-    """One word: what stands in its brackets, which sorts of targets it can stand for, how it is resolved (cluster, argument, sort)."""
+    """One symbol: its argument, the target types it fits, and its resolver (cluster, argument, target type)."""
 
     word: str
     argument: str
@@ -37,7 +37,7 @@ class Symbol(NamedTuple):
     resolve: Callable[[Cluster, str, str], Resolved]
 
 
-def _leader(cluster: Cluster, process: str, sort: str) -> Resolved:
+def _leader(cluster: Cluster, process: str, target_type: str) -> Resolved:
     if process not in COMPONENTS:
         raise InvalidScenario(
             f"not a component that elects a leader: {process!r}", hint=f"write {' or '.join(COMPONENTS)}"
@@ -46,13 +46,13 @@ def _leader(cluster: Cluster, process: str, sort: str) -> Resolved:
     if host is None:
         return Resolved((), f"nobody leads {process} now")
     return Resolved(
-        (process if sort == "component" else host,),
-        f"the leader of {process}" + (f", on {host}" * (sort == "component")),
+        (process if target_type == "component" else host,),
+        f"the leader of {process}" + (f", on {host}" * (target_type == "component")),
     )
 
 
 def actor_of(controller: str) -> str:
-    """Return the name under which a controller asks: ``deployment`` is ``deployment-controller``; empty if there is none."""
+    """Return a controller's client name (``deployment-controller`` for ``deployment``), or "" if it is unknown."""
     names = list(dict.fromkeys(one.name for one in CONTROLLERS))
     plain = controller.replace("-", "")
     return next(
@@ -61,22 +61,22 @@ def actor_of(controller: str) -> str:
     )
 
 
-def _controller(cluster: Cluster, controller: str, sort: str) -> Resolved:
-    if sort == "actor":
+def _controller(cluster: Cluster, controller: str, target_type: str) -> Resolved:
+    if target_type == "actor":
         return Resolved((actor_of(controller),), f"the {controller} controller")
-    found = _leader(cluster, MANAGER, sort)
+    found = _leader(cluster, MANAGER, target_type)
     return Resolved(found.names, f"where the {controller} controller runs") if found.names else found
 
 
-def _members(cluster: Cluster, sort: str) -> list[str]:
-    return list(cluster.control.hosts) if sort == "master" else cluster.node_names()
+def _members(cluster: Cluster, target_type: str) -> list[str]:
+    return list(cluster.control.hosts) if target_type == "master" else cluster.node_names()
 
 
-def _minority(cluster: Cluster, _: str, sort: str) -> Resolved:
-    """Take the last ones: fewer than half."""
-    members = _members(cluster, sort)
+def _minority(cluster: Cluster, _: str, target_type: str) -> Resolved:
+    """Select the last members, fewer than half of all."""
+    members = _members(cluster, target_type)
     count = (len(members) - 1) // 2
-    what = "master" if sort == "master" else "node"
+    what = "master" if target_type == "master" else "node"
     if not count:
         return Resolved(
             (), f"{len(members)} {what}{'s' * (len(members) > 1)} {'have' if len(members) > 1 else 'has'} no minority"
@@ -84,19 +84,19 @@ def _minority(cluster: Cluster, _: str, sort: str) -> Resolved:
     return Resolved(tuple(members[-count:]), f"a minority of the {what}s")
 
 
-def _majority(cluster: Cluster, _: str, sort: str) -> Resolved:
-    """Take the first ones: more than half."""
-    members = _members(cluster, sort)
+def _majority(cluster: Cluster, _: str, target_type: str) -> Resolved:
+    """Select the first members, more than half of all."""
+    members = _members(cluster, target_type)
     return Resolved(
         tuple(members[: len(members) // 2 + 1]),
-        f"a majority of the {'master' if sort in ('master', 'host') else 'node'}s",
+        f"a majority of the {'master' if target_type in ('master', 'host') else 'node'}s",
     )
 
 
-def _zone(cluster: Cluster, zone: str, sort: str) -> Resolved:
+def _zone(cluster: Cluster, zone: str, target_type: str) -> Resolved:
     zones = cluster.topology.zones
     name = zone if zone in zones else f"zone-{zone}"
-    if sort == "zone":
+    if target_type == "zone":
         return Resolved((name,), f"zone {name}")
     return Resolved(tuple(node.name for node in cluster.topology.nodes if node.zone == name), f"a node of {name}")
 
@@ -108,8 +108,8 @@ def _nodes_with_pods(cluster: Cluster) -> list[str]:
     return [name for name in cluster.node_names() if name in used]
 
 
-def _placed(cluster: Cluster, node: str, words: str, sort: str) -> Resolved:
-    if sort == "zone":
+def _placed(cluster: Cluster, node: str, words: str, target_type: str) -> Resolved:
+    if target_type == "zone":
         return Resolved(
             (next(one.zone for one in cluster.topology.nodes if one.name == node),),
             f"the zone of {words.removeprefix('the ')}",
@@ -117,24 +117,24 @@ def _placed(cluster: Cluster, node: str, words: str, sort: str) -> Resolved:
     return Resolved((node,), words)
 
 
-def _any_node(cluster: Cluster, number: str, sort: str) -> Resolved:
-    """Take the n-th node with pods; after the last comes the first again, so that a drawn number always means one."""
+def _any_node(cluster: Cluster, number: str, target_type: str) -> Resolved:
+    """Select the n-th node with pods. The index wraps around, so any random number is valid."""
     nodes = _nodes_with_pods(cluster)
     if not nodes:
         return Resolved((), "no node has pods now")
     return _placed(
-        cluster, nodes[(int(number or 1) - 1) % len(nodes)], f"node {int(number or 1)} of those with pods", sort
+        cluster, nodes[(int(number or 1) - 1) % len(nodes)], f"node {int(number or 1)} of those with pods", target_type
     )
 
 
-def _node_of(cluster: Cluster, target: str, sort: str) -> Resolved:
-    """Take the node of the first pod, by name, that is ready, or else of the first that is placed."""
-    nodes = dict.fromkeys(cluster.node_names())  # what is stored may be corrupted
+def _node_of(cluster: Cluster, target: str, target_type: str) -> Resolved:
+    """Select the node of the first ready pod by name, or else of the first scheduled pod."""
+    nodes = dict.fromkeys(cluster.node_names())  # a stored nodeName may be corrupted
     placed = [pod for pod in pods_of(cluster, target) if pod["spec"].get("nodeName") in nodes and active(pod)]
     best = next((pod for pod in placed if ready(pod)), placed[0] if placed else None)
     if best is None:
         return Resolved((), f"no pod of {target} is on a node now")
-    return _placed(cluster, best["spec"]["nodeName"], f"the node of {best['metadata']['name']}", sort)
+    return _placed(cluster, best["spec"]["nodeName"], f"the node of {best['metadata']['name']}", target_type)
 
 
 def _pod_of(cluster: Cluster, text: str, _: str) -> Resolved:
@@ -161,14 +161,14 @@ def _owner(cluster: Cluster, text: str, _: str) -> Resolved:
         resource = by_kind(None, kind)
         assert resource is not None
         for key in sorted(store.table(resource.plural)):
-            where, _, own = key.partition("/")
-            if own == name and space in ("", where):
+            where, _, stored_name = key.partition("/")
+            if stored_name == name and space in ("", where):
                 return Resolved((f"{kind}/{key}",), f"the owner named {text}")
     return Resolved((), f"no workload is named {text} now")
 
 
-def _server_of(cluster: Cluster, client: str, sort: str) -> Resolved:
-    """Take the master whose API server a kubelet, a leader or the user talks to now."""
+def _server_of(cluster: Cluster, client: str, target_type: str) -> Resolved:
+    """Select the master whose API server a kubelet, a leader or the user currently uses."""
     if client == "user":
         found = cluster.user.client.server
     elif client in COMPONENTS:
@@ -180,18 +180,24 @@ def _server_of(cluster: Cluster, client: str, sort: str) -> Resolved:
     elif client in cluster.control.hosts:
         found = cluster.control.managers[client].client.server
     else:
-        living = cluster.world.processes.get(f"{client}/{KUBELET}")
-        if living is None or living.owner.crashed:
+        kubelet = cluster.world.processes.get(f"{client}/{KUBELET}")
+        if kubelet is None or kubelet.owner.crashed:
             return Resolved((), f"{client} is off now")
         found = cluster.kubelets[client].client.server
     return Resolved((found.partition("/")[0],), f"the API server of {client}")
 
 
-_WHERE = ("node", "zone", "client")
+_LOCATION_TYPES = ("node", "zone", "client")
 SYMBOLS = {
     one.word: one
     for one in (
-        Symbol("leader", "component", ("master", "component", "client"), "the master whose process leads", _leader),
+        Symbol(
+            "leader",
+            "component",
+            ("master", "component", "client"),
+            "the master that runs the component's leader",
+            _leader,
+        ),
         Symbol(
             "controller",
             "controller",
@@ -208,62 +214,64 @@ SYMBOLS = {
             "the API server that a node, a component's leader or the user talks to",
             _server_of,
         ),
-        Symbol("zone", "zone", _WHERE, "a zone, or all its nodes", _zone),
-        Symbol("node-of", "workload", _WHERE, "the node, or zone, of a workload's first ready pod", _node_of),
-        Symbol("any-node", "n", _WHERE, "the n-th node with pods", _any_node),
-        Symbol("owner", "name", ("workload",), "the workload of that name, or of a pod", _owner),
+        Symbol("zone", "zone", _LOCATION_TYPES, "a zone, or all its nodes", _zone),
+        Symbol("node-of", "workload", _LOCATION_TYPES, "the node, or zone, of a workload's first ready pod", _node_of),
+        Symbol("any-node", "n", _LOCATION_TYPES, "the n-th node with pods", _any_node),
+        Symbol("owner", "name", ("workload",), "the workload with this name, or the owner of a pod", _owner),
         Symbol("pod-of", "workload, n", ("pod",), "one pod of a workload", _pod_of),
     )
 }
-"""All words. The sort ``pod`` is what a fault takes that takes one pod of a workload."""
+"""All symbols. The target type ``pod`` fits faults that affect one pod of a workload."""
 
 
-def resolve(cluster: Cluster, kind: Kind[Cluster], sort: str, text: str, of: str = "") -> Resolved:
-    """Return what a target is now. ``of``: what an argument without its own means, such as ``server-of()``."""
+def resolve(cluster: Cluster, kind: Kind[Cluster], target_type: str, text: str, of: str = "") -> Resolved:
+    """Resolve a target to names. ``of`` is the default for empty brackets, as in ``server-of()``."""
     call = Call.of(text)
     if call is None or call.word not in SYMBOLS:
         return Resolved((text,))
     symbol = SYMBOLS[call.word]
-    return symbol.resolve(cluster, call.argument or of, sort)
+    return symbol.resolve(cluster, call.argument or of, target_type)
 
 
-def words_for(kind: Kind[Any], sort: str) -> list[str]:
-    """Return the words that can stand for a target of a sort."""
-    sorts = (sort, "pod") if sort == "workload" and kind.one_pod else (sort,)
-    return [one.word for one in SYMBOLS.values() if any(sort in one.sorts for sort in sorts)]
+def words_for(kind: Kind[Any], target_type: str) -> list[str]:
+    """Return the symbols that fit a target type."""
+    sorts = (target_type, "pod") if target_type == "workload" and kind.one_pod else (target_type,)
+    return [one.word for one in SYMBOLS.values() if any(target_type in one.sorts for target_type in sorts)]
 
 
-def check(kind: Kind[Any], sort: str, text: str, scope: Scope, own: bool = True) -> None:
-    """Refuse a target that can mean nothing in a scenario. Raises InvalidScenario.
+def check(kind: Kind[Any], target_type: str, text: str, scope: Scope, own: bool = True) -> None:
+    """Raise InvalidScenario for a target that can never match anything in the scenario.
 
-    ``own``: it is the step's target, not an argument, whose empty brackets mean that target.
+    ``own`` is true for the step's target and false for an argument. In an argument, empty brackets mean the step's
+    target.
     """
     call = Call.of(text)
     if call is not None:
-        _check_call(kind, sort, call, scope, own)
+        _check_call(kind, target_type, call, scope, own)
     elif "(" in text:
         raise InvalidScenario(
-            f"not a symbolic target: {text}", hint=f"write one word with brackets: {_forms(words_for(kind, sort))}"
+            f"not a symbolic target: {text}",
+            hint=f"write one word with brackets: {_forms(words_for(kind, target_type))}",
         )
-    elif sort == "workload":
+    elif target_type == "workload":
         parts(text)
         if not any(text.startswith(one) for one in scope["generated"]):
-            _one_of(sort, text, scope[sort])
-    elif sort != "actor":
-        _one_of(sort, text, scope[sort])
+            _one_of(target_type, text, scope[target_type])
+    elif target_type != "actor":
+        _one_of(target_type, text, scope[target_type])
 
 
 def _forms(words: Iterable[str]) -> str:
     return ", ".join(f"{word}({SYMBOLS[word].argument})" for word in words)
 
 
-def _check_call(kind: Kind[Any], sort: str, call: Call, scope: Scope, own: bool) -> None:
-    fitting = words_for(kind, sort)
+def _check_call(kind: Kind[Any], target_type: str, call: Call, scope: Scope, own: bool) -> None:
+    fitting = words_for(kind, target_type)
     if call.word not in SYMBOLS:
         raise InvalidScenario(f"no symbolic target {call.word}(…)", hint=did_you_mean(call.word, fitting or SYMBOLS))
     if call.word not in fitting:
-        hint = f"known: {_forms(fitting)}" if fitting else f"write the name of a {sort}"
-        raise InvalidScenario(f"{call.word}(…) is no {sort}, which {kind.name} needs", hint=hint)
+        hint = f"known: {_forms(fitting)}" if fitting else f"write the name of a {target_type}"
+        raise InvalidScenario(f"{call.word}(…) is not a valid {target_type}, which {kind.name} needs", hint=hint)
     wanted = SYMBOLS[call.word].argument
     if not call.argument and wanted and wanted != "n" and own:
         what = wanted.removesuffix(", n")
@@ -288,7 +296,7 @@ def _example(wanted: str, scope: Scope) -> str:
 
 
 def _any(call: Call, scope: Scope) -> None:
-    """Take anything."""
+    """Accept any argument."""
 
 
 def _one_of(what: str, name: str, names: Iterable[str]) -> None:
@@ -318,7 +326,7 @@ def _check_pods(call: Call, scope: Scope) -> None:
         target = target.strip()
     elif number:
         raise InvalidScenario(f"{call.word} takes one workload", hint=f"write {call.word}({target})")
-    if not target.startswith("Pod/"):  # the names of pods are only known when they are made
+    if not target.startswith("Pod/"):  # pod names are not known until the pods are created
         _one_of("workload", target, scope["workload"])
 
 

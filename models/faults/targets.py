@@ -1,4 +1,4 @@
-"""What ``Deployment/shop/web`` names: a workload and all its pods; ``Pod/shop/web-0`` is that pod alone, whoever owns it."""
+"""Workload targets: ``Deployment/shop/web`` is a workload with all its pods, ``Pod/shop/web-0`` only that pod."""
 
 from __future__ import annotations
 
@@ -39,18 +39,20 @@ def owner_of(cluster: Cluster, pod: Obj) -> str:
 
 
 def selects(cluster: Cluster, target: str) -> Callable[[Obj], bool]:
-    """Return whether a pod belongs to a workload, or is the pod that the target names."""
+    """Return a predicate that matches the pods of a workload, or the single pod that the target names."""
     if target.startswith("Pod/"):
         return lambda pod: target == f"Pod/{namespace(pod)}/{name(pod)}"
     return lambda pod: owner_of(cluster, pod) == target
 
 
 def pods_of(cluster: Cluster, target: str) -> list[Obj]:
-    """Return the workload's pods, by name."""
+    """Return the workload's pods, sorted by name."""
     space = parts(target)[1] + "/"
-    mine = selects(cluster, target)
+    matches = selects(cluster, target)
     return [
-        pod for key, pod in sorted(cluster.control.store.table("pods").items()) if key.startswith(space) and mine(pod)
+        pod
+        for key, pod in sorted(cluster.control.store.table("pods").items())
+        if key.startswith(space) and matches(pod)
     ]
 
 

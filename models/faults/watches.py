@@ -1,8 +1,8 @@
-"""Faults of watches: closed, expired, silent, or telling the wrong thing.
+"""Watch faults: closed or expired watches, and late, missed, duplicated or reordered events.
 
-Closed and expired watches, and late events, are what every client must stand. Missed, duplicated and reordered events are not what a
-correct API server sends (every watcher sees each event once, in revision order): they ask what a controller does when its cache is
-wrong; healing ends the watches with 410, so that clients list again.
+Every client must tolerate closed and expired watches and late events. A correct API server never drops, duplicates or
+reorders events; those faults test what a controller does when its cache is wrong. Healing them ends the watches with
+410, so that clients list again.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class _Filtered(ABC):
 
     @abstractmethod
     def _pass(self, watcher: Watcher, batch: list[Change]) -> list[Change]:
-        """Return what is sent instead of a batch."""
+        """Return the events to send in place of a batch."""
 
     def undo(self) -> None:
         self._cluster.control.hooks.watch_filters.remove(self._filter)
@@ -76,9 +76,9 @@ class _Held(_Filtered):
 
     def _heal(self) -> None:
         for api in self._cluster.control.apis.values():
-            living = set(api.cache.watchers())
+            still_open = set(api.cache.watchers())
             for watcher, batch in self._held.items():
-                if watcher in living:
+                if watcher in still_open:
                     api.send_changes(watcher, batch)
 
 
@@ -88,14 +88,14 @@ class _Missed(_Filtered):
     name = "events_missed"
 
     def __init__(self, cluster: Cluster, resource: str) -> None:
-        self._seen = 0
+        self._total = 0
         super().__init__(cluster, resource)
 
     def _pass(self, watcher: Watcher, batch: list[Change]) -> list[Change]:
         out = []
         for change in batch:
-            self._seen += 1
-            if self._seen % 3:
+            self._total += 1
+            if self._total % 3:
                 out.append(change)
         self._count += len(batch) - len(out)
         return out
@@ -141,7 +141,7 @@ def _kind(name: str, summary: str, target: str, evidence: str, inject: Any) -> K
 KINDS = (
     _kind(
         "watch-closed",
-        "all watches end, as after a server's time-out",
+        "all watches end, as after a server timeout",
         "cluster",
         "watches ended",
         lambda cluster, args: _end(cluster, None),
@@ -155,28 +155,28 @@ KINDS = (
     ),
     _kind(
         "events-held",
-        "a kind's watch events arrive late, all at once",
+        "the watch events of a resource arrive late, all at once",
         "resource",
         "events held",
         lambda cluster, args: _Held(cluster, args["target"]),
     ),
     _kind(
         "events-missed",
-        "every third watch event of a kind does not arrive",
+        "every third watch event of a resource does not arrive",
         "resource",
         "events missed",
         lambda cluster, args: _Missed(cluster, args["target"]),
     ),
     _kind(
         "events-duplicated",
-        "every watch event of a kind arrives twice",
+        "every watch event of a resource arrives twice",
         "resource",
         "events duplicated",
         lambda cluster, args: _Duplicated(cluster, args["target"]),
     ),
     _kind(
         "events-reordered",
-        "each watch event of a kind is overtaken by the next",
+        "each watch event of a resource is overtaken by the next",
         "resource",
         "events reordered",
         lambda cluster, args: _Reordered(cluster, args["target"]),

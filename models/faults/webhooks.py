@@ -1,8 +1,8 @@
-"""Admission webhooks that do not answer: they time out, or nothing listens there.
+"""Admission webhooks that time out or refuse connections.
 
-staging/src/k8s.io/apiserver/pkg/admission/plugin/webhook: a call that fails counts by the webhook's failurePolicy; Fail refuses the
-request with 500, Ignore lets it pass. One that hangs holds each request up for timeoutSeconds first. ``target`` is the service behind
-it (``namespace/name``) or its URL; ``*`` all of them.
+The failurePolicy decides what a failed call means: Fail rejects the request with 500, and Ignore admits it
+(staging/src/k8s.io/apiserver/pkg/admission/plugin/webhook). A hanging webhook first delays each request by
+timeoutSeconds. ``target`` is the webhook's Service (``namespace/name``), its URL, or ``*`` for all.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from kchaos.nemesis.fault import Evidence, Kind
 
 
 class _Failing:
-    """Calls of some webhooks fail until healing; ``hangs``: by time-out, else at once."""
+    """Fails calls to some webhooks until healed: with a timeout if ``hangs`` is set, otherwise immediately."""
 
     def __init__(self, cluster: Cluster, target: str, hangs: bool) -> None:
         self._cluster = cluster
@@ -23,7 +23,7 @@ class _Failing:
         webhooks = cluster.control.security.webhooks
         places = [place for place in webhooks.places() if target in ("*", place)]
         self._services = [webhooks.services.setdefault(place, Service()) for place in places]
-        self._before = self._asked()
+        self._before = self._calls()
         self._failed: int | None = None
         self._count(1)
 
@@ -34,17 +34,17 @@ class _Failing:
             else:
                 service.refusing += by
 
-    def _asked(self) -> int:
+    def _calls(self) -> int:
         return sum(service.asked for service in self._services)
 
     def undo(self) -> None:
-        """Let them answer again."""
+        """Let the webhooks respond again."""
         self._count(-1)
-        self._failed = self._asked() - self._before
+        self._failed = self._calls() - self._before
 
     def evidence(self) -> Evidence:
         """Return how many calls failed."""
-        return {"calls_failed": self._asked() - self._before if self._failed is None else self._failed}
+        return {"calls_failed": self._calls() - self._before if self._failed is None else self._failed}
 
 
 def _kind(name: str, summary: str, hangs: bool) -> Kind[Cluster]:
@@ -57,6 +57,6 @@ def _kind(name: str, summary: str, hangs: bool) -> Kind[Cluster]:
 
 
 KINDS = (
-    _kind("webhook-timeout", "an admission webhook does not answer in time: its failurePolicy decides", True),
-    _kind("webhook-refused", "nothing listens where an admission webhook should: its failurePolicy decides", False),
+    _kind("webhook-timeout", "an admission webhook times out: its failurePolicy decides", True),
+    _kind("webhook-refused", "an admission webhook refuses connections: its failurePolicy decides", False),
 )

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from kchaos.history.record import Mark
-from kchaos.models.faults.operations import drain_flags
+from kchaos.models.faults.drain import drain_flags
 from tests.support import one, step, system_of
 
 POD = """\

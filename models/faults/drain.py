@@ -1,0 +1,143 @@
+"""Draining a node. A drain is planned, so an application should lose nothing.
+
+It records ``operation`` marks with the states begun, listed, blocked (with the server's reason), done and given up.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.pods import controller_of, ended, name, namespace, uid
+from kchaos.models.api.tree import Obj
+from kchaos.models.cluster import Cluster
+from kchaos.models.faults.cordon import Cordon
+from kchaos.models.faults.targets import owner_of
+from kchaos.models.node.static_pods import is_mirror
+from kchaos.nemesis.fault import Evidence, Kind, Trait
+
+RETRY_S = 5.0
+"""kubectl drain retries a refused eviction after five seconds (k8s.io/kubectl/pkg/drain/drain.go)."""
+
+
+def drain_flags(pods: Iterable[Obj]) -> tuple[str, ...]:
+    """Return the flags that `kubectl drain` needs for these pods (k8s.io/kubectl/pkg/drain/filters.go).
+
+    Without flags it refuses DaemonSet pods (which stay on the node), pods that would lose an emptyDir, and pods that no
+    controller recreates.
+    """
+    flags: dict[str, None] = {}
+    for pod in pods:
+        ref = controller_of(pod)
+        if ref is not None and ref["kind"] == "DaemonSet":
+            flags["--ignore-daemonsets"] = None
+        elif not is_mirror(pod) and not ended(pod):
+            if any("emptyDir" in one for one in pod["spec"].get("volumes") or ()):
+                flags["--delete-emptydir-data"] = None
+            if ref is None:
+                flags["--force"] = None
+    return tuple(sorted(flags, key=("--ignore-daemonsets", "--delete-emptydir-data", "--force").index))
+
+
+class _Drain:
+    """`kubectl drain` with the flags it needs: cordon, evict all pods at once, wait. Healing uncordons the node."""
+
+    def __init__(self, cluster: Cluster, node: str) -> None:
+        self._cluster = cluster
+        self._node = node
+        self._rt = cluster.user.client._rt
+        self._evicted = 0
+        self._refusals = 0
+        self._remaining: dict[str, None] = {}
+        self._ended = False
+        self._cordon = Cordon.of(cluster, node)
+        self._cordon.hold()
+        self._rt.spawn(self._run(), f"drain {node}")
+
+    async def _run(self) -> None:
+        mark = self._cluster.recorder.mark
+        mark("operation", what="drain", target=self._node, state="begun")
+        await self._cordon.settle()
+        listed = await self._cluster.user.list("pods", fields=f"spec.nodeName={self._node}")
+        command = " ".join(("kubectl drain", self._node, *drain_flags(listed["items"])))
+        mark("operation", what="drain", target=self._node, state="listed", command=command)
+        pods = [pod for pod in listed["items"] if not self._skipped(pod)]
+        self._remaining = {uid(pod): None for pod in pods}
+        for pod in pods:
+            self._rt.spawn(self._evict(pod), f"evict {name(pod)}")
+        if not pods:
+            mark("operation", what="drain", target=self._node, state="done")
+
+    def _skipped(self, pod: Obj) -> bool:
+        ref = controller_of(pod)
+        return (ref is not None and ref["kind"] == "DaemonSet") or is_mirror(pod)
+
+    async def _evict(self, pod: Obj) -> None:
+        reported = ""
+        while not self._ended:
+            try:
+                await self._cluster.user.evict(namespace(pod), name(pod))
+                self._evicted += 1
+                break
+            except ApiError as error:
+                if error.reason == "NotFound":
+                    break
+                self._refusals += 1
+                why = self._reason(error)
+                if why != reported:
+                    reported = why
+                    self._cluster.recorder.mark(
+                        "operation",
+                        what="drain",
+                        target=self._node,
+                        state="blocked",
+                        pod=f"{namespace(pod)}/{name(pod)}",
+                        owner=owner_of(self._cluster, pod),
+                        why=why,
+                    )
+                await self._rt.sleep(RETRY_S, background=True)
+        while not self._ended:
+            current = self._cluster.control.store.get("pods", f"{namespace(pod)}/{name(pod)}")
+            # kubectl waits until the object is deleted, even if its containers have exited.
+            if current is None or uid(current) != uid(pod):
+                break
+            await self._rt.sleep(1.0, background=True)
+        if self._ended:
+            return
+        self._remaining.pop(uid(pod), None)
+        if not self._remaining:
+            self._cluster.recorder.mark("operation", what="drain", target=self._node, state="done")
+
+    @staticmethod
+    def _reason(error: ApiError) -> str:
+        causes = (error.details or {}).get("causes") or []
+        return str(causes[0]["message"]) if causes else error.message
+
+    def undo(self) -> None:
+        if self._remaining:
+            pods = sorted(self._remaining)
+            self._cluster.recorder.mark("operation", what="drain", target=self._node, state="given up", left=len(pods))
+        self._ended = True
+        self._cordon.let_go()
+
+    def evidence(self) -> Evidence:
+        return {"pods_evicted": self._evicted, "refusals": self._refusals}
+
+
+KINDS: tuple[Kind[Cluster], ...] = (
+    Kind(
+        name="drain",
+        summary=(
+            "a node is drained (kubectl drain, with --delete-emptydir-data and --force where its pods need them), "
+            "and uncordoned afterwards"
+        ),
+        target="node",
+        evidence="pods evicted or refused",
+        klass="node",
+        planned=True,
+        operation=True,
+        traits=Trait.TAKES_NODE | Trait.KEEPS_VIEWS_FRESH,
+        column="drain",
+        inject=lambda cluster, args: _Drain(cluster, args["target"]),
+    ),
+)
