@@ -1,4 +1,9 @@
-"""Named claims with their sources, folded over a recorded Run."""
+"""The properties that kchaos checks: each has a statement, a source and a monitor that reads a recorded Run.
+
+``catalog`` lists the Kubernetes properties, ``advice`` and ``advice_texts`` say what to change, ``etcd`` has the etcd
+properties and ``user`` the user-defined ones. May import ``kchaos.models``, ``kchaos.check`` and the layers below them,
+but not the engine, fixtures, reports or commands.
+"""
 
 if __name__ != "kchaos.properties":
     raise ImportError(

@@ -1,4 +1,7 @@
-"""What to change: decided from the objects and from what was seen, so that nobody is told to add what is there. The words are in remedies.py."""
+"""Chooses the advice for a finding from the objects and the run, so that it never suggests what is already there.
+
+The texts are in advice_texts.py.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from kchaos.models.datastores import Store, pod_spec, store
 from kchaos.models.faults.catalog import faults_with
 from kchaos.models.node.assumptions import DEFAULTS, prestop_s
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.advice_texts import API, SCHEDULER, cause_told, remedy, told
+from kchaos.properties.advice_texts import API, SCHEDULER, advice_for_message, cause_in_message, remedy
 from kchaos.properties.common import workload_of
 
 _PLURAL = {
@@ -31,29 +34,33 @@ _PLURAL = {
     "Pod": "pods",
 }
 
-TWO_AT_ONCE = "two faults at once are more than is claimed"
-SEVERAL_NODES = "a cut through the whole cluster takes several nodes at once, which is more than is claimed"
-LEAVING_S = 5.0
-"""So long a pod must serve on: until then its endpoint is taken out everywhere, also by a proxy that is slow."""
+TWO_AT_ONCE = "it is not expected to survive two faults at once"
+SEVERAL_NODES = "a cluster-wide partition cuts off several nodes at once, which it is not expected to survive"
+ENDPOINT_REMOVAL_S = 5.0
+"""How long a deleted pod must keep serving until every proxy, even a slow one, has removed its endpoint."""
 READY_TOO_EARLY = remedy("ready too early")
-BORNE = ", unless its data or hardware is there; else say in kchaos.yaml how long it may be away (outage_s)"
+UNLESS_PINNED = ", unless its data or hardware is there; otherwise set the allowed downtime in kchaos.yaml (outage_s)"
 ZONE, HOST = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
 _PREEMPTION = re.compile(
-    r" (?:no new claims to deallocate, )?preemption: .*?(?:scheduling|incoming pod|is not helpful)\.| no new claims to deallocate\.?| not found$"
+    r" (?:no new claims to deallocate, )?preemption: .*?(?:scheduling|incoming pod|is not helpful)\.| no new claims "
+    r"to deallocate\.?| not found$"
 )
 _EXTENDED = re.compile(r"Insufficient ([\w.-]+/[\w.-]+\w)")
 
 
-_LOST = {
+_CAUSE_WHILE_NODE_DOWN = {
     "tainted": "too many pods",
     "spread too strictly": "spread over a lost zone",
     "no such node": "its nodes are down",
 }
-"""What the scheduler says while a node is away, and what that means then: the node's own taint, and rules that fit as long as it is there."""
+"""Cause in the scheduler's message -> the real cause while a node is down.
+
+The taint is then that of the lost node, and the pod's rules can be met again once the node is back.
+"""
 
 
 class Spread(NamedTuple):
-    """On how many nodes, in how many zones, the pods of a workload ran before anything was done; of 0 nothing is known."""
+    """The number of nodes and zones that a workload's pods ran in before any fault; 0 means unknown."""
 
     nodes: int = 0
     zones: int = 0
@@ -63,7 +70,7 @@ UNKNOWN = Spread()
 
 
 def spread(context: Context) -> dict[str, Spread]:
-    """Return how the pods of each workload are spread, as of now."""
+    """Return how the pods of each workload are currently spread."""
     places: dict[str, dict[str, str]] = {}
     for pod in context.view.table("pods").values():
         if name := pod["spec"].get("nodeName"):
@@ -74,11 +81,11 @@ def spread(context: Context) -> dict[str, Spread]:
     return {workload: Spread(len(found), len(dict.fromkeys(found.values()))) for workload, found in places.items()}
 
 
-# -- what is written ---------------------------------------------------------------------------------------------------
+# -- workload specs ----------------------------------------------------------------------------------------------------
 
 
 def workload_object(context: Context, workload: str) -> Obj | None:
-    """Return a workload's object as of now."""
+    """Return a workload's current object."""
     kind, _, key = workload.partition("/")
     return context.view.get(_PLURAL[kind], key) if kind in _PLURAL else None
 
@@ -89,24 +96,24 @@ def containers_of(obj: Obj | None) -> list[Obj]:
     return [one for one in get(spec, "containers", default=()) if isinstance(one, dict)]
 
 
-def _eligible(daemon: Obj) -> int:
+def _eligible_nodes(daemon: Obj) -> int:
     return int(get(daemon, "status", "desiredNumberScheduled", default=0))
 
 
-def lets_all_go(context: Context, obj: Obj) -> str:
-    """Return what in a rollout's strategy lets all pods go at once; empty if nothing does, or if its volume asks for that."""
+def strategy_advice(context: Context, obj: Obj) -> str:
+    """Return advice if the rollout strategy can stop all pods at once; empty if it can't or the data requires it."""
     spec = obj["spec"]
     if obj["kind"] == "DaemonSet" and get(spec, "updateStrategy", "type") != "OnDelete":
-        value, want = get(spec, "updateStrategy", "rollingUpdate", "maxUnavailable", default=1), _eligible(obj)
+        value, want = get(spec, "updateStrategy", "rollingUpdate", "maxUnavailable", default=1), _eligible_nodes(obj)
         if scaled(value, want, True) >= want > 1:
             return remedy("all daemons at once", value=value, want=want)
-    if obj["kind"] == "Deployment" and not one_node(context, obj) and not database(context, obj):
+    if obj["kind"] == "Deployment" and not single_node_claim(context, obj) and not database(context, obj):
         value, want = (
             get(spec, "strategy", "rollingUpdate", "maxUnavailable", default="25%"),
             int(spec.get("replicas", 1)),
         )
         recreates = get(spec, "strategy", "type") == "Recreate"
-        if not can_surge(context, obj):  # a pod must go before another comes
+        if not can_surge(context, obj):  # an old pod must stop before a new one fits
             return (
                 remedy("all daemons at once", value=value, want=want)
                 if not recreates and bounds(obj)[1] >= want > 1
@@ -115,9 +122,8 @@ def lets_all_go(context: Context, obj: Obj) -> str:
         if recreates:
             return remedy("Recreate")
         if bounds(obj)[1] >= want > 0:
-            setting = (
-                f"maxUnavailable: {value}" if scaled(value, want, False) else "maxSurge: 0"
-            )  # one of them must let a pod go or come
+            # if both are 0, maxUnavailable counts as 1
+            setting = f"maxUnavailable: {value}" if scaled(value, want, False) else "maxSurge: 0"
             return remedy(
                 "all at once",
                 setting=setting,
@@ -126,8 +132,8 @@ def lets_all_go(context: Context, obj: Obj) -> str:
     return ""
 
 
-def _allowed(context: Context, obj: Obj) -> list[Obj]:
-    """Return the nodes that the pods of a workload may run on, as far as they say themselves."""
+def _allowed_nodes(context: Context, obj: Obj) -> list[Obj]:
+    """Return the nodes that a workload's nodeName, nodeSelector and node affinity allow."""
     spec = pod_spec(obj)
     nodes = context.view.table("nodes").values()
     return [
@@ -136,29 +142,29 @@ def _allowed(context: Context, obj: Obj) -> list[Obj]:
 
 
 def all_drained(context: Context, workload: str) -> bool:
-    """Tell whether each node that a workload's pods may run on is cordoned, as of now."""
-    allowed = _allowed(context, workload_object(context, workload) or {})
+    """Return whether every node that a workload's pods may run on is currently cordoned."""
+    allowed = _allowed_nodes(context, workload_object(context, workload) or {})
     return bool(allowed) and all(one["spec"].get("unschedulable") for one in allowed)
 
 
 def can_surge(context: Context, obj: Obj) -> bool:
-    """Tell whether there is a node for one pod more: a hostPort lets one pod a node in, and so does anti-affinity of pods to each other."""
+    """Return whether there is a node for an extra pod, given that a hostPort or anti-affinity allows one per node."""
     spec, labels = pod_spec(obj), get(obj, "spec", "template", "metadata", "labels", default={})
     alone = takes_port(spec) or any(test(labels) for test in kept_away(spec))
-    return not alone or not (found := _allowed(context, obj)) or len(found) > int(obj["spec"].get("replicas", 1))
+    return not alone or not (found := _allowed_nodes(context, obj)) or len(found) > int(obj["spec"].get("replicas", 1))
 
 
-def only_place(context: Context, obj: Obj, names: set[str]) -> str:
-    """Return ``one node`` if a workload's pods may run on no other, ``one zone`` if that is lost and they may run in no other; else nothing."""
-    nodes, allowed = context.view.table("nodes"), _allowed(context, obj)
+def pinned_to(context: Context, obj: Obj, names: set[str]) -> str:
+    """Return ``one node`` if a workload is pinned to a node, ``one zone`` if to a zone during a zone loss, or empty."""
+    nodes, allowed = context.view.table("nodes"), _allowed_nodes(context, obj)
     if len(allowed) == 1 < len(nodes):
         return "one node"
     zones, theirs = (len({get(one, "metadata", "labels", ZONE) for one in some}) for some in (nodes.values(), allowed))
     return "one zone" if "zone-power-loss" in names and theirs == 1 < zones else ""
 
 
-def one_node(context: Context, obj: Obj) -> str:
-    """Return the claim that all pods of a Deployment share and that one node only can use; empty if there is none."""
+def single_node_claim(context: Context, obj: Obj) -> str:
+    """Return the name of a PVC that all pods of a workload share and only one node can use; empty if there is none."""
     if obj["kind"] == "StatefulSet":
         return ""
     volumes = get(obj, "spec", "template", "spec", "volumes") or get(obj, "spec", "volumes", default=())
@@ -175,13 +181,13 @@ def one_node(context: Context, obj: Obj) -> str:
 
 
 def database(context: Context, obj: Obj) -> str:
-    """Return the program of which two pods would be two databases; empty if nothing says so."""
-    found = kept_by(context, obj)
+    """Return the name of the workload's database if a second pod would be a separate database; otherwise empty."""
+    found = data_store(context, obj)
     return found.program.name if found is not None and found.single else ""
 
 
-def kept_by(context: Context, obj: Obj) -> Store | None:
-    """Return what a workload keeps, None if nothing is known of it."""
+def data_store(context: Context, obj: Obj) -> Store | None:
+    """Return the data store that a workload runs, or None if none is recognised."""
     space = f"{obj['metadata'].get('namespace', '')}/"
     maps = context.view.table("configmaps")
     return store(
@@ -190,23 +196,23 @@ def kept_by(context: Context, obj: Obj) -> Store | None:
 
 
 def two_or_more(context: Context, workload: str) -> str:
-    """Return how to have two pods: an autoscaler takes back what is written as replicas."""
+    """Return advice on getting two pods. With an autoscaler, changing ``replicas`` would not last."""
     scaler = autoscaler_of(context.view.table("horizontalpodautoscalers").values(), workload)
     return (
         "run two or more replicas"
         if scaler is None
-        else f"write {scaler.at_least(2)}{' and a higher maximum' if scaler.maximum < 2 else ''}"
+        else f"set {scaler.at_least(2)}{' and a higher maximum' if scaler.maximum < 2 else ''}"
     )
 
 
 def more_pods(context: Context, workload: str) -> str:
-    """Return how to have more pods than there are."""
+    """Return advice on getting more pods."""
     scaler = autoscaler_of(context.view.table("horizontalpodautoscalers").values(), workload)
     return "run more replicas" if scaler is None else f"raise {scaler.field} in {scaler}"
 
 
 def _budgets(context: Context, space: str, labels: Obj) -> list[Obj]:
-    """Return the budgets that select a pod."""
+    """Return the PodDisruptionBudgets that select a pod."""
     found = context.view.table("poddisruptionbudgets").values()
     return [
         one
@@ -215,161 +221,163 @@ def _budgets(context: Context, space: str, labels: Obj) -> list[Obj]:
     ]
 
 
-# -- messages of Kubernetes --------------------------------------------------------------------------------------------
+# -- Kubernetes messages -----------------------------------------------------------------------------------------------
 
 
-def placement(message: str) -> str:
-    """Return the scheduler's message without what it says of preemption and of claims for devices: that helps nobody here."""
+def trim_scheduler_message(message: str) -> str:
+    """Return the scheduler's message without the unhelpful parts about preemption and device claims."""
     return _PREEMPTION.sub("", message)
 
 
-def of_placement(message: str, lost: bool = False) -> str:
-    """Return what to change for a pod that finds no node, from the scheduler's message. ``lost``: a node is away, and tainted for that."""
+def scheduling_advice(message: str, lost: bool = False) -> str:
+    """Return advice for an unschedulable pod from the scheduler's message. ``lost``: a node is down and tainted."""
     if found := _EXTENDED.search(message):
         return remedy("no device", device=found[1])
-    cause = cause_told(SCHEDULER, message)
-    return remedy(_LOST.get(cause, cause) if lost else cause) if cause else ""
+    cause = cause_in_message(SCHEDULER, message)
+    return remedy(_CAUSE_WHILE_NODE_DOWN.get(cause, cause) if lost else cause) if cause else ""
 
 
-def of_refusal(cause: str) -> str:
-    """Return what to change for pods that can't be made, from what was told of it."""
-    return told(API, cause)
+def rejection_advice(cause: str) -> str:
+    """Return advice for pods that can't be created, from the API server's message."""
+    return advice_for_message(API, cause)
 
 
-def of_rollout(cause: str, obj: Obj) -> str:
-    """Return what to change for a rollout that never ends, from what was told of it."""
+def rollout_advice(cause: str, obj: Obj) -> str:
+    """Return advice for a stuck rollout, from the messages of its events."""
     if "exceeded quota" in cause and "replicasets" in cause:
-        return remedy("a set over quota")
+        return remedy("ReplicaSet over quota")
     if "exceeded quota" in cause:
         return remedy("a surge over quota")
     if "Multi-Attach" in cause:
-        return remedy("a disk for one node")
-    if advice := of_placement(cause):
+        return remedy("rollout with ReadWriteOnce")
+    if advice := scheduling_advice(cause):
         return remedy("no room for a surge", advice=advice) if obj["kind"] == "Deployment" else advice
-    return of_refusal(cause)
+    return rejection_advice(cause)
 
 
-# -- nobody answers ----------------------------------------------------------------------------------------------------
+# -- outages -----------------------------------------------------------------------------------------------------------
 
 
-def _of_nodes(names: set[str], before: Spread) -> str:
-    """Return how to spread pods that one lost node or zone took together; empty if they were apart: then it is something else."""
+def _spread_advice(names: set[str], before: Spread) -> str:
+    """Return advice on spreading pods that went down with one node or zone; empty if they were already spread."""
     if "zone-power-loss" in names:
         return remedy("all in one zone") if before.zones < 2 else ""
     return remedy("all on one node") if before.nodes < 2 else ""
 
 
-def of_outage(context: Context, workload: str, faults: Iterable[dict[str, Any]], before: Spread = UNKNOWN) -> str:
-    """Return what to change for a workload of two or more of which none served. ``before``: how its pods were spread."""
+def outage_advice(context: Context, workload: str, faults: Iterable[dict[str, Any]], before: Spread = UNKNOWN) -> str:
+    """Return advice for the outage of a workload with two or more pods. ``before``: how they were spread."""
     names = {one["name"] for one in faults}
     obj = workload_object(context, workload)
     if obj is not None and names & faults_with(Trait.ROLLS):
-        if why := lets_all_go(context, obj):
+        if why := strategy_advice(context, obj):
             return why
         return "" if all("readinessProbe" in one for one in containers_of(obj)) else READY_TOO_EARLY
-    if obj is not None and names & faults_with(Trait.TAKES_NODE) and (claim := one_node(context, obj)):
+    if obj is not None and names & faults_with(Trait.TAKES_NODE) and (claim := single_node_claim(context, obj)):
         return remedy("one disk for all", claim=claim)
-    if obj is not None and names & faults_with(Trait.TAKES_NODE) and (place := only_place(context, obj, names)):
-        return remedy("kept in one place", place=place, more=BORNE)
-    return _of_nodes(names, before) if names & faults_with(Trait.TAKES_NODE) else ""
+    if obj is not None and names & faults_with(Trait.TAKES_NODE) and (place := pinned_to(context, obj, names)):
+        return remedy("kept in one place", place=place, more=UNLESS_PINNED)
+    return _spread_advice(names, before) if names & faults_with(Trait.TAKES_NODE) else ""
 
 
-def of_quorum(context: Context, workload: str, faults: list[dict[str, Any]], before: Spread = UNKNOWN) -> str:
-    """Return what to change for a workload of which fewer than a quorum served."""
+def quorum_advice(context: Context, workload: str, faults: list[dict[str, Any]], before: Spread = UNKNOWN) -> str:
+    """Return advice for a workload that lost its quorum."""
     names = {one["name"] for one in faults}
     if names & faults_with(Trait.SPLITS_CLUSTER):
         return SEVERAL_NODES
     if len(faults) > 1 and names != {"drain"}:
         return TWO_AT_ONCE
     if len(faults) > 1:
-        return _of_drains(context, workload)
+        return _two_drains_advice(context, workload)
     obj = workload_object(context, workload) or {}
-    if names & faults_with(Trait.TAKES_NODE) and (place := only_place(context, obj, names)):
-        return remedy("kept in one place", place=place, more=BORNE)
+    if names & faults_with(Trait.TAKES_NODE) and (place := pinned_to(context, obj, names)):
+        return remedy("kept in one place", place=place, more=UNLESS_PINNED)
     if "zone-power-loss" in names:
         return remedy("members in few zones") if before.zones < 3 else ""
     want = int(get(obj, "spec", "replicas", default=1))
     return remedy("members on few nodes") if names & faults_with(Trait.TAKES_NODE) and before.nodes < want else ""
 
 
-def _of_drains(context: Context, workload: str) -> str:
-    """Return what keeps two drains from taking two pods at once."""
+def _two_drains_advice(context: Context, workload: str) -> str:
+    """Return advice that keeps two drains from evicting two pods at once."""
     obj = workload_object(context, workload) or {}
     labels = get(obj, "spec", "template", "metadata", "labels", default={})
     found = _budgets(context, workload.split("/")[1], labels)
     if not found:
-        return remedy("no budget")
+        return remedy("no PDB")
     status = found[0].get("status") or {}
     if int(status.get("expectedPods", 0)) - int(status.get("desiredHealthy", 0)) > 1:
-        return remedy("a budget that allows too much", name=found[0]["metadata"]["name"])
-    return (
-        "" if all("readinessProbe" in one for one in containers_of(obj)) else READY_TOO_EARLY
-    )  # it counts pods that do not serve yet
+        return remedy("PDB too loose", name=found[0]["metadata"]["name"])
+    # without a probe, the PDB counts pods that do not serve yet
+    return "" if all("readinessProbe" in one for one in containers_of(obj)) else READY_TOO_EARLY
 
 
-def of_two(context: Context, workload: str, faults: list[dict[str, Any]], want: int) -> str:
-    """Return what to change where only two faults at once take all of ``want`` pods."""
+def two_faults_advice(context: Context, workload: str, faults: list[dict[str, Any]], want: int) -> str:
+    """Return advice for an outage of all ``want`` pods that takes two simultaneous faults."""
     if any(one["name"] in faults_with(Trait.SPLITS_CLUSTER) for one in faults):
         return SEVERAL_NODES
     if want >= 2 and all(one["name"] == "drain" for one in faults):
-        return "; ".join(one for one in (TWO_AT_ONCE, _of_drains(context, workload)) if one)
+        return "; ".join(one for one in (TWO_AT_ONCE, _two_drains_advice(context, workload)) if one)
     return TWO_AT_ONCE
 
 
-def of_no_recovery(workload: str) -> str:
-    """Return what to change for a workload that does not come back."""
+def no_recovery_advice(workload: str) -> str:
+    """Return advice for a workload that does not recover."""
     return remedy("a bare pod", more="") if workload.startswith("Pod/") else ""
 
 
 # -- requests are lost -------------------------------------------------------------------------------------------------
 
 
-def of_lost_requests(context: Context, workloads: Iterable[str], service: str = "") -> str:
-    """Return what to change for a Service (``namespace/name``) that loses requests in a planned operation."""
-    wants: dict[str, None] = {}
+def lost_requests_advice(context: Context, workloads: Iterable[str], service: str = "") -> str:
+    """Return advice for a Service (``namespace/name``) that loses requests in a planned operation."""
+    missing: dict[str, None] = {}
     for workload in workloads:
         obj = workload_object(context, workload)
         if obj is None:
             continue
-        if why := lets_all_go(context, obj):
+        if why := strategy_advice(context, obj):
             return why
         containers = containers_of(obj)
         waits = {one["name"]: prestop_s(one, DEFAULTS) for one in containers}
-        first = [one for one in containers if not waits[one["name"]]]
-        if len(first) == len(containers) or (not first and min(waits.values()) < LEAVING_S):
-            wants["a preStop hook `sleep: {seconds: 5}`"] = None
-        elif first:
+        without_hook = [one for one in containers if not waits[one["name"]]]
+        if len(without_hook) == len(containers) or (not without_hook and min(waits.values()) < ENDPOINT_REMOVAL_S):
+            missing["a preStop hook `sleep: {seconds: 5}`"] = None
+        elif without_hook:
             longest = max(waits, key=lambda name: waits[name])
-            asked = _asked(context, service, first)
+            targets = _target_containers(context, service, without_hook)
             whom = (
-                f"container {asked[0]['name']}, which the Service leads to,"
-                if asked
-                else f"container {first[0]['name']}"
+                f"container {targets[0]['name']}, which the Service targets,"
+                if targets
+                else f"container {without_hook[0]['name']}"
             )
             return remedy(
-                "one container ends first", whom=whom, other=longest, seconds=math.ceil(max(LEAVING_S, waits[longest]))
+                "one container ends first",
+                whom=whom,
+                other=longest,
+                seconds=math.ceil(max(ENDPOINT_REMOVAL_S, waits[longest])),
             )
         if not any("readinessProbe" in one for one in containers):
-            wants["a readinessProbe"] = None
-    return remedy("ends at SIGTERM", what=" and ".join(wants)) if wants else ""
+            missing["a readinessProbe"] = None
+    return remedy("ends at SIGTERM", what=" and ".join(missing)) if missing else ""
 
 
-def only_others_end(context: Context, workloads: Iterable[str], service: str) -> bool:
-    """Tell whether what a Service (``namespace/name``) leads to serves on while its pods go, and only containers beside it end at once.
+def only_sidecars_exit(context: Context, workloads: Iterable[str], service: str) -> bool:
+    """Return whether the target containers of a Service (``namespace/name``) stop gracefully and only sidecars don't.
 
-    A simulated pod answers while all its containers do. Nobody asks a log shipper: what it loses is no loss.
+    A simulated pod serves only while all its containers do. But a log shipper gets no requests, so it loses none.
     """
     found = [containers_of(workload_object(context, workload)) for workload in workloads]
-    asked = [_asked(context, service, containers) for containers in found]
+    targets = [_target_containers(context, service, containers) for containers in found]
     return (
-        bool(asked)
-        and all(some and all(prestop_s(one, DEFAULTS) and "readinessProbe" in one for one in some) for some in asked)
+        bool(targets)
+        and all(some and all(prestop_s(one, DEFAULTS) and "readinessProbe" in one for one in some) for some in targets)
         and any(not prestop_s(one, DEFAULTS) for containers in found for one in containers)
     )
 
 
-def _asked(context: Context, service: str, containers: Iterable[Obj]) -> list[Obj]:
-    """Return those of some containers that declare a port which a Service leads to."""
+def _target_containers(context: Context, service: str, containers: Iterable[Obj]) -> list[Obj]:
+    """Return the containers that declare a target port of the Service."""
     found = context.view.get("services", service) or {}
     ports = [one.get("targetPort") or one.get("port") for one in get(found, "spec", "ports", default=())]
     return [
@@ -379,11 +387,11 @@ def _asked(context: Context, service: str, containers: Iterable[Obj]) -> list[Ob
     ]
 
 
-# -- a drain never ends ------------------------------------------------------------------------------------------------
+# -- blocked drains ----------------------------------------------------------------------------------------------------
 
 
 def _ready_before(context: Context, budget: Obj) -> int:
-    """Return how many pods of the workloads under a budget are ready without any fault."""
+    """Return how many pods of the workloads that a PDB selects were ready before any fault."""
     fits, space = compile_selector(budget["spec"].get("selector") or {}), budget["metadata"].get("namespace", "")
     pods = [pod for pod in context.view.table("pods").values() if pod["metadata"].get("namespace", "") == space]
     behind = dict.fromkeys(workload_of(context, pod) for pod in pods if fits(pod["metadata"].get("labels") or {}))
@@ -391,37 +399,35 @@ def _ready_before(context: Context, budget: Obj) -> int:
     return sum(before.get(one, 0) for one in behind)
 
 
-def of_drain(context: Context, pod: Obj | None) -> str:
-    """Return what to change for a drain that a budget blocks."""
+def drain_advice(context: Context, pod: Obj | None) -> str:
+    """Return advice for a drain that a PDB blocks."""
     if pod is None:
         return ""
     budgets = _budgets(context, pod["metadata"].get("namespace", ""), pod["metadata"].get("labels") or {})
     if len(budgets) > 1:
-        return remedy("two budgets", names=" and ".join(one["metadata"]["name"] for one in budgets))
-    return _of_budget(context, budgets[0], workload_of(context, pod)) if budgets else ""
+        return remedy("overlapping PDBs", names=" and ".join(one["metadata"]["name"] for one in budgets))
+    return _pdb_advice(context, budgets[0], workload_of(context, pod)) if budgets else ""
 
 
-def _of_budget(context: Context, budget: Obj, workload: str) -> str:
+def _pdb_advice(context: Context, budget: Obj, workload: str) -> str:
     name, spec, status = budget["metadata"]["name"], budget["spec"], budget.get("status") or {}
     want, expected = int(status.get("desiredHealthy", 0)), int(status.get("expectedPods", 0))
     ready = _ready_before(context, budget)
     if expected > ready and want < expected:
-        return remedy("a budget of broken pods", name=name, expected=expected, broken=expected - ready)
+        return remedy("PDB with unhealthy pods", name=name, expected=expected, broken=expected - ready)
     if want >= expected:
         key = "minAvailable" if "minAvailable" in spec else "maxUnavailable"
         value, obj = spec.get(key), workload_object(context, workload)
         alone = expected == 1 and not (obj and database(context, obj))
         more = f", and {two_or_more(context, workload)}" if alone else ""
         if isinstance(value, int) and value > expected and key == "minAvailable":
-            return remedy(
-                "a budget that asks for more than there is", name=name, value=value, expected=expected, more=more
-            )
+            return remedy("PDB above replicas", name=name, value=value, expected=expected, more=more)
         whom = f"{expected} pods" if expected > 1 else "its only pod"
-        return remedy("a budget that lets none go", name=name, key=key, value=value, whom=whom, more=more)
-    if place := only_place(context, workload_object(context, workload) or {}, set()):
-        return remedy("kept in one place", place=place, more=f": pods that budget {name} keeps have nowhere to go")
+        return remedy("PDB allows no eviction", name=name, key=key, value=value, whom=whom, more=more)
+    if place := pinned_to(context, workload_object(context, workload) or {}, set()):
+        return remedy("kept in one place", place=place, more=f": the pods that PDB {name} protects have nowhere to go")
     return remedy(
-        "as many away as the budget allows",
+        "PDB at its limit",
         name=name,
         lost=math.ceil(expected - want),
         expected=expected,

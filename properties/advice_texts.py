@@ -1,7 +1,7 @@
-"""From cause to advice, in one table: what to change, and what in a message of Kubernetes names the cause.
+"""The advice for each cause, and the parts of a Kubernetes message that identify the cause.
 
-Which cause it is, the objects and the run decide (:mod:`kchaos.properties.advice`). Each row has a test in which the advised change, simulated,
-ends the finding (tests/properties/test_advice_texts.py): what can't be shown so is no advice.
+:mod:`kchaos.properties.advice` picks the cause from the objects and the run. Every row needs a test that simulates the
+advised change and shows that the finding goes away (tests/properties/test_advice_texts.py).
 """
 
 from __future__ import annotations
@@ -12,143 +12,152 @@ SCHEDULER, API, WAITS = "scheduler", "API server", "what pods wait for"
 
 
 class Remedy(NamedTuple):
-    """One row. ``told``: parts of a message of ``by`` that name the cause; the first row that fits is taken."""
+    """A cause and its advice. The first row with one of its ``keywords`` in a message from ``by`` is used."""
 
     cause: str
     advice: str
     by: str = ""
-    told: tuple[str, ...] = ()
+    keywords: tuple[str, ...] = ()
 
 
 _TOPOLOGY = "--topology with the output of kubectl get nodes -o yaml"
 TABLE: tuple[Remedy, ...] = (
-    # a pod finds no node
+    # a pod can't be scheduled
     Remedy(
-        "its port is taken",
-        "a hostPort lets one pod a node in: run no more replicas than nodes (one less while rolling), or use a Service instead",
+        "hostPort conflict",
+        "a hostPort allows one pod per node: run no more replicas than nodes (one fewer for rollouts), "
+        "or use a Service instead",
         SCHEDULER,
         ("free ports",),
     ),
     Remedy(
-        "kept apart",
-        "make the anti-affinity preferred, or have one node more than replicas (a rollout needs room for one more)",
+        "anti-affinity conflict",
+        "make the anti-affinity preferred, or have one more node than replicas (a rollout needs an extra pod)",
         SCHEDULER,
         ("anti-affinity",),
     ),
     Remedy(
         "spread too strictly",
-        "whenUnsatisfiable: ScheduleAnyway, or a larger maxSkew, or nodes in every zone the constraint counts",
+        "set whenUnsatisfiable: ScheduleAnyway, raise maxSkew, or have nodes in every zone that the constraint counts",
         SCHEDULER,
         ("topology spread",),
     ),
     Remedy(
         "spread over a lost zone",
-        "nothing, if the others can carry the load: its place is kept free until its nodes are back. `nodeTaintsPolicy: Honor` in the"
-        " topologySpreadConstraint lets it go to those that are left",
+        "nothing, if the other pods can carry the load: it waits until its nodes are back. "
+        "`nodeTaintsPolicy: Honor` in the topologySpreadConstraint lets it use the remaining nodes",
     ),
     Remedy(
         "its disk's zone is full",
-        "the volume's zone has no room: use a StorageClass that replicates over zones, or a node more in its zone",
+        "the volume's zone is full: use a StorageClass that replicates across zones, or add a node to that zone",
         SCHEDULER,
         ("volume node affinity", "PersistentVolume's node affinity"),
     ),
     Remedy(
         "a disk in a lost zone",
-        "use a StorageClass that replicates over zones, or accept in kchaos.yaml that it is away with its zone",
+        "use a StorageClass that replicates across zones, or accept in kchaos.yaml that it goes down with its zone",
     ),
     Remedy(
-        "nothing makes its volume",
-        "nothing provides its volume: name a StorageClass that exists, or bring a PersistentVolume (--context)",
+        "no provisioner",
+        "nothing provisions its volume: use a StorageClass that exists, or add a PersistentVolume (--context)",
         SCHEDULER,
         ("unbound immediate",),
     ),
     Remedy(
-        "no claim",
-        "bring the claim it names: it is not in these files (--context)",
+        "missing PVC",
+        "add the PVC that it refers to: it is not in these files (--context)",
         SCHEDULER,
         ("persistentvolumeclaim",),
     ),
     Remedy(
-        "no room", "lower its requests, or give more or larger nodes (--nodes, --topology)", SCHEDULER, ("nsufficient",)
+        "insufficient resources",
+        "lower its requests, or use more or larger nodes (--nodes, --topology)",
+        SCHEDULER,
+        ("nsufficient",),
     ),
-    Remedy("too many pods", "give more nodes (--nodes, --topology)", SCHEDULER, ("Too many pods",)),
+    Remedy("too many pods", "use more nodes (--nodes, --topology)", SCHEDULER, ("Too many pods",)),
     Remedy(
         "no such node",
-        f"no node has the label it selects: give your nodes ({_TOPOLOGY})",
+        f"no node has the label it selects: describe your nodes ({_TOPOLOGY})",
         SCHEDULER,
         ("node affinity/selector", "node selector"),
     ),
     Remedy(
         "its nodes are down",
-        "all nodes that its nodeSelector or affinity allows are full or down: let it run on others too, or accept that it waits",
+        "all nodes that its nodeSelector or affinity allows are full or down: let it run on others too, "
+        "or accept that it waits",
     ),
-    Remedy("tainted", "tolerate the taint, or give nodes without it (--topology)", SCHEDULER, ("untolerated taint",)),
-    Remedy("no device", f"no node has {{device}} to give: say what yours have ({_TOPOLOGY})"),
+    Remedy("tainted", "tolerate the taint, or add nodes without it (--topology)", SCHEDULER, ("untolerated taint",)),
+    Remedy("no device", f"no node has {{device}} available: describe your nodes ({_TOPOLOGY})"),
     Remedy(
         "preempted",
-        "have room for one pod more (lower requests, more or larger nodes), or give PriorityClass {name} preemptionPolicy: Never",
+        "leave capacity for one more pod (lower requests, more or larger nodes), "
+        "or set preemptionPolicy: Never on PriorityClass {name}",
     ),
-    # pods can't be made
+    # pods can't be created
     Remedy(
         "the webhook's own pods",
-        "let the webhook leave its own pods' namespace out (namespaceSelector), run two replicas of what answers it,"
-        " or failurePolicy: Ignore",
+        "exclude the webhook's own namespace (namespaceSelector), run two replicas of its backend, "
+        "or set failurePolicy: Ignore",
         API,
         ("failed calling webhook",),
     ),
-    Remedy("over quota", "raise the ResourceQuota, or ask for less", API, ("exceeded quota",)),
+    Remedy("over quota", "raise the ResourceQuota, or request less", API, ("exceeded quota",)),
     Remedy(
-        "the quota wants numbers",
-        "the ResourceQuota wants every container to say that: write it, or give the namespace a LimitRange with defaults",
+        "quota requires resources",
+        "the ResourceQuota requires these values on every container: set them, "
+        "or give the namespace a LimitRange with defaults",
         API,
         ("must specify",),
     ),
     Remedy(
-        "not secure enough",
-        "write into securityContext what it misses, or give the namespace another pod-security.kubernetes.io/enforce",
+        "Pod Security violation",
+        "add the missing settings to securityContext, or change the namespace's pod-security.kubernetes.io/enforce",
         API,
         ("violates PodSecurity",),
     ),
     Remedy(
-        "no priority class", "bring the PriorityClass: it is not in these files (--context)", API, ("no PriorityClass",)
+        "no priority class", "add the PriorityClass: it is not in these files (--context)", API, ("no PriorityClass",)
     ),
-    Remedy("out of bounds", "keep to the bounds of the namespace's LimitRange", API, ("usage per",)),
+    Remedy("outside LimitRange", "stay within the namespace's LimitRange", API, ("usage per",)),
     Remedy(
         "too long a name",
-        "give it a shorter name: what is made of it gets a longer one",
+        "give it a shorter name: the names derived from it are longer",
         API,
         ("63 characters", "253 characters"),
     ),
-    # a rollout never ends
+    # a rollout is stuck
     Remedy(
-        "a set over quota",
-        "raise the ResourceQuota: a rollout needs a ReplicaSet more, and old ones count too (revisionHistoryLimit)",
+        "ReplicaSet over quota",
+        "raise the ResourceQuota: a rollout needs an extra ReplicaSet, and old ones count too (revisionHistoryLimit)",
     ),
     Remedy(
         "a surge over quota",
-        "raise the ResourceQuota by the room of one pod, or let one go first: maxUnavailable: 1 and maxSurge: 0",
+        "raise the ResourceQuota to fit one more pod, or stop an old pod first: maxUnavailable: 1 and maxSurge: 0",
     ),
     Remedy(
-        "a disk for one node",
-        "a ReadWriteOnce volume can't be on two nodes: strategy: {{type: Recreate}}, or a StatefulSet with a claim for each pod",
+        "rollout with ReadWriteOnce",
+        "a ReadWriteOnce volume can't be on two nodes: use strategy: {{type: Recreate}}, "
+        "or a StatefulSet with one PVC per pod",
     ),
-    Remedy("no room for a surge", "{advice}, or let one pod go first: maxUnavailable: 1 and maxSurge: 0"),
-    # a rollout takes all pods
+    Remedy("no room for a surge", "{advice}, or stop an old pod first: maxUnavailable: 1 and maxSurge: 0"),
+    # a rollout stops all pods
     Remedy(
         "Recreate",
-        "strategy Recreate takes all pods away before it makes new ones: use RollingUpdate with maxUnavailable: 0",
+        "strategy Recreate stops all pods before it creates new ones: use RollingUpdate with maxUnavailable: 0",
     ),
-    Remedy("all at once", "{setting} lets a rollout take {whom}: write maxUnavailable: 0 and maxSurge: 1"),
+    Remedy("all at once", "{setting} lets a rollout stop {whom}: set maxUnavailable: 0 and maxSurge: 1"),
     Remedy(
         "all daemons at once",
-        "maxUnavailable: {value} lets a rollout take all {want} pods at once: write maxUnavailable: 1",
+        "maxUnavailable: {value} lets a rollout stop all {want} pods at once: set maxUnavailable: 1",
     ),
-    Remedy("ready too early", "add a readinessProbe that succeeds only when requests are answered"),
+    Remedy("ready too early", "add a readinessProbe that succeeds only when the container can serve requests"),
     # pods on one node, in one zone, or only one
     Remedy("all in one zone", "spread the pods over zones: topologySpreadConstraints on topology.kubernetes.io/zone"),
     Remedy(
         "all on one node",
-        "spread the pods over nodes: topologySpreadConstraints on kubernetes.io/hostname with whenUnsatisfiable: DoNotSchedule",
+        "spread the pods over nodes: topologySpreadConstraints on kubernetes.io/hostname "
+        "with whenUnsatisfiable: DoNotSchedule",
     ),
     Remedy(
         "kept in one place",
@@ -156,121 +165,128 @@ TABLE: tuple[Remedy, ...] = (
     ),
     Remedy(
         "one disk for all",
-        "its pods share the ReadWriteOnce claim {claim}, and so one node: a StatefulSet with a claim for each pod, or ReadWriteMany",
+        "its pods share the ReadWriteOnce PVC {claim}, so they share a node: use a StatefulSet with one PVC per pod, "
+        "or ReadWriteMany",
     ),
     Remedy(
         "one pod",
-        "{more}, spread over nodes and zones, if two may work side by side; else say in kchaos.yaml how long it may be away (outage_s)",
+        "{more}, spread over nodes and zones, if two can run side by side; "
+        "otherwise set the allowed downtime in kchaos.yaml (outage_s)",
     ),
     Remedy(
         "started by hand",
-        "let it start without anybody (a vault: auto-unseal), or have somebody on call who does it: until then it serves nobody",
+        "let it start unattended (Vault: auto-unseal), or have someone on call to start it: "
+        "until then it serves no requests",
     ),
     Remedy(
         "stays on a dead node",
-        "it tolerates node.kubernetes.io/unreachable for ever, so nothing moves it off a dead node: tolerate only the taints that are meant,"
-        " or give that toleration `tolerationSeconds: 300`",
+        "it tolerates node.kubernetes.io/unreachable forever, so nothing moves it off a dead node: "
+        "tolerate only the taints you need, or give that toleration `tolerationSeconds: 300`",
     ),
     Remedy(
         "one pod with a disk",
-        "a second pod on another node can't use the ReadWriteOnce claim {claim}: make it ReadWriteMany and run two, if they"
-        " may work side by side on one disk; or say in kchaos.yaml how long it may be away (outage_s)",
+        "a second pod on another node can't use the ReadWriteOnce PVC {claim}: make it ReadWriteMany and run two, "
+        "if they can share one disk; or set the allowed downtime in kchaos.yaml (outage_s)",
     ),
     Remedy(
         "one database",
-        "two pods of {program} would be two databases: let it replicate by its own means, or say in kchaos.yaml how long it may be"
-        " away (outage_s)",
+        "two pods of {program} would be two databases: use its built-in replication, "
+        "or set the allowed downtime in kchaos.yaml (outage_s)",
     ),
     Remedy(
         "held by a dead node",
-        "nothing does that by itself: once the node is surely off, `kubectl taint nodes NODE"
-        " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute` sets {what} free for another node; write it into your runbook",
+        "add a manual step to your runbook: once you are sure that the node is off, "
+        "`kubectl taint nodes NODE node.kubernetes.io/out-of-service=nodeshutdown:NoExecute` frees {what} "
+        "for another node",
     ),
-    Remedy("a bare pod", "let a Deployment or StatefulSet make it{more}"),
-    # fewer than a quorum
+    Remedy("a bare pod", "run it as a Deployment or StatefulSet{more}"),
+    # quorum is lost
     Remedy(
         "members in few zones",
-        "spread the members over three zones: topologySpreadConstraints on topology.kubernetes.io/zone with DoNotSchedule",
+        "spread the members over three zones: topologySpreadConstraints on topology.kubernetes.io/zone "
+        "with DoNotSchedule",
     ),
     Remedy(
         "members on few nodes",
         "spread the members over nodes: topologySpreadConstraints on kubernetes.io/hostname with DoNotSchedule",
     ),
     Remedy(
-        "no budget",
-        "let a PodDisruptionBudget (apiVersion: policy/v1) with maxUnavailable: 1 select its pods: it keeps two drains apart",
+        "no PDB",
+        "add a PodDisruptionBudget (apiVersion: policy/v1) with maxUnavailable: 1 for its pods: "
+        "it makes the second drain wait",
     ),
-    Remedy("a budget that allows too much", "budget {name} lets several pods go at once: write maxUnavailable: 1"),
-    # requests are lost when people do what they mean to do
-    Remedy("ends at SIGTERM", "keep serving while endpoints are taken away: {what}"),
+    Remedy("PDB too loose", "PDB {name} allows several evictions at once: set maxUnavailable: 1"),
+    # requests are lost in planned operations
+    Remedy("ends at SIGTERM", "keep serving while endpoints are removed: add {what}"),
     Remedy(
         "one container ends first",
-        "{whom} ends at once when its pod is deleted, while {other} waits: give it such a preStop hook too,"
-        " `sleep: {{seconds: {seconds}}}`",
+        "{whom} exits as soon as its pod is deleted, while {other} waits: give it a preStop hook too, "
+        "`sleep: {{seconds: {seconds}}}`",
     ),
-    # a drain never ends
+    # a drain is blocked
     Remedy(
-        "two budgets",
-        "budgets {names} select the same pod, and no eviction works then: leave one of them, or let each select its own pods",
-    ),
-    Remedy(
-        "a budget that lets none go",
-        "budget {name} ({key}: {value}) allows no disruption of {whom}: write maxUnavailable: 1{more}",
+        "overlapping PDBs",
+        "PDBs {names} select the same pod, so every eviction fails: keep only one of them, "
+        "or let each select its own pods",
     ),
     Remedy(
-        "a budget that asks for more than there is",
-        "budget {name} asks for {value} pods and there are {expected}: write maxUnavailable: 1, or a"
-        " percentage in quotes{more}",
+        "PDB allows no eviction",
+        "PDB {name} ({key}: {value}) allows no disruption of {whom}: set maxUnavailable: 1{more}",
     ),
     Remedy(
-        "a budget of broken pods",
-        "budget {name} would allow it if all {expected} pods were ready: mend what keeps {broken} from it; "
-        "unhealthyPodEvictionPolicy: AlwaysAllow lets broken pods go",
+        "PDB above replicas",
+        "PDB {name} requires {value} pods but selects only {expected}: set maxUnavailable: 1, "
+        "or a percentage in quotes{more}",
     ),
     Remedy(
-        "as many away as the budget allows",
-        "budget {name} allows {lost} of {expected} pods to be away, and they are: drain one node at a time, or {more}",
+        "PDB with unhealthy pods",
+        "PDB {name} would allow it if all {expected} pods were ready: fix the {broken} not ready; "
+        "unhealthyPodEvictionPolicy: AlwaysAllow lets unhealthy pods be evicted",
     ),
-    # what starts slowly, and what lasts as long as a fault
+    Remedy(
+        "PDB at its limit",
+        "PDB {name} is at its limit of {lost} of {expected} pods unavailable: drain one node at a time, or {more}",
+    ),
+    # slow starts, and problems that last as long as a fault
     Remedy(
         "killed while it starts",
-        "add a startupProbe to container {container}: the {asked} of its livenessProbe, with periodSeconds: 10 and"
-        " failureThreshold: 30 (5 minutes; the livenessProbe waits until it has succeeded)",
+        "add a startupProbe to container {container}: the {handler} of its livenessProbe, "
+        "with periodSeconds: 10 and failureThreshold: 30 (5 minutes; the livenessProbe waits until it has succeeded)",
     ),
     Remedy(
         "too little time to start",
-        "give container {container} more time to start: its startupProbe with periodSeconds: 10 and failureThreshold: 30"
-        " waits 5 minutes",
+        "give container {container} more time to start: set periodSeconds: 10 "
+        "and failureThreshold: 30 on its startupProbe (5 minutes)",
     ),
     Remedy(
         "waits for a dead node",
-        "write maxUnavailable: {share} into updateStrategy.rollingUpdate, so that updates go on where some nodes are"
-        " always down",
+        "set maxUnavailable: {share} in updateStrategy.rollingUpdate, "
+        "so that updates continue in a cluster where some nodes are always down",
     ),
     # pods do not come up
     Remedy(
         "too slow for its livenessProbe",
-        "add a startupProbe whose failureThreshold * periodSeconds is longer than that, or say in kchaos.yaml how long it"
-        " takes: start_s",
+        "add a startupProbe whose failureThreshold * periodSeconds exceeds the start time, "
+        "or set the real start time in kchaos.yaml (start_s)",
         WAITS,
         ("liveness probe gives up",),
     ),
     Remedy(
         "too slow for its startupProbe",
-        "make failureThreshold * periodSeconds of the startupProbe longer than that, or say in kchaos.yaml how long it"
-        " takes: start_s",
+        "raise failureThreshold * periodSeconds of the startupProbe above the start time, "
+        "or set the real start time in kchaos.yaml (start_s)",
         WAITS,
         ("startup probe gives up",),
     ),
     Remedy(
-        "asked too late",
-        "lower initialDelaySeconds: a startupProbe waits no longer than it must",
+        "long probe delay",
+        "lower initialDelaySeconds: a startupProbe waits only as long as needed",
         WAITS,
-        ("does not ask before",),
+        ("does not run before",),
     ),
     Remedy(
         "out of memory",
-        "raise its memory limit, or say in kchaos.yaml what it uses: memory",
+        "raise its memory limit, or set its real usage in kchaos.yaml (memory)",
         WAITS,
         ("more memory than its limit",),
     ),
@@ -278,69 +294,71 @@ TABLE: tuple[Remedy, ...] = (
     Remedy("past its deadline", "raise activeDeadlineSeconds"),
     Remedy(
         "out of tries",
-        "raise backoffLimit, if it can be repeated; with restartPolicy: Never, a podFailurePolicy with action: Ignore on condition"
-        " DisruptionTarget does not count pods that a drain or a lost node ends",
+        "raise backoffLimit, if retries are safe; with restartPolicy: Never, a podFailurePolicy with action: Ignore "
+        "on condition DisruptionTarget does not count pods stopped by a drain or a lost node",
     ),
-    Remedy("an index out of tries", "raise backoffLimitPerIndex, if an index can be repeated"),
+    Remedy("an index out of tries", "raise backoffLimitPerIndex, if an index is safe to retry"),
     Remedy(
         "a policy that fails killed pods",
-        "leave exit codes 137 and 143 out of the FailJob rule: containers that are killed end with them, and a new"
-        " try may succeed",
+        "remove exit codes 137 and 143 from the FailJob rule: killed containers exit with them, "
+        "and a retry may succeed",
     ),
     Remedy(
         "a disk on another node",
-        "give its pods a podAffinity to whoever uses the volume, so that they share its node; or a class with ReadWriteMany",
+        "give its pods a podAffinity to the pod that uses the volume, so that they share its node; "
+        "or use a StorageClass with ReadWriteMany",
         WAITS,
         ("Multi-Attach error",),
     ),
-    # what people have to know of drains, templates and deletion
-    Remedy("held by a finalizer", "let the finalizers of its pods be taken away when they end"),
+    # pitfalls of drains, rollbacks and deletion
+    Remedy("held by a finalizer", "make sure that the finalizers of its pods are removed when they terminate"),
     Remedy(
         "behind a broken pod",
-        "nothing to change: it is how StatefulSets work (documented as forced rollback); after undoing a template, delete its broken pod",
+        "nothing to change: this is how StatefulSets work (documented as forced rollback); "
+        "after reverting a template, delete its broken pod",
     ),
     Remedy(
-        "deleted without asking",
-        "write terminationGracePeriodSeconds: 30, or leave it out: 0 is unsafe in a StatefulSet",
+        "zero grace period",
+        "set terminationGracePeriodSeconds: 30, or leave it out: 0 is unsafe in a StatefulSet",
     ),
     # webhooks that fail closed
     Remedy(
-        "asked about its own pods",
-        "leave its own namespace out: namespaceSelector: {{matchExpressions: [{{key: kubernetes.io/metadata.name, operator: NotIn,"
-        " values: [{space}]}}]}}; or failurePolicy: Ignore",
+        "webhook deadlock",
+        "exclude its own namespace: namespaceSelector: {{matchExpressions: [{{key: kubernetes.io/metadata.name, "
+        "operator: NotIn, values: [{space}]}}]}}; or set failurePolicy: Ignore",
     ),
-    Remedy("a webhook that stays away", "see why what answers it does not come back; or failurePolicy: Ignore"),
-    Remedy("a webhook of one pod", "run two or more replicas of what answers it, spread over nodes"),
-    # data, and members of several workloads
+    Remedy("webhook stays down", "check why the webhook's backend does not recover, or set failurePolicy: Ignore"),
+    Remedy("a webhook of one pod", "run two or more replicas of the webhook's backend, spread over nodes"),
+    # data loss, and quorums across workloads
     Remedy("data in its pod", "keep it on a volume: {how}"),
-    Remedy("a cache", "right for a cache; if more is kept in it: {how}"),
+    Remedy("a cache", "fine for a cache; if it holds other data too: {how}"),
     Remedy(
-        "members side by side",
-        "keep the members apart: give their pods a label that all share, and topologySpreadConstraints over it on kubernetes.io/hostname and"
-        " topology.kubernetes.io/zone; a PodDisruptionBudget over that label with maxUnavailable: 1",
+        "members not spread",
+        "keep the members apart: give their pods a common label, and select it in topologySpreadConstraints on "
+        "kubernetes.io/hostname and topology.kubernetes.io/zone and in a PodDisruptionBudget with maxUnavailable: 1",
     ),
-    # calls of the API server
-    Remedy("a call without a right", "bind to {account} {rules}"),
+    # API calls
+    Remedy("missing permission", "bind {account} to {rules}"),
     Remedy(
         "no such account",
-        "bring the ServiceAccount {account} back, and restart its pods: their tokens are of the old one",
+        "recreate the ServiceAccount {account} and restart its pods: their tokens belong to the old one",
     ),
-    Remedy("an account made anew", "restart its pods: their tokens are of the ServiceAccount that was there before"),
-    Remedy("asks for what is not there", "add the object, or give it with --context"),
+    Remedy("recreated account", "restart its pods: their tokens belong to the previous ServiceAccount"),
+    Remedy("missing object", "add the object, or pass it with --context"),
 )
 REMEDIES = {row.cause: row for row in TABLE}
 
 
-def remedy(cause: str, **words: object) -> str:
-    """Return what to change about a cause, ``words`` put in."""
-    return REMEDIES[cause].advice.format(**words)
+def remedy(cause: str, **values: object) -> str:
+    """Return the advice for a cause, with its placeholders filled from ``values``."""
+    return REMEDIES[cause].advice.format(**values)
 
 
-def told(by: str, message: str) -> str:
-    """Return what to change from a message of the scheduler or the API server; empty if it names no known cause."""
-    return REMEDIES[cause].advice if (cause := cause_told(by, message)) else ""
+def advice_for_message(by: str, message: str) -> str:
+    """Return the advice for a message from the source ``by``; empty if the message shows no known cause."""
+    return REMEDIES[cause].advice if (cause := cause_in_message(by, message)) else ""
 
 
-def cause_told(by: str, message: str) -> str:
-    """Return the cause that a message of the scheduler or the API server names; empty if it is none of the table."""
-    return next((row.cause for row in TABLE if row.by == by and any(part in message for part in row.told)), "")
+def cause_in_message(by: str, message: str) -> str:
+    """Return the cause that a message from the source ``by`` shows; empty if it is not in the table."""
+    return next((row.cause for row in TABLE if row.by == by and any(part in message for part in row.keywords)), "")

@@ -1,4 +1,4 @@
-"""The API's own promises: versions, generations, deletion."""
+"""Guarantees of the API itself: versions, generations and deletion."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from kchaos.models.api.ids import short_id
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import declare, everywhere, folded
+from kchaos.properties.common import declare, everywhere, stateless
 
 
 class _Versions(BaseMonitor):
-    """Versions over all kinds strictly increase."""
+    """Checks that resourceVersion strictly increases across all kinds."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -32,7 +32,7 @@ class _Versions(BaseMonitor):
             before = {**entry.prev, "metadata": {**entry.prev["metadata"], "resourceVersion": ""}}
             after = {**entry.obj, "metadata": {**entry.obj["metadata"], "resourceVersion": ""}}
             if before == after:
-                text = f"{entry.actor} wrote it without changing anything, and its version rose"
+                text = f"{entry.actor} wrote it without changing anything, but its version increased"
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root=f"no-op {entry.resource}")
 
 
@@ -42,15 +42,18 @@ def _generation(context: Context, entry: Write) -> Iterable[Violation]:
     old, new = entry.prev, entry.obj
     grown = new["metadata"].get("generation", 0) - old["metadata"].get("generation", 0)
     spec = new.get("spec") != old.get("spec")
-    noted = entry.resource == "deployments" and new["metadata"].get("annotations") != old["metadata"].get("annotations")
+    annotated = entry.resource == "deployments" and new["metadata"].get("annotations") != old["metadata"].get(
+        "annotations"
+    )
     deleted = bool(new["metadata"].get("deletionTimestamp")) and not old["metadata"].get("deletionTimestamp")
     if spec and new.get("status") != old.get("status") and not deleted:
         text = f"one write by {entry.actor} changed spec and status"
         yield Violation(t=entry.t, object=short_id(new), summary=text, root="spec and status")
-    # the controller writes its revision annotation through the status, which counts nothing; everybody else's annotations count
-    counts = noted and entry.actor != "deployment-controller" and new.get("status") == old.get("status")
+    # the controller writes its revision annotation through the status, which keeps the generation; other annotation
+    # changes raise it
+    counts = annotated and entry.actor != "deployment-controller" and new.get("status") == old.get("status")
     expected = 1 if spec or deleted or counts else 0
-    if grown != expected and not (noted and grown == 1):
+    if grown != expected and not (annotated and grown == 1):
         text = f"metadata.generation grew by {grown}, expected {expected} (written by {entry.actor})"
         yield Violation(t=entry.t, object=short_id(new), summary=text, root="generation")
 
@@ -70,9 +73,9 @@ def _deletion(context: Context, entry: Write) -> Iterable[Violation]:
         return
     old, new = before.get("deletionTimestamp"), after.get("deletionTimestamp")
     if old and not new:
-        yield Violation(t=entry.t, object=short_id(entry.obj), summary="deletion was taken back", root="undeleted")
+        yield Violation(t=entry.t, object=short_id(entry.obj), summary="deletion was reverted", root="undeleted")
     elif old and new and parse(new) > parse(old):
-        text = f"the grace period was lengthened from {old} to {new}"
+        text = f"the grace period was extended from {old} to {new}"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="grace")
 
 
@@ -85,19 +88,19 @@ def _immutable(context: Context, entry: Write) -> Iterable[Violation]:
         if entry.prev.get(field) != entry.obj.get(field)
     ]
     if changed:
-        text = f"is immutable, and {entry.actor} changed its {changed[0]}"
+        text = f"is immutable, but {entry.actor} changed its {changed[0]}"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="immutable")
 
 
 class _Uids(BaseMonitor):
-    """A uid names one object for ever."""
+    """Checks that a uid is never reused."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._gone: dict[str, str] = {}
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
-        return everywhere_bound(self._check)
+        return everywhere(self._check)
 
     def _check(self, entry: Write) -> Iterable[Violation]:
         uid = entry.obj["metadata"].get("uid", "")
@@ -108,20 +111,13 @@ class _Uids(BaseMonitor):
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="uid")
 
 
-def everywhere_bound(
-    check: Callable[[Write], Iterable[Violation]],
-) -> dict[str, Callable[[Write], Iterable[Violation]]]:
-    """Return ``check`` for every kind but leases."""
-    return {plural: check for plural in BY_PLURAL if plural not in ("leases", "events")}
-
-
 CONCEPTS = "https://kubernetes.io/docs/reference/using-api/api-concepts/"
 PROPERTIES = (
     declare(
         "KC004",
         "4",
         "versions-increase",
-        "resourceVersion strictly increases per write; a write that changes nothing keeps it.",
+        "resourceVersion increases with every write, unless the write changes nothing.",
         CONCEPTS + "#resource-versions",
         _Versions,
     ),
@@ -129,26 +125,27 @@ PROPERTIES = (
         "KC005",
         "5",
         "generation-counts-spec",
-        "metadata.generation grows by one when spec changes (Deployments also on annotations; deletion too), never by status writes;"
-        " a status write never touches spec nor the reverse.",
+        "metadata.generation grows by one on a spec change, on deletion, "
+        "and on a change of a Deployment's annotations, never on a status write. "
+        "No write changes both spec and status.",
         "https://github.com/kubernetes/community/blob/master/contributors/devel/sig-architecture/api-conventions.md#metadata",
-        folded(everywhere(_generation)),
+        stateless(everywhere(_generation)),
     ),
     declare(
         "KC006",
         "6",
         "finalizers-hold",
-        "An object goes only when its last finalizer has gone; grace may only be shortened.",
+        "An object is removed only after its last finalizer, and a grace period can only be shortened.",
         "https://kubernetes.io/docs/concepts/overview/working-with-objects/finalizers/",
-        folded(everywhere(_deletion)),
+        stateless(everywhere(_deletion)),
     ),
     declare(
         "KC008",
         "8",
         "immutable-stays",
-        "An immutable ConfigMap or Secret never changes, nor becomes mutable.",
+        "An immutable ConfigMap or Secret never changes and never becomes mutable.",
         "https://kubernetes.io/docs/concepts/configuration/configmap/#configmap-immutable",
-        folded({"configmaps": _immutable, "secrets": _immutable}),
+        stateless({"configmaps": _immutable, "secrets": _immutable}),
     ),
     declare(
         "KC011",

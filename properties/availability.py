@@ -1,7 +1,7 @@
-"""What users notice: outages, lost requests, quorum, drains and rollouts that never end, pods that find no place.
+"""Properties for what an application's users notice: outages, lost quorum and lost requests.
 
-Severity follows what a careful operator would say: an outage of something that has two or more replicas is an error; the bounded outage of a
-single replica is a warning, one for the whole application; requests lost by the race between endpoint removal and SIGTERM likewise.
+An outage of a workload with two or more replicas is an error. A bounded outage of a single replica is a warning,
+reported once for the whole application. So are requests lost in the race between endpoint removal and SIGTERM.
 """
 
 from __future__ import annotations
@@ -17,26 +17,26 @@ from kchaos.properties.advice import (
     READY_TOO_EARLY,
     UNKNOWN,
     Spread,
-    of_lost_requests,
-    of_no_recovery,
-    of_outage,
-    of_quorum,
-    of_two,
-    only_others_end,
+    lost_requests_advice,
+    no_recovery_advice,
+    only_sidecars_exit,
+    outage_advice,
+    quorum_advice,
     spread,
+    two_faults_advice,
 )
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare, workload_of
-from kchaos.properties.disruption import BEYOND, TOO_EARLY, Handlers, UnderFaults, fault_words
-from kchaos.properties.during_faults import killed
-from kchaos.properties.single_pod import BARE, BY_HAND, of_single, only_votes
+from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, UnderFaults, fault_words
+from kchaos.properties.during_faults import killed_while_starting
+from kchaos.properties.single_pod import BARE, BY_HAND, is_arbiter, single_pod_cause
 
-ALONE = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Pod")
-"""Kinds of which one pod may be all there is."""
+SINGLE_POD_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Pod")
+"""Kinds that may run as a single pod."""
 
 
 class _Outage(UnderFaults):
-    """Times in which nobody, or less than a quorum, of a workload really served."""
+    """Finds periods in which no pod of a workload, or fewer than a quorum, actually served."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -46,21 +46,21 @@ class _Outage(UnderFaults):
         self._wanted: dict[str, int] = {}
         self._outages: dict[str, list[tuple[float, float]]] = {}
         self._lost_quorum: dict[str, tuple[float, float, int, int]] = {}
-        self._empty: dict[str, None] = {}
-        """Workloads that had a time without any pod that even counted as ready."""
-        self._short: dict[str, None] = {}
-        """Workloads of which, for a time, fewer than a quorum even counted as ready."""
+        self._none_ready: dict[str, None] = {}
+        """Workloads that at some time had no Ready pod."""
+        self._too_few_ready: dict[str, None] = {}
+        """Workloads that at some time had fewer Ready pods than their quorum."""
         self._waits: dict[str, str] = {}
-        """Workloads that waited for an answer of the API server, and for which."""
+        """Workload -> the API call that it waited for."""
         self._before: dict[str, Spread] = {}
         self._killed: dict[str, None] = {}
-        """Workloads whose slow starters a probe kills: what that costs follows from it, and starts-slowly tells of it."""
+        """Workloads whose probes kill slow-starting containers. starts-slowly reports that, so the outage is not."""
 
     def marks(self) -> Handlers:
         return {**super().marks(), "members": self._members, "call": self._call}
 
     def _call(self, mark: Mark) -> Iterable[Violation]:
-        """Remember who waits for the API server: Kubernetes is not to blame for taking its pods for ready."""
+        """Record which workloads wait for the API server, so that their outage is not blamed on a missing probe."""
         data = mark.data
         pod = self.context.view.get("pods", data["pod"]) if data["needed"] and data["state"] != "answered" else None
         if pod is not None:
@@ -73,32 +73,32 @@ class _Outage(UnderFaults):
             self._before = spread(self.context)
             for workload, count in self._serving.items():
                 self._wanted[workload] = self.replicas(workload)
-                if count == 0:  # it was down before: that is what the run without faults reports
+                if count == 0:  # already down: the run without faults reports that
                     self._down.pop(workload, None)
         elif self.phase == "heal":
-            self._killed = dict.fromkeys(workload for workload, *_ in killed(self.context, self.faults))
+            self._killed = dict.fromkeys(workload for workload, *_ in killed_while_starting(self.context, self.faults))
         return ()
 
     def _quorum(self, workload: str) -> int | None:
         kind = workload.partition("/")[0]
-        asked = self.settings_of(workload).get("quorum")
-        if asked is not None:
-            return int(asked)
+        configured = self.settings_of(workload).get("quorum")
+        if configured is not None:
+            return int(configured)
         want = self._wanted.get(workload, 0)
         return want // 2 + 1 if kind == "StatefulSet" and want >= 3 else None
 
     def _members(self, mark: Mark) -> Iterable[Violation]:
         workload, count = mark.data["workload"], int(mark.data["serving"])
         if workload.startswith("Job/"):
-            return ()  # it ends when its work is done, and nobody sends it requests: job-ends judges it
+            return ()  # a Job gets no requests and stops when it is done: job-ends checks it
         before = self._serving.get(workload, 0)
         self._serving[workload] = count
         if self.phase not in ("chaos", "heal", "settle") or workload not in self._wanted or self._wanted[workload] == 0:
             return ()
         if int(mark.data["ready"]) == 0:
-            self._empty[workload] = None
+            self._none_ready[workload] = None
         if int(mark.data["ready"]) < (self._quorum(workload) or 0):
-            self._short[workload] = None
+            self._too_few_ready[workload] = None
         if count == 0 and before > 0:
             self._down[workload] = mark.t
         elif count > 0 and workload in self._down:
@@ -117,40 +117,40 @@ class _Outage(UnderFaults):
         self._lost_quorum[workload] = (known[0] if known else start, length, quorum, self._wanted[workload])
 
     def finish(self, t: float) -> Iterable[Violation]:
-        never = dict(self._down)
+        unrecovered = dict(self._down)
         for workload, start in self._down.items():
             self._outages.setdefault(workload, []).append((start, t))
         for workload in list(self._below):
             self._close_quorum(workload, t, self._quorum(workload) or 0)
         for workload, spans in self._outages.items():
-            if not self.whole(workload) or workload in self._killed:
+            if not self.was_fully_up(workload) or workload in self._killed:
                 continue
-            yield from self._judge(workload, spans, workload in never)
+            yield from self._judge(workload, spans, workload in unrecovered)
         for workload, (start, length, quorum, want) in self._lost_quorum.items():
             if (
                 (workload in self._outages and self._wanted[workload] < 2)
-                or not self.whole(workload)
+                or not self.was_fully_up(workload)
                 or workload in self._killed
             ):
                 continue
-            if workload in never or length <= self._allowed(workload):
+            if workload in unrecovered or length <= self._allowed_outage_s(workload):
                 continue
-            held = self._held(start, start + length)
-            ends = f"for {length:.0f} s, until the fault is healed," if held else f"for {length:.0f} s"
+            until_healed = self._lasted_until_healed(start, start + length)
+            duration = f"for {length:.0f} s, until the fault is healed," if until_healed else f"for {length:.0f} s"
             few = f"fewer than {quorum} of {want} members" + (", at times none," if workload in self._outages else "")
-            text = f"{few} served {ends} during {self._faults_of(workload)}"
-            severity, root = Severity.ERROR, f"quorum {workload} {self._class()}"
-            earlier = (f"outage {workload} {self._class()}",) if workload in self._outages else ()
-            advice = of_quorum(self.context, workload, self.faults, self._before.get(workload, UNKNOWN))
-            if held and self._by_hand(workload):
+            text = f"{few} served {duration} during {self._circumstances(workload)}"
+            severity, root = Severity.ERROR, f"quorum {workload} {self._weaknesses()}"
+            earlier = (f"outage {workload} {self._weaknesses()}",) if workload in self._outages else ()
+            advice = quorum_advice(self.context, workload, self.faults, self._before.get(workload, UNKNOWN))
+            if until_healed and self._by_hand(workload):
                 text, advice = text + BY_HAND, remedy("started by hand")
             if self.drains:
                 severity, root = Severity.WARNING, f"two drains {workload}"
-            elif self.beyond:
-                severity, root = Severity.INFO, BEYOND
-            elif workload not in self._short and workload not in self._waits:
+            elif self.multiple_faults:
+                severity, root = Severity.INFO, MULTIPLE_FAULTS
+            elif workload not in self._too_few_ready and workload not in self._waits:
                 severity, root, advice = Severity.WARNING, TOO_EARLY, READY_TOO_EARLY
-                text += ", though Kubernetes took enough of them for ready: nothing tells it when a container has started up"
+                text += ", though enough were Ready: no probe tells Kubernetes when a container has started"
             yield Violation(
                 t=start,
                 object=workload,
@@ -162,41 +162,41 @@ class _Outage(UnderFaults):
                 advice=advice,
             )
 
-    def _faults_of(self, workload: str) -> str:
-        """Return what was done, and for what its pods waited meanwhile."""
+    def _circumstances(self, workload: str) -> str:
+        """Describe the faults, and the API call that the workload's pods waited for."""
         waits = self._waits.get(workload)
         return fault_words(self.faults) + (f", while its pods waited for the API server ({waits})" if waits else "")
 
-    def _allowed(self, workload: str) -> float:
-        """Return for how many seconds its users bear that it is away."""
+    def _allowed_outage_s(self, workload: str) -> float:
+        """Return the workload's allowed downtime in seconds."""
         return float(self.settings_of(workload).get("outage_s", 0.0)) + 1e-6
 
     def _by_hand(self, workload: str) -> bool:
         return bool(self.settings_of(workload).get("manual_start"))
 
-    def _class(self) -> str:
+    def _weaknesses(self) -> str:
         return "+".join(sorted({weakness_of(one["name"]) for one in self.faults}))
 
-    def _held(self, start: float, end: float) -> bool:
-        """Tell whether a time ended because the fault was healed: it has no end of its own. What only starts slowly starts in the end."""
+    def _lasted_until_healed(self, start: float, end: float) -> bool:
+        """Return whether an outage ended only because the fault was healed. A slow start ends by itself."""
         if self.heal_s is None or not start < self.heal_s <= end:
             return False
         return end > self.heal_s + 1.0 or any(one["name"] not in ("slow-start", "rollback") for one in self.faults)
 
-    def _judge(self, workload: str, spans: list[tuple[float, float]], never: bool) -> Iterable[Violation]:
+    def _judge(self, workload: str, spans: list[tuple[float, float]], unrecovered: bool) -> Iterable[Violation]:
         total = sum(end - start for start, end in spans)
-        if total <= self._allowed(workload):
+        if total <= self._allowed_outage_s(workload):
             return
         want = self._wanted[workload]
-        held = any(self._held(start, end) for start, end in spans)
-        words = self._faults_of(workload)
-        figures = {"outage_s": round(total, 1), "unbounded": held or never}
-        if never and workload in self.context.facts.get("rollback_targets", ()):
-            return  # that a bad template is stuck is told by rollout-ends
-        if never:
-            text = f"no pod serves at the end, {total:.0f} s after {words} and its healing"
+        until_healed = any(self._lasted_until_healed(start, end) for start, end in spans)
+        fault_text = self._circumstances(workload)
+        figures = {"outage_s": round(total, 1), "unbounded": until_healed or unrecovered}
+        if unrecovered and workload in self.context.facts.get("rollback_targets", ()):
+            return  # rollout-ends reports a stuck rollback
+        if unrecovered:
+            text = f"still no pod serves {total:.0f} s after {fault_text}, though the fault is healed"
             root, bare = f"no recovery {workload}", workload.startswith("Pod/")
-            text += ": nothing makes a bare Pod again (kubectl drain takes one only with --force)" if bare else ""
+            text += ": nothing recreates a bare Pod (kubectl drain evicts one only with --force)" if bare else ""
             yield Violation(
                 t=spans[-1][0],
                 object=workload,
@@ -205,33 +205,35 @@ class _Outage(UnderFaults):
                 earlier=(root,) if bare else (),
                 figures=figures,
                 severity=Severity.ERROR,
-                advice=of_no_recovery(workload),
+                advice=no_recovery_advice(workload),
             )
             return
         if workload.startswith("Pod/") and is_mirror(self.context.view.get("pods", workload.partition("/")[2])):
-            return  # it belongs to its node: away with it, and started again in place
-        ends = "until the fault is healed" if held else f"for {total:.0f} s"
-        if want < 2 and workload.partition("/")[0] in ALONE:
-            if not only_votes(self.context, workload):
-                yield self._alone(workload, spans[0][0], f"{ends} during {words}", held, figures)
+            return  # a static pod goes down with its node and restarts there
+        duration = "until the fault is healed" if until_healed else f"for {total:.0f} s"
+        if want < 2 and workload.partition("/")[0] in SINGLE_POD_KINDS:
+            if not is_arbiter(self.context, workload):
+                yield self._single_pod_outage(
+                    workload, spans[0][0], f"{duration} during {fault_text}", until_healed, figures
+                )
             return
         if workload in self._lost_quorum:
-            return  # that it had fewer than a quorum says it, too
-        if self.beyond:
+            return  # already reported as a lost quorum
+        if self.multiple_faults:
             yield Violation(
                 t=spans[0][0],
                 object=workload,
-                summary=f"no pod of {want} served {ends} during {words}",
+                summary=f"none of its {want} pods served {duration} during {fault_text}",
                 severity=Severity.INFO,
-                root=BEYOND,
+                root=MULTIPLE_FAULTS,
                 figures=figures,
-                advice=of_two(self.context, workload, self.faults, want),
+                advice=two_faults_advice(self.context, workload, self.faults, want),
             )
             return
-        if want >= 2 and workload not in self._empty and workload not in self._waits:
+        if want >= 2 and workload not in self._none_ready and workload not in self._waits:
             text = (
-                f"no pod of {want} answered {ends} during {words}, though Kubernetes took them for ready: nothing tells it"
-                " when a container has started up"
+                f"none of its {want} pods served {duration} during {fault_text}, though they were Ready: no probe tells"
+                " Kubernetes when a container has started"
             )
             yield Violation(
                 t=spans[0][0],
@@ -243,38 +245,40 @@ class _Outage(UnderFaults):
                 advice=READY_TOO_EARLY,
             )
         elif want >= 2:
-            by_hand = held and self._by_hand(workload)
-            text = f"no pod of {want} served {ends} during {words}" + (BY_HAND if by_hand else "")
-            daemon = workload.startswith("DaemonSet/")  # each serves its own node; whoever lets all go at once says so
+            by_hand = until_healed and self._by_hand(workload)
+            text = f"none of its {want} pods served {duration} during {fault_text}" + (BY_HAND if by_hand else "")
+            daemon = workload.startswith("DaemonSet/")  # each pod serves only its node, and stopping all is opt-in
             yield Violation(
                 t=spans[0][0],
                 object=workload,
                 summary=text,
                 severity=Severity.WARNING if daemon else Severity.ERROR,
                 figures=figures,
-                root=f"outage {workload} {self._class()}",
+                root=f"outage {workload} {self._weaknesses()}",
                 advice=remedy("started by hand")
                 if by_hand
-                else of_outage(self.context, workload, self.faults, self._before.get(workload, UNKNOWN)),
+                else outage_advice(self.context, workload, self.faults, self._before.get(workload, UNKNOWN)),
             )
 
-    def _alone(self, workload: str, t: float, when: str, held: bool, figures: dict[str, Any]) -> Violation:
-        """Return that the only pod of a workload was away; what two faults at once show so is a remark, of the same cause."""
-        cause = of_single(self.context, workload, self.faults, held, self._by_hand(workload))
+    def _single_pod_outage(
+        self, workload: str, t: float, when: str, until_healed: bool, figures: dict[str, Any]
+    ) -> Violation:
+        """Report the outage of a single pod. If it took two faults at once, it is info with the same root."""
+        cause = single_pod_cause(self.context, workload, self.faults, until_healed, self._by_hand(workload))
         return Violation(
             t=t,
             object=workload,
-            summary=f"its only pod was away {when}{cause.says}",
+            summary=f"its only pod was down {when}{cause.detail}",
             figures=figures,
             root=cause.root,
-            severity=Severity.INFO if self.beyond else Severity.WARNING,
-            earlier=(cause.earlier,) if cause.earlier and not self.beyond else (),
-            advice=of_two(self.context, workload, self.faults, 1) if self.beyond else cause.advice,
+            severity=Severity.INFO if self.multiple_faults else Severity.WARNING,
+            earlier=(cause.earlier,) if cause.earlier and not self.multiple_faults else (),
+            advice=two_faults_advice(self.context, workload, self.faults, 1) if self.multiple_faults else cause.advice,
         )
 
 
 class _LostRequests(UnderFaults):
-    """Requests lost in planned operations by workloads that have replicas enough."""
+    """Counts the requests that replicated workloads lose in planned operations."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -296,7 +300,7 @@ class _LostRequests(UnderFaults):
         return ()
 
     def finish(self, t: float) -> Iterable[Violation]:
-        if not self.planned or self.beyond:
+        if not self.planned or self.multiple_faults:
             return
         for service, table in self._lost.items():
             total = sum(table.values())
@@ -305,8 +309,8 @@ class _LostRequests(UnderFaults):
             if total < 0.5 or not sizes or max(sizes) < 2 or not any(self.was_up(one) for one in backing):
                 continue
             if self.context.settings.get("pods_behind", {}).get(service, 2) < 2:
-                continue  # a Service of one pod is away with it
-            if list(table) == ["refused"] and only_others_end(self.context, backing, service):
+                continue  # a Service with one pod goes down with that pod
+            if list(table) == ["refused"] and only_sidecars_exit(self.context, backing, service):
                 continue
             reasons = ", ".join(f"{count:.0f} {reason}" for reason, count in sorted(table.items()) if count >= 0.5)
             text = f"{total:.0f} requests lost ({reasons}) during {fault_words(self.faults)}"
@@ -317,7 +321,7 @@ class _LostRequests(UnderFaults):
                 severity=Severity.WARNING,
                 root="requests lost in planned operations",
                 figures={"lost_requests": round(total, 1)},
-                advice=of_lost_requests(self.context, backing, service),
+                advice=lost_requests_advice(self.context, backing, service),
             )
 
 
@@ -327,7 +331,7 @@ PROPERTIES = (
         "KC202",
         "",
         "no-outage",
-        "Somebody answers: a workload with replicas always has one that serves, and its quorum.",
+        "A workload always has at least one pod that serves requests, and keeps its quorum if it needs one.",
         K8S + "concepts/workloads/pods/disruptions/",
         _Outage,
         Guarantee.WITHOUT_FAULTS,
@@ -336,7 +340,7 @@ PROPERTIES = (
         "KC205",
         "",
         "no-lost-requests",
-        "A planned operation on a replicated workload loses no request.",
+        "A replicated workload loses no requests during a planned operation, such as a rollout or a drain.",
         K8S + "tutorials/services/pods-and-endpoint-termination-flow/",
         _LostRequests,
         Guarantee.WITHOUT_FAULTS,

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from kchaos.check.property import Property
-from kchaos.properties import api_calls as calls
 from kchaos.properties import (
+    api_calls,
     api_machinery,
     availability,
     cluster,
     corruption,
     daemonsets,
+    data_loss,
+    disruption_budgets,
+    during_faults,
     jobs,
     network,
     nodes,
@@ -24,9 +27,6 @@ from kchaos.properties import (
     webhooks,
     workloads,
 )
-from kchaos.properties import data_loss as data
-from kchaos.properties import disruption_budgets as budgets
-from kchaos.properties import during_faults as lasting
 
 MODULES = (
     api_machinery,
@@ -35,7 +35,7 @@ MODULES = (
     daemonsets,
     statefulsets,
     jobs,
-    budgets,
+    disruption_budgets,
     placement,
     nodes,
     storage,
@@ -43,13 +43,13 @@ MODULES = (
     network,
     progress,
     availability,
-    lasting,
-    calls,
+    during_faults,
+    api_calls,
     webhooks,
     preemption,
     security,
     corruption,
-    data,
+    data_loss,
     quorum,
 )
 CATALOG: dict[str, Property] = {one.id: one for module in MODULES for one in module.PROPERTIES}

@@ -1,4 +1,4 @@
-"""Scheduling, nodes, garbage, namespaces, quotas, volumes, endpoints."""
+"""Properties of garbage collection, namespaces, quotas and endpoints."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
 from kchaos.models.apiserver.quota import pod_resources
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, everywhere, stateless
+from kchaos.properties.stale_views import FreshViewMonitor
 
 
 def _garbage(context: Context, entry: Write) -> Iterable[Violation]:
     if entry.actor != "generic-garbage-collector" or entry.prev is None or not begins_deletion(entry):
-        return  # an object under deletion goes when the collector takes its finalizer away, whoever owns it
+        return  # removing the finalizer of an object that is already terminating is fine, whoever owns it
     for ref in entry.prev["metadata"].get("ownerReferences") or ():
         kind = by_kind(ref["apiVersion"], ref["kind"])
         if kind is None:
@@ -29,15 +29,15 @@ def _garbage(context: Context, entry: Write) -> Iterable[Violation]:
         space = entry.prev["metadata"].get("namespace", "")
         owner = context.view.get(kind.plural, f"{space}/{ref['name']}" if kind.namespaced else ref["name"])
         if owner is not None and owner["metadata"]["uid"] == ref["uid"] and not terminating(owner):
-            text = f"was collected as garbage while its owner {ref['kind']} {ref['name']} is alive"
+            text = f"was garbage-collected while its owner {ref['kind']} {ref['name']} exists"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="living owner")
 
 
-class _Collected(Sighted):
-    """At rest nothing is left whose owners have all gone, and nothing waits for dependents that are gone."""
+class _Collected(FreshViewMonitor):
+    """Checks at the end that no object outlives all its owners or waits for dependents that are gone."""
 
     def finish(self, t: float) -> Iterable[Violation]:
-        if not self.sighted:
+        if not self.views_fresh:
             return
         table = self.context.view.table
         alive = {one["metadata"]["uid"]: None for plural in BY_PLURAL for one in table(plural).values()}
@@ -52,10 +52,10 @@ class _Collected(Sighted):
                     and not any(ref["uid"] in alive for ref in refs)
                     and not terminating(one)
                 ):
-                    text = f"is left although its owner {refs[0]['kind']} {refs[0]['name']} has gone"
+                    text = f"still exists although its owner {refs[0]['kind']} {refs[0]['name']} is gone"
                     yield Violation(t=t, object=short_id(one), summary=text, root="left over")
                 elif terminating(one) and held and all(name in (FOREGROUND, ORPHAN) for name in held):
-                    text = f"is still being deleted: nobody took its finalizer {held[0]} away"
+                    text = f"is still being deleted: its finalizer {held[0]} was never removed"
                     yield Violation(t=t, object=short_id(one), summary=text, root="left over")
 
 
@@ -81,8 +81,8 @@ def _quota(context: Context, entry: Write) -> Iterable[Violation]:
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="quota")
 
 
-def _namespaces_go(context: Context, t: float) -> Iterable[Violation]:
-    """A namespace under deletion empties and goes, once nothing in it is held by somebody's finalizer."""
+def _namespaces_removed(context: Context, t: float) -> Iterable[Violation]:
+    """Check that a terminating namespace was emptied and removed, unless a finalizer holds something in it."""
     for name, namespace in context.view.table("namespaces").items():
         if not terminating(namespace):
             continue
@@ -93,23 +93,23 @@ def _namespaces_go(context: Context, t: float) -> Iterable[Violation]:
             if key.startswith(name + "/")
         ]
         if not any(one["metadata"].get("finalizers") for _, one in left):
-            told = (
+            contents = (
                 f"{len(left)} objects are left in it, such as {short_id(left[0][1])}"
                 if left
                 else "nothing is left in it"
             )
             yield Violation(
-                t=t, object=short_id(namespace), summary=f"is still being deleted; {told}", root="namespace stays"
+                t=t, object=short_id(namespace), summary=f"is still being deleted; {contents}", root="namespace stays"
             )
 
 
-class _Used(Sighted):
-    """What the pods of a namespace really use, counted at each that is made: a quota's status may be wrong."""
+class _QuotaUsage(FreshViewMonitor):
+    """Recounts a namespace's usage whenever a pod is created, because a quota's status may be wrong."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._freed: dict[str, float] = {}
-        """Quota -> when its controller last lowered what is used: of a pod made just then it may not know."""
+        """Quota -> when its controller last lowered the usage. It may have missed a pod created just then."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod, "resourcequotas": self._quota}
@@ -124,12 +124,12 @@ class _Used(Sighted):
         return _quota(self.context, entry)
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
-        if entry.type != "ADDED" or not self.sighted:
+        if entry.type != "ADDED" or not self.views_fresh:
             return
         space = entry.obj["metadata"]["namespace"] + "/"
         for key, quota in self.context.view.table("resourcequotas").items():
             plain = not quota["spec"].get("scopes") and not quota["spec"].get("scopeSelector")
-            if not key.startswith(space) or not plain or entry.t - self._freed.get(key, -SEEN_S - 1.0) <= SEEN_S:
+            if not key.startswith(space) or not plain or entry.t - self._freed.get(key, -MAX_LAG_S - 1.0) <= MAX_LAG_S:
                 continue
             pods = [
                 pod
@@ -139,27 +139,30 @@ class _Used(Sighted):
             total: dict[str, int] = {}
             for pod in (*pods, entry.obj):
                 for name, amount in pod_resources(pod["spec"], "requests").items():
-                    for told in (name, f"requests.{name}"):
-                        total[told] = total.get(told, 0) + amount
+                    for quota_key in (name, f"requests.{name}"):
+                        total[quota_key] = total.get(quota_key, 0) + amount
             total["pods"] = 1000 * (len(pods) + 1)
             for name, limit in (quota["spec"].get("hard") or {}).items():
                 if total.get(name, 0) > milli(limit):
-                    text = f"was made, and {name} is then {canonical(total[name])}; quota {quota['metadata']['name']} allows {limit}"
+                    text = (
+                        f"was created, which brings {name} to {canonical(total[name])}; "
+                        f"quota {quota['metadata']['name']} allows {limit}"
+                    )
                     yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="quota")
 
     def _charged(self, pod: Obj, t: float) -> bool:
-        """Tell whether a pod counts: it has not ended, nor is it past its grace period (QuotaV1Pod)."""
+        """Return whether a pod counts: it has not ended and is not past its grace period (QuotaV1Pod)."""
         now = self.context.facts.get("epoch_s", 0.0) + t
         return not ended(pod) and not (terminating(pod) and parse(pod["metadata"]["deletionTimestamp"]) <= now)
 
 
-class _Written(Sighted):
-    """A slice calls no pod ready that is not, or that goes, as its controller could see it when it wrote."""
+class _EndpointConditions(FreshViewMonitor):
+    """Checks that no EndpointSlice marks a pod ready that its controller knew was unready or terminating."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._unready: dict[str, float] = {}
-        """Pod uid -> since when it has not been ready, or has been going; of those that were."""
+        """Pod uid -> when it stopped being ready or began terminating."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod, "endpointslices": self._slice}
@@ -175,7 +178,12 @@ class _Written(Sighted):
         service = labels(entry.obj).get("kubernetes.io/service-name")
         space = entry.obj["metadata"]["namespace"]
         found = self.context.view.get("services", f"{space}/{service}")
-        if entry.type == "DELETED" or entry.actor != "endpointslice-controller" or not self.sighted or found is None:
+        if (
+            entry.type == "DELETED"
+            or entry.actor != "endpointslice-controller"
+            or not self.views_fresh
+            or found is None
+        ):
             return
         for one in entry.obj.get("endpoints") or () if not found["spec"].get("publishNotReadyAddresses") else ():
             ref = one.get("targetRef") or {}
@@ -186,8 +194,8 @@ class _Written(Sighted):
             if same and pod is not None and ready(pod) and not terminating(pod):
                 continue
             since = self._unready.get(ref["uid"])
-            if since is None or entry.t - since > SEEN_S:
-                state = "is not ready" if same else "has gone"
+            if since is None or entry.t - since > MAX_LAG_S:
+                state = "is not ready" if same else "is gone"
                 text = f"its endpoints were written with {ref['name']} as ready, which {state}"
                 yield Violation(t=entry.t, object=short_id(found), summary=text, root="endpoint conditions")
 
@@ -225,7 +233,7 @@ def _endpoints(context: Context, t: float) -> Iterable[Violation]:
         if want != have:
             missing = [name for name in want if name not in have]
             extra = [name for name in have if name not in want]
-            text = f"endpoints are not the ready pods: missing {missing or 'none'}, too many {extra or 'none'}"
+            text = f"endpoints are not the ready pods: missing {missing or 'none'}, extra {extra or 'none'}"
             yield Violation(t=t, object=short_id(service), summary=text, root="endpoints")
 
 
@@ -235,15 +243,16 @@ PROPERTIES = (
         "KC042",
         "42",
         "no-living-owner",
-        "A dependent with a living owner is not collected.",
+        "An object is not garbage-collected while one of its owners exists.",
         K8S + "architecture/garbage-collection/",
-        folded(everywhere(_garbage)),
+        stateless(everywhere(_garbage)),
     ),
     declare(
         "KC142",
         "42",
         "garbage-goes",
-        "An object goes after its last owner has gone; an owner that waits for its dependents goes after them.",
+        "An object is removed once its last owner is gone. "
+        "An owner that waits for its dependents is removed after them.",
         K8S + "architecture/garbage-collection/",
         _Collected,
         Guarantee.WITHOUT_FAULTS,
@@ -253,28 +262,35 @@ PROPERTIES = (
         "KC043",
         "43",
         "terminating-namespace",
-        "A namespace under deletion refuses new objects.",
+        "A terminating namespace rejects new objects.",
         K8S + "overview/working-with-objects/namespaces/",
-        folded(everywhere(_namespaces)),
+        stateless(everywhere(_namespaces)),
     ),
     declare(
         "KC143",
         "43",
         "namespace-goes",
-        "A namespace under deletion empties, then goes.",
+        "A terminating namespace is emptied and then removed.",
         K8S + "overview/working-with-objects/namespaces/",
-        folded(end=_namespaces_go),
+        stateless(end=_namespaces_removed),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),
-    declare("KC044", "44", "quota", "Admission never lets used exceed hard.", K8S + "policy/resource-quotas/", _Used),
+    declare(
+        "KC044",
+        "44",
+        "quota",
+        "Admission never lets usage exceed the hard limits of a ResourceQuota.",
+        K8S + "policy/resource-quotas/",
+        _QuotaUsage,
+    ),
     declare(
         "KC047",
         "47",
         "endpoints-are-ready-pods",
-        "A Service's endpoints become exactly its ready pods.",
+        "A Service's endpoints converge to exactly its ready pods.",
         K8S + "services-networking/endpoint-slices/",
-        folded(end=_endpoints),
+        stateless(end=_endpoints),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),
@@ -282,9 +298,9 @@ PROPERTIES = (
         "KC147",
         "47",
         "endpoint-conditions",
-        "What an EndpointSlice calls ready is a ready pod that stays.",
+        "An EndpointSlice marks a pod as ready only if it is ready and not terminating.",
         K8S + "services-networking/endpoint-slices/#conditions",
-        _Written,
+        _EndpointConditions,
         Guarantee.AS_SEEN,
     ),
 )

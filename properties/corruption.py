@@ -1,7 +1,7 @@
-"""What is claimed when a stored object has changed behind the API server: what has an owner is repaired, all else is told, not judged.
+"""Corruption of stored objects: a field that a component owns must be repaired; other effects are only reported.
 
-Every other property takes the store for sound, so that what breaks after one of its objects has been corrupted is the corruption's doing:
-it is reported at most as a warning (something did not come back after healing), and grouped under the fault.
+All other properties assume an intact store. So a violation after a corruption is blamed on that fault and grouped under
+it. It is a warning if something did not recover after healing, and otherwise info.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ from kchaos.check.property import BaseMonitor, Context, Property, Severity, Viol
 from kchaos.history.record import Mark, Run
 from kchaos.properties.common import declare
 
-NOTICED_S = 30.0
-"""A repair takes a few seconds; what was put back earlier had no time for one."""
+REPAIR_S = 30.0
+"""A repair takes a few seconds. A corruption that was healed sooner than this is not checked."""
 REPAIRED = "KC110"
 ADVICE = "no manifest prevents this: back the store up, and let only API servers write to it"
 
 
 class _Repaired(BaseMonitor):
-    """A corrupted status is not the one that healing had to put back; nothing is claimed where another fault may hold the repairer up."""
+    """Checks that a corrupted status is repaired before healing, unless another fault may delay the repair."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -29,7 +29,7 @@ class _Repaired(BaseMonitor):
         self._disturbed = False
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        return {"corruption": self._seen, "fault": self._fault}
+        return {"corruption": self._corruption, "fault": self._fault}
 
     def _fault(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
@@ -37,20 +37,20 @@ class _Repaired(BaseMonitor):
             self._disturbed = True
         return ()
 
-    def _seen(self, mark: Mark) -> Iterable[Violation]:
+    def _corruption(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
         place = (data["field"], data["resource"])
         if data["state"] == "begun" and data["repairs"]:
             self._since[place] = mark.t
             return
         since = self._since.pop(place, None)
-        if since is not None and not self._disturbed and data["state"] == "restored" and mark.t - since >= NOTICED_S:
+        if since is not None and not self._disturbed and data["state"] == "restored" and mark.t - since >= REPAIR_S:
             text = f"{data['field']} was wrong for {mark.t - since:.0f} s, and {data['repairs']} did not repair it"
             yield Violation(t=mark.t, object=data["target"], summary=text, root=f"not repaired {data['resource']}")
 
 
 def attributed(found: Sequence[tuple[Property, Violation]], run: Run) -> list[tuple[Property, Violation]]:
-    """Return violations; those that came after a corruption are its consequences (see the module), but for one that is not repaired."""
+    """Return the violations, with those after a corruption downgraded and blamed on it (except a missing repair)."""
     if not found:
         return []
     all_begun = [mark for mark in run.marks("corruption") if mark.data["state"] == "begun"]
@@ -58,7 +58,7 @@ def attributed(found: Sequence[tuple[Property, Violation]], run: Run) -> list[tu
         return list(found)
     out = []
     for prop, one in found:
-        before = [mark for mark in all_begun if mark.t <= one.t or prop.liveness]  # what never ends has begun earlier
+        before = [mark for mark in all_begun if mark.t <= one.t or prop.liveness]  # liveness: may start earlier
         if prop.id != REPAIRED and before:
             begun = next((mark for mark in before if mark.data["target"] == one.object), before[0])
             severity = Severity.WARNING if prop.liveness and one.severity is Severity.ERROR else Severity.INFO
@@ -75,7 +75,7 @@ PROPERTIES = (
         REPAIRED,
         "10",
         "repaired",
-        "A status that was changed behind its controller's or kubelet's back is made right again.",
+        "A status that was corrupted in the store is repaired by its controller or kubelet.",
         "https://kubernetes.io/docs/concepts/architecture/controller/",
         _Repaired,
         liveness=True,

@@ -1,4 +1,4 @@
-"""DaemonSets: a pod on every eligible node, which tolerates what befalls nodes, and updates that take one at a time."""
+"""Properties of DaemonSets: one pod per eligible node, default tolerations, and the pace of rolling updates."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from kchaos.models.api.pods import active, condition, controller_of, labels, rea
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.controllers.daemonset_decide import should_run, target_of, with_tolerations
-from kchaos.properties.advice import of_refusal
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare
-from kchaos.properties.pending_reasons import Refused
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.advice import rejection_advice
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare
+from kchaos.properties.pending_reasons import CreateFailures
+from kchaos.properties.stale_views import FreshViewMonitor
 from kchaos.properties.workloads import owned
 
 REVISION = "controller-revision-hash"
@@ -31,14 +31,14 @@ TOLERATED = {
 
 
 class _Daemons(BaseMonitor):
-    """One pod on every eligible node; where one is refused, that is told."""
+    """Checks that every eligible node has one pod, and reports why a pod was rejected."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._told = Refused(context)
+        self._failures = CreateFailures(context)
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        return {"event": self._told.event}
+        return {"event": self._failures.event}
 
     def finish(self, t: float) -> Iterable[Violation]:
         for daemon in self.context.view.table("daemonsets").values():
@@ -46,7 +46,7 @@ class _Daemons(BaseMonitor):
             want, have = status.get("desiredNumberScheduled", 0), status.get("numberAvailable", 0)
             per_node: dict[str, int] = {}
             for pod in owned(self.context, "pods", daemon):
-                where = target_of(pod)  # one that waits for room counts: that it waits is told by others
+                where = target_of(pod)  # a pending pod counts: other properties report it
                 if active(pod) and where:
                     per_node[where] = per_node.get(where, 0) + 1
             placed = min(status.get("currentNumberScheduled", 0), len(per_node))
@@ -54,26 +54,26 @@ class _Daemons(BaseMonitor):
             if twice:
                 yield Violation(t=t, object=short_id(daemon), summary=f"two pods on {twice[0]}", root="two per node")
             elif placed < want:
-                cause = self._told.why(short_id(daemon))
+                cause = self._failures.why(short_id(daemon))
                 text = f"runs on {placed} of {want} eligible nodes ({have} available)" + (f": {cause}" if cause else "")
                 yield Violation(
-                    t=t, object=short_id(daemon), summary=text, root="eligible nodes", advice=of_refusal(cause)
+                    t=t, object=short_id(daemon), summary=text, root="eligible nodes", advice=rejection_advice(cause)
                 )
 
 
-class _Steps(Sighted):
-    """An update leaves all nodes but maxUnavailable an available pod; new pods tolerate what befalls nodes."""
+class _RollingUpdate(FreshViewMonitor):
+    """Checks that an update respects maxUnavailable and that new pods tolerate the taints for node conditions."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._taken: dict[str, None] = {}
-        """Uids of pods that the controller itself has taken down: it knows of these."""
-        self._turned: dict[str, float] = {}
-        """Uids of pods that became ready or ceased to be: when the API server was told."""
+        self._deleted: dict[str, None] = {}
+        """Uids of the pods that the controller deleted itself, and so knows about."""
+        self._readiness_changed: dict[str, float] = {}
+        """Pod uid -> when its last change of readiness reached the API server."""
         self._replaced: list[tuple[float, str]] = []
-        """When it took down pods that were down already for all that it knew, and on which nodes: maxUnavailable does not count these."""
+        """(Time, node) of deleted pods that the controller saw as already down. maxUnavailable ignores these."""
         self._tainted: dict[str, float] = {}
-        """Nodes whose taints changed: when the API server was told."""
+        """Node -> when its last change of taints reached the API server."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod, "nodes": self._node}
@@ -84,12 +84,12 @@ class _Steps(Sighted):
         return ()
 
     def _desired(self, owner: Obj, t: float) -> int:
-        """Return on how many nodes a set runs for all that its controller must know: its status may be older than what it acts on."""
+        """Return how many nodes the controller must know to be eligible. The status may lag behind its view."""
         spec = with_tolerations(get(owner, "spec", "template", "spec", default={}))
         settled = [
             node
             for key, node in self.context.view.table("nodes").items()
-            if t - self._tainted.get(key, -SEEN_S - 1.0) > SEEN_S
+            if t - self._tainted.get(key, -MAX_LAG_S - 1.0) > MAX_LAG_S
         ]
         return min(
             int(get(owner, "status", "desiredNumberScheduled", default=0)),
@@ -98,12 +98,12 @@ class _Steps(Sighted):
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "DELETED":
-            self._taken.pop(uid(entry.obj), None)
-            self._turned.pop(uid(entry.obj), None)
+            self._deleted.pop(uid(entry.obj), None)
+            self._readiness_changed.pop(uid(entry.obj), None)
         elif entry.prev is not None and ready(entry.prev) != ready(entry.obj):
-            self._turned[uid(entry.obj)] = entry.t
+            self._readiness_changed[uid(entry.obj)] = entry.t
         ref = controller_of(entry.obj)
-        if entry.actor != "daemon-set-controller" or ref is None or not self.sighted:
+        if entry.actor != "daemon-set-controller" or ref is None or not self.views_fresh:
             return
         owner = self.context.view.get("daemonsets", f"{entry.obj['metadata']['namespace']}/{ref['name']}")
         if owner is None or uid(owner) != ref["uid"]:
@@ -112,9 +112,9 @@ class _Steps(Sighted):
             yield from _tolerates(entry, owner)
         elif begins_deletion(entry):
             yield from self._step(entry, owner)
-            self._taken[uid(entry.obj)] = None
-            if entry.prev is not None and (not ready(entry.prev) or self._lately(entry.prev, entry.t)):
-                recent = [one for one in self._replaced if entry.t - one[0] <= SEEN_S]
+            self._deleted[uid(entry.obj)] = None
+            if entry.prev is not None and (not ready(entry.prev) or self._readiness_just_changed(entry.prev, entry.t)):
+                recent = [one for one in self._replaced if entry.t - one[0] <= MAX_LAG_S]
                 self._replaced = [*recent, (entry.t, target_of(entry.obj) or "")]
 
     def _step(self, entry: Write, owner: Obj) -> Iterable[Violation]:
@@ -130,41 +130,45 @@ class _Steps(Sighted):
             or not alone
             or scaled(rolling.get("maxSurge", 0), 100, round_up=True)
             or entry.prev is None
-            or not ready(entry.prev)  # one that is down may go at any time
-            or self._lately(entry.prev, entry.t)
+            or not ready(entry.prev)  # an unready pod may be deleted at any time
+            or self._readiness_just_changed(entry.prev, entry.t)
         ):
             return
         desired = self._desired(owner, entry.t)
         most = max(1, scaled(rolling.get("maxUnavailable", 1), desired, round_up=True))
         others = [pod for pod in pods if uid(pod) != uid(entry.obj)]
-        left = len({target_of(pod): None for pod in others if self._up(pod, entry.t)})
-        # old pods that are down are replaced beside what maxUnavailable allows (daemon/update.go: allowedReplacementPods)
+        left = len({target_of(pod): None for pod in others if self._seems_available(pod, entry.t)})
+        # old pods that are down are replaced on top of maxUnavailable (daemon/update.go: allowedReplacementPods)
         old = [
             pod
             for pod in others
-            if not self._up(pod, entry.t) and labels(pod).get(REVISION) != labels(newest or {}).get(REVISION)
+            if not self._seems_available(pod, entry.t)
+            and labels(pod).get(REVISION) != labels(newest or {}).get(REVISION)
         ]
-        waiting = {target_of(pod): None for pod in old if uid(pod) not in self._taken}
-        going = {node: None for t, node in self._replaced if entry.t - t <= SEEN_S}
+        waiting = {target_of(pod): None for pod in old if uid(pod) not in self._deleted}
+        going = {node: None for t, node in self._replaced if entry.t - t <= MAX_LAG_S}
         if desired - left - len({**waiting, **going}) > most:
-            text = f"an update takes the pod on {node} away, which leaves {left} of {desired} nodes an available one (maxUnavailable {most})"
+            text = (
+                f"an update deletes the pod on {node}, which leaves {left} of {desired} nodes with an available pod "
+                f"(maxUnavailable {most})"
+            )
             yield Violation(t=entry.t, object=short_id(owner), summary=text, root="daemons at once")
 
-    def _lately(self, pod: Obj, t: float) -> bool:
-        """Tell whether a pod became ready, or ceased to be, so short a time ago that the controller may not know."""
+    def _readiness_just_changed(self, pod: Obj, t: float) -> bool:
+        """Return whether a pod's readiness changed so recently that the controller may not have seen it."""
         found = condition(pod, "Ready")
         stamp = (
             parse(found["lastTransitionTime"]) - self.context.facts.get("epoch_s", 0.0)
             if found is not None
-            else -SEEN_S - 1.0
+            else -MAX_LAG_S - 1.0
         )
-        return bool(t - max(stamp, self._turned.get(uid(pod), stamp)) <= SEEN_S)
+        return bool(t - max(stamp, self._readiness_changed.get(uid(pod), stamp)) <= MAX_LAG_S)
 
-    def _up(self, pod: Obj, t: float) -> bool:
-        """Tell whether a pod is available, or was a moment ago for all that the controller could know."""
-        if uid(pod) in self._taken or condition(pod, "Ready") is None:
+    def _seems_available(self, pod: Obj, t: float) -> bool:
+        """Return whether a pod is available, or the controller may still see it as available."""
+        if uid(pod) in self._deleted or condition(pod, "Ready") is None:
             return False
-        return (active(pod) and ready(pod)) or self._lately(pod, t)
+        return (active(pod) and ready(pod)) or self._readiness_just_changed(pod, t)
 
 
 def _tolerates(entry: Write, owner: Obj) -> Iterable[Violation]:
@@ -177,7 +181,7 @@ def _tolerates(entry: Write, owner: Obj) -> Iterable[Violation]:
         f"{key}:{effect}" for key, effect in TOLERATED.items() if (f"node.kubernetes.io/{key}", effect) not in have
     ]
     if missing and (None, None) not in have:
-        text = f"{entry.obj['metadata']['name']} was made without tolerating {', '.join(missing)}"
+        text = f"{entry.obj['metadata']['name']} was created without tolerating {', '.join(missing)}"
         yield Violation(t=entry.t, object=short_id(owner), summary=text, root="daemon tolerations")
 
 
@@ -197,10 +201,10 @@ PROPERTIES = (
         "KC131",
         "31",
         "daemon-updates",
-        "A rolling update of a DaemonSet leaves all nodes but maxUnavailable an available pod; its pods tolerate"
-        " what befalls nodes.",
+        "A rolling update of a DaemonSet leaves at most maxUnavailable nodes without an available pod. "
+        "Its pods tolerate the taints for node conditions.",
         "https://kubernetes.io/docs/tasks/manage-daemon/update-daemon-set/",
-        _Steps,
+        _RollingUpdate,
         Guarantee.AS_SEEN,
     ),
 )

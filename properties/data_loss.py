@@ -1,19 +1,21 @@
-"""Data outlasts the pods of a workload: what a program writes is still there after a drain, an update, a lost node.
+"""Checks that a workload's data survives a drain, an update or a lost node.
 
-Which programs keep data, and where, is said by :mod:`kchaos.models.datastores`; whether a run really took a pod away from its data is judged here.
+:mod:`kchaos.models.datastores` knows which programs store data and where. This module decides whether a run actually
+separated a pod from its data.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import ended, uid
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.datastores import Lasts, Store, Worth, pod_spec, store
+from kchaos.models.datastores import Lasts, Store, Worth, pod_spec
 from kchaos.models.datavolume import words
+from kchaos.properties.advice import data_store
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import begins_deletion, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults
@@ -27,31 +29,31 @@ PLURALS = {
 }
 """Kinds whose data should outlast their pods: a DaemonSet's belongs to its node, a Job's ends with it."""
 MANY = 3
-"""Above so many workloads it is one finding: an application that was never meant to keep its data."""
-DURING = ("chaos", "heal", "settle")
+"""With more workloads than this, they share one finding: the application was never meant to keep its data."""
+AFTER_BOOT = ("chaos", "heal", "settle")
 
 
-class _Keeper(NamedTuple):
-    """A workload as it was when it lost its first pod, and what it keeps."""
+class _Database(NamedTuple):
+    """A workload as it was when it lost its first pod, and its data store."""
 
     obj: Obj
     store: Store
 
 
-class _Kept(UnderFaults):
-    """Remembers which workloads lost a pod, or a container, that had their data."""
+class _DataLoss(UnderFaults):
+    """Records which workloads lost a pod or container that held their data."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._made: dict[str, None] = {}
-        """Pods that were made while faults lasted: what they hold is no older than the loss."""
-        self._known: dict[str, _Keeper | None] = {}
+        self._created: dict[str, None] = {}
+        """Pods created after chaos began: they hold no data from before the loss."""
+        self._known: dict[str, _Database | None] = {}
         self._many = False
-        """So many workloads keep their data in their pods that nobody wants a finding for each."""
+        """Whether more than MANY workloads keep their data in their pods."""
         self._lost: dict[str, dict[str, float]] = {}
         """Workload -> the pods whose data is gone, and since when."""
         self._left: dict[str, tuple[str, float]] = {}
-        """What keeps data on a node: which node its pod left, and when."""
+        """Owner of node-local data -> the node that its pod left, and when."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         """Follow pods."""
@@ -62,7 +64,7 @@ class _Kept(UnderFaults):
         return {**super().marks(), "container": self._container}
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
-        """Look at what is there before the first fault: a bare Pod is gone after it."""
+        """Inspect the workloads before the first fault, which may remove a bare Pod."""
         super()._phase(mark)
         if self.phase == "chaos":
             tables = {kind: self.context.view.table(plural) for kind, plural in PLURALS.items()}
@@ -72,61 +74,61 @@ class _Kept(UnderFaults):
                 for key, obj in table.items()
                 if not get(obj, "metadata", "ownerReferences")
             ]
-            self._many = sum(found is not None and found.store.lost for found in map(self._keeper, tops)) > MANY
+            self._many = sum(found is not None and found.store.lost for found in map(self._database, tops)) > MANY
         return ()
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
-        if self.phase not in DURING:
+        if self.phase not in AFTER_BOOT:
             return ()
         if entry.type == "ADDED":
-            self._made[uid(entry.obj)] = None
-        elif entry.prev is not None and uid(entry.prev) not in self._made and entry.prev["spec"].get("nodeName"):
+            self._created[uid(entry.obj)] = None
+        elif entry.prev is not None and uid(entry.prev) not in self._created and entry.prev["spec"].get("nodeName"):
             if begins_deletion(entry) or (ended(entry.obj) and not ended(entry.prev)):
                 self._gone(entry.t, entry.prev)
         elif get(entry.prev, "spec", "nodeName") is None and (node := entry.obj["spec"].get("nodeName")):
-            before = self._left.get(self._place(entry.obj))
+            before = self._left.get(self._data_owner(entry.obj))
             if before is not None and before[0] != node:
-                self._loses(workload_of(self.context, entry.obj), entry.obj, entry.t)
+                self._record_loss(workload_of(self.context, entry.obj), entry.obj, entry.t)
         return ()
 
-    def _loses(self, workload: str, pod: Obj, t: float) -> None:
+    def _record_loss(self, workload: str, pod: Obj, t: float) -> None:
         self._lost.setdefault(workload, {}).setdefault(pod["metadata"]["name"], t)
 
     def _gone(self, t: float, pod: Obj) -> None:
         workload = workload_of(self.context, pod)
-        found = self._keeper(workload)
+        found = self._database(workload)
         if found is None or found.store.worth is Worth.NOTHING:
             return
         if found.store.lasts <= Lasts.POD:
-            self._loses(workload, pod, t)
+            self._record_loss(workload, pod, t)
         elif self._on_its_node(pod, found.store):
-            self._left.setdefault(self._place(pod), (pod["spec"]["nodeName"], t))
+            self._left.setdefault(self._data_owner(pod), (pod["spec"]["nodeName"], t))
 
     def _container(self, mark: Mark) -> Iterable[Violation]:
-        """Notice a container that starts again in a pod that was there before."""
+        """Detect a container restart in a pod that existed before chaos."""
         data = mark.data
-        if data["event"] != "started" or self.phase not in DURING or data["uid"] in self._made:
+        if data["event"] != "started" or self.phase not in AFTER_BOOT or data["uid"] in self._created:
             return ()
         pod = self.context.view.get("pods", data["pod"])
         if pod is not None and uid(pod) == data["uid"]:
             workload = workload_of(self.context, pod)
-            found = self._keeper(workload)
+            found = self._database(workload)
             if (
                 found is not None
                 and found.store.container == data["container"]
                 and found.store.worth
                 and found.store.lasts is Lasts.CONTAINER
             ):
-                self._loses(workload, pod, mark.t)
+                self._record_loss(workload, pod, mark.t)
         return ()
 
-    def _place(self, pod: Obj) -> str:
-        """Return whose data a pod goes on with: a StatefulSet's pods have their own."""
+    def _data_owner(self, pod: Obj) -> str:
+        """Return the owner of a pod's data: the pod itself in a StatefulSet, otherwise its workload."""
         workload = workload_of(self.context, pod)
         return f"{workload}/{pod['metadata']['name']}" if workload.startswith("StatefulSet/") else workload
 
     def _on_its_node(self, pod: Obj, found: Store) -> bool:
-        """Tell whether data is on the disk of one node while nothing ties the pod to that node."""
+        """Return whether data is on the disk of one node while nothing ties the pod to that node."""
         if found.lasts is Lasts.NODE:
             return self.replicas(workload_of(self.context, pod)) == 1
         volume: Obj = next((one for one in pod["spec"].get("volumes") or () if one["name"] == found.volume), {})
@@ -140,23 +142,18 @@ class _Kept(UnderFaults):
         spec = (self.context.view.get("persistentvolumes", bound) or {}).get("spec", {})
         return "hostPath" in spec and not spec.get("nodeAffinity")
 
-    def _keeper(self, workload: str) -> _Keeper | None:
+    def _database(self, workload: str) -> _Database | None:
         if workload not in self._known:
             kind, _, key = workload.partition("/")
             obj: Obj | None = self.context.view.get(PLURALS[kind], key) if kind in PLURALS else None
-            found = store(obj, self._configs(workload)) if obj is not None else None
-            self._known[workload] = _Keeper(obj, found) if obj is not None and found is not None else None
+            found = data_store(self.context, obj) if obj is not None else None
+            self._known[workload] = _Database(obj, found) if obj is not None and found is not None else None
         return self._known[workload]
 
-    def _configs(self, workload: str) -> dict[str, Any]:
-        space = workload.split("/")[1] + "/"
-        table = self.context.view.table("configmaps")
-        return {key.removeprefix(space): one.get("data") or {} for key, one in table.items() if key.startswith(space)}
-
     def finish(self, t: float) -> Iterable[Violation]:
-        """Say what was lost; of what its users have deleted or resized nothing is claimed."""
+        """Report the lost data, except for workloads that users deleted or resized."""
         for workload, pods in self._lost.items():
-            found = self._keeper(workload)
+            found = self._database(workload)
             if workload in self.context.facts.get("resized", ()) or found is None:
                 continue
             begun = min(pods.values())
@@ -166,17 +163,17 @@ class _Kept(UnderFaults):
                     object=workload,
                     severity=Severity.INFO,
                     root="cache",
-                    summary=f"{found.store.program.name} begins empty {_when(found)}",
+                    summary=f"{found.store.program.name} starts empty {_when(found)}",
                     advice=remedy("a cache", how=words(*found)),
                 )
                 continue
-            some = len(pods) < get(found.obj, "spec", "replicas", default=1) and not found.store.single
+            partial = len(pods) < get(found.obj, "spec", "replicas", default=1) and not found.store.single
             yield Violation(
                 t=begun,
                 object=workload,
-                severity=Severity.INFO if some else Severity.WARNING,
+                severity=Severity.INFO if partial else Severity.WARNING,
                 root="data of many" if self._many else f"data {workload}",
-                summary=_summary(found, some),
+                summary=_summary(found, partial),
                 advice=remedy("data in its pod", how=words(*found) + _or_accept(found.store)),
             )
 
@@ -185,33 +182,36 @@ def _or_accept(found: Store) -> str:
     return f". If {found.program.unless}, accept it in kchaos.yaml" if found.program.unless else ""
 
 
-def _when(found: _Keeper) -> str:
+def _when(found: _Database) -> str:
     return f"after each {_drain(found)}, update" + (
         ", lost node and crash" if found.store.lasts is Lasts.CONTAINER else " and lost node"
     )
 
 
-def _drain(found: _Keeper) -> str:
-    """Return ``drain``, with the flag that kubectl asks for where the data's emptyDir goes with the pod."""
+def _drain(found: _Database) -> str:
+    """Return ``drain``, with the flag that kubectl requires if the data is on an emptyDir."""
     volume: Obj = next(
         (one for one in pod_spec(found.obj).get("volumes") or () if one.get("name") == found.store.volume), {}
     )
     return "drain (--delete-emptydir-data)" if "emptyDir" in volume else "drain"
 
 
-def _summary(found: _Keeper, some: bool) -> str:
-    """Return what is lost, and why: where the program writes, and what is there."""
+def _summary(found: _Database, partial: bool) -> str:
+    """Describe what is lost and why: where the program writes, and what is mounted there."""
     one, replicas = found.store, get(found.obj, "spec", "replicas", default=1)
     name, path = one.program.name, one.path
     if one.lasts >= Lasts.NODE:
-        return f"{name} begins empty when its pod comes to another node: {path} is a folder of the node that it was on"
-    where = f"{path} is on the emptyDir {one.volume}" if one.volume else f"{path} is on no volume"
+        return f"{name} starts empty when its pod moves to another node: {path} is a directory on the previous node"
+    where = f"{path} is on the emptyDir {one.volume}" if one.volume else f"{path} is not on a volume"
     if one.beside is not None:
-        where = f"it writes to {path}, and the volume {one.beside[0]} is mounted at {one.beside[1]}"
-    if some:
-        return f"a member of {name} begins empty {_when(found)}, and has to copy all data from the others: {where}"
+        where = f"it writes to {path}, but the volume {one.beside[0]} is mounted at {one.beside[1]}"
+    if partial:
+        return f"a member of {name} starts empty {_when(found)}, and has to copy all data from the others: {where}"
     if replicas > 1 and not one.single:
-        return f"each member of {name} begins empty {_when(found)}: what the others have not copied by then is lost ({where})"
+        return (
+            f"each member of {name} starts empty {_when(found)}: what the others have not copied by then is lost "
+            f"({where})"
+        )
     parts = f"; its {replicas} pods are {replicas} databases, each with a part of the data" if replicas > 1 else ""
     crash = ", lost node or crash" if one.lasts is Lasts.CONTAINER else " or lost node"
     return f"{name} loses all its data with each {_drain(found)}, update, scale-down{crash}: {where}{parts}"
@@ -223,8 +223,8 @@ PROPERTIES = (
         "KC213",
         "",
         "data-kept",
-        "What a database writes outlasts its pods.",
+        "A database keeps its data when its pods are replaced.",
         K8S + "concepts/storage/volumes/#background",
-        _Kept,
+        _DataLoss,
     ),
 )

@@ -1,4 +1,4 @@
-"""What all properties of availability know: the phase, the faults, how large a workload is, and what is claimed of more than one fault."""
+"""Base class of the availability monitors: tracks the phase, the faults, their overlap and workload sizes."""
 
 from __future__ import annotations
 
@@ -14,30 +14,30 @@ from kchaos.nemesis.fault import Trait
 
 Handlers = Mapping[str, Callable[[Mark], Iterable[Violation]]]
 
-BEYOND = "more than one fault"
-"""Root of what only two faults at once bring about: told, not held against the application."""
+MULTIPLE_FAULTS = "more than one fault"
+"""Root of violations that take two faults at once. They are reported, but not blamed on the application."""
 
 TOO_EARLY = "ready too early"
-"""Root of what follows from the assumed time to start up where no readinessProbe watches it."""
+"""Root of violations caused by the assumed start time of a container without a readinessProbe."""
 
 FELT_S = 180.0
-"""For so long a fault is felt after it was healed: pods are made anew, placed, started. What comes later comes alone."""
+"""How long a fault has effects after healing, while pods are recreated and started. A later fault is separate."""
 
 
 def fault_words(faults: list[dict[str, Any]]) -> str:
-    """Return what was done, in words; the same done again is counted."""
+    """Describe the faults for a summary, with a count for repeated ones."""
     counts: dict[str, int] = {}
     for one in faults:
-        words = f"{one['name']} of {one['args'].get('target', '?')}"
-        counts[words] = counts.get(words, 0) + 1
+        label = f"{one['name']} of {one['args'].get('target', '?')}"
+        counts[label] = counts.get(label, 0) + 1
     return (
-        " and ".join(words if count == 1 else f"{words} ({count} times)" for words, count in counts.items())
+        " and ".join(label if count == 1 else f"{label} ({count} times)" for label, count in counts.items())
         or "no fault"
     )
 
 
 class UnderFaults(BaseMonitor):
-    """Knows the phase and which faults were injected."""
+    """A monitor that tracks the phase and the injected faults."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -45,9 +45,9 @@ class UnderFaults(BaseMonitor):
         self.faults: list[dict[str, Any]] = []
         self.chaos_s = 0.0
         self.heal_s: float | None = None
-        self._felt: dict[int, float] = {}
-        """Step -> until when its fault is felt; infinity while it lasts."""
-        self._together = False
+        self._effect_ends: dict[int, float] = {}
+        """Step -> when the effects of its fault end; infinity while it is active."""
+        self._overlapped = False
 
     def marks(self) -> Handlers:
         """Follow phases and faults."""
@@ -66,29 +66,29 @@ class UnderFaults(BaseMonitor):
             return ()
         step = mark.data.get("step", -1)
         if mark.data["action"] == "injected":
-            self._together |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER) or any(
-                until > mark.t for until in self._felt.values()
+            self._overlapped |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER) or any(
+                until > mark.t for until in self._effect_ends.values()
             )
             self.faults.append(mark.data)
             lasts = mark.data["name"] not in faults_with(Trait.AT_ONCE)
-            self._felt[step] = math.inf if lasts else mark.t + FELT_S
-        elif mark.data["action"] == "healed" and self._felt.get(step) == math.inf:
-            self._felt[step] = mark.t + FELT_S
+            self._effect_ends[step] = math.inf if lasts else mark.t + FELT_S
+        elif mark.data["action"] == "healed" and self._effect_ends.get(step) == math.inf:
+            self._effect_ends[step] = mark.t + FELT_S
         return ()
 
     @property
-    def beyond(self) -> bool:
-        """Tell whether more happened at once than availability is claimed for: one fault of a node or zone, or one after the other."""
-        return self._together
+    def multiple_faults(self) -> bool:
+        """Return whether faults overlapped. Availability is expected only for one node or zone fault at a time."""
+        return self._overlapped
 
     @property
     def drains(self) -> bool:
-        """Tell whether several nodes were drained, and nothing else."""
-        return self.beyond and all(one["name"] == "drain" for one in self.faults)
+        """Return whether several nodes were drained, and nothing else."""
+        return self.multiple_faults and all(one["name"] == "drain" for one in self.faults)
 
     @property
     def planned(self) -> bool:
-        """Tell whether all that was done is what people mean to do."""
+        """Return whether there were faults and all of them were planned operations."""
         return bool(self.faults) and all(one["planned"] for one in self.faults)
 
     def settings_of(self, workload: str) -> dict[str, Any]:
@@ -98,14 +98,14 @@ class UnderFaults(BaseMonitor):
         return {**table.get("*", {}), **table.get(f"{space}/{owner}", {})}
 
     def was_up(self, workload: str) -> bool:
-        """Tell whether any pod of a workload was ready before chaos: of one that never came up, only that is reported."""
+        """Return whether any pod of a workload was ready before chaos. If none was, only that is reported."""
         before: dict[str, int] | None = self.context.facts.get("ready_before")
         return before is None or before.get(workload, 0) > 0
 
-    def whole(self, workload: str) -> bool:
-        """Tell whether all pods of a workload were ready before chaos; if not, that is what is reported.
+    def was_fully_up(self, workload: str) -> bool:
+        """Return whether all pods of a workload were ready before chaos. If not, only that is reported.
 
-        Of one that its users have deleted or resized nothing is claimed: it is as they want it.
+        False for a workload that users deleted or resized, because they wanted the change.
         """
         if workload in self.context.facts.get("resized", ()):
             return False
@@ -118,7 +118,7 @@ class UnderFaults(BaseMonitor):
         return before.get(workload, 0)
 
     def replicas(self, workload: str) -> int:
-        """Return how many pods a workload asks for, as of now."""
+        """Return a workload's current desired number of pods."""
         kind, space, owner = workload.split("/")
         plural = {"Deployment": "deployments", "StatefulSet": "statefulsets", "ReplicaSet": "replicasets"}.get(kind)
         if kind == "ReplicationController":

@@ -1,4 +1,4 @@
-"""Disruption budgets: what they grant, and what they count."""
+"""Properties of PodDisruptionBudgets (PDBs): the evictions they grant and the pods they count."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from kchaos.models.api.pods import condition, labels, phase, ready, terminating,
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, stops_serving
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, stops_serving
+from kchaos.properties.stale_views import FreshViewMonitor
 
 CONTROLLER = "disruption-controller"
 
 
 class _Budgets(BaseMonitor):
-    """What the API server grants against what budgets allow; and what the controller says that they allow.
+    """Checks the evictions that the API server grants against the PDBs, and how the controller accounts for them.
 
-    ``_most``: budget -> the most pods that it ever selected at once and that were not going. A controller may look at an old cache, but
-    not at one that never was.
+    ``_most``: PDB -> the most non-terminating pods it ever selected at once. The controller's cache may be stale, but
+    it never shows a state that did not exist.
     """
 
     def __init__(self, context: Context) -> None:
@@ -31,14 +31,14 @@ class _Budgets(BaseMonitor):
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod, "poddisruptionbudgets": self._status}
 
-    def _of(self, pod: Obj) -> list[Obj]:
+    def _budgets_of(self, pod: Obj) -> list[Obj]:
         space = pod["metadata"]["namespace"]
         table = self.context.view.table("poddisruptionbudgets")
         near = [budget for key, budget in table.items() if key.startswith(space + "/")]
         return [budget for budget in near if compile_selector(budget["spec"].get("selector"))(labels(pod))]
 
     def _living(self, budget: Obj, new: Obj | None = None) -> int:
-        """Return how many pods a budget selects, with ``new`` as it is about to be, that are not going."""
+        """Return how many non-terminating pods a PDB selects once ``new`` is written."""
         fits, space = compile_selector(budget["spec"].get("selector")), budget["metadata"]["namespace"]
         pods = {
             pod["metadata"]["name"]: pod
@@ -51,11 +51,11 @@ class _Budgets(BaseMonitor):
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "ADDED" or (entry.prev is not None and labels(entry.prev) != labels(entry.obj)):
-            for budget in self._of(entry.obj):
+            for budget in self._budgets_of(entry.obj):
                 key = short_id(budget)
                 self._most[key] = max(self._most.get(key, 0), self._living(budget, entry.obj))
         elif entry.type == "DELETED" or begins_deletion(entry):
-            for budget in self._of(entry.obj):
+            for budget in self._budgets_of(entry.obj):
                 key = short_id(budget)
                 if key not in self._most:
                     self._most[key] = self._living(budget)
@@ -63,19 +63,22 @@ class _Budgets(BaseMonitor):
             yield from self._eviction(entry, entry.prev)
 
     def _eviction(self, entry: Write, prev: Obj) -> Iterable[Violation]:
-        """An eviction is granted only while the budget, as its status says, allows one."""
+        """Check that an eviction is granted only while the PDB's status allows one."""
         found, before = condition(entry.obj, "DisruptionTarget"), condition(prev, "DisruptionTarget")
         if found is None or before is not None or found.get("reason") != "EvictionByEvictionAPI":
             return
-        for budget in self._of(entry.obj):
+        for budget in self._budgets_of(entry.obj):
             status = budget.get("status") or {}
             if entry.obj["metadata"]["name"] in (status.get("disruptedPods") or {}) or phase(prev) != "Running":
                 continue
             healthy, wanted = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
             always = budget["spec"].get("unhealthyPodEvictionPolicy") == "AlwaysAllow"
             if not ready(prev) and (always or healthy >= wanted > 0):
-                continue  # what is not ready takes no availability away (KEP-3017)
-            text = f"was evicted although {budget['metadata']['name']} allows {status.get('disruptionsAllowed', 0)} disruptions"
+                continue  # evicting an unready pod does not reduce availability (KEP-3017)
+            text = (
+                f"was evicted although {budget['metadata']['name']} "
+                f"allows {status.get('disruptionsAllowed', 0)} disruptions"
+            )
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="budget")
 
     def _status(self, entry: Write) -> Iterable[Violation]:
@@ -84,76 +87,90 @@ class _Budgets(BaseMonitor):
         return self._counted(entry) if entry.actor == CONTROLLER else _charged(entry, entry.prev)
 
     def _counted(self, entry: Write) -> Iterable[Violation]:
-        """A pod whose eviction was granted is not healthy any more, until it is seen to go."""
+        """Check that a pod whose eviction was granted no longer counts as healthy."""
         status = entry.obj["status"]
         healthy, granted = status.get("currentHealthy", 0), len(status.get("disruptedPods") or ())
         most = max(self._most.get(short_id(entry.obj), 0), self._living(entry.obj))
         if granted and healthy + granted > most:
-            text = f"counts {healthy} healthy pods beside {granted} whose eviction it granted, and there were never more than {most}"
+            text = (
+                f"counts {healthy} healthy pods plus {granted} whose eviction it granted, "
+                f"but there were never more than {most}"
+            )
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="granted")
 
 
-class _Counted(Sighted):
-    """What a budget's status says of healthy pods is no more than are ready, as the controller could see them."""
+class _Counted(FreshViewMonitor):
+    """Checks that a PDB's status counts no more healthy pods than the controller could see as ready."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._fell: list[tuple[float, Obj]] = []
-        """Pods that were ready and stayed until a moment ago, and when that ended: the controller may still count them."""
+        self._just_stopped: list[tuple[float, Obj]] = []
+        """(Time, pod) of pods that just stopped serving. The controller may still count them."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"poddisruptionbudgets": self._written, "pods": self._pod}
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.prev is not None and stops_serving(entry):
-            self._fell = [*((t, pod) for t, pod in self._fell if entry.t - t <= SEEN_S), (entry.t, entry.prev)]
+            self._just_stopped = [
+                *((t, pod) for t, pod in self._just_stopped if entry.t - t <= MAX_LAG_S),
+                (entry.t, entry.prev),
+            ]
         return ()
 
     def _written(self, entry: Write) -> Iterable[Violation]:
-        if entry.type != "MODIFIED" or entry.actor != CONTROLLER or not self.sighted:
+        if entry.type != "MODIFIED" or entry.actor != CONTROLLER or not self.views_fresh:
             return
         status, space = entry.obj.get("status") or {}, entry.obj["metadata"]["namespace"] + "/"
         fits = compile_selector(entry.obj["spec"].get("selector"))
         healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
-        mine = [
+        selected = [
             pod for key, pod in self.context.view.table("pods").items() if key.startswith(space) and fits(labels(pod))
         ]
-        fell = [
+        stopped = [
             pod
-            for t, pod in self._fell
-            if entry.t - t <= SEEN_S and pod["metadata"]["namespace"] + "/" == space and fits(labels(pod))
+            for t, pod in self._just_stopped
+            if entry.t - t <= MAX_LAG_S and pod["metadata"]["namespace"] + "/" == space and fits(labels(pod))
         ]
-        most = len({uid(pod): None for pod in (*fell, *(pod for pod in mine if self._well(pod, entry.t)))})
+        most = len(
+            {uid(pod): None for pod in (*stopped, *(pod for pod in selected if self._seems_healthy(pod, entry.t)))}
+        )
         if healthy > most:
-            text = f"counts {healthy} healthy pods, and {most} are ready"
+            text = f"counts {healthy} healthy pods, but {most} are ready"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="healthy")
         failed = (condition(entry.obj, "DisruptionAllowed") or {}).get("reason") == "SyncFailed"
-        right = 0 if failed or not status.get("expectedPods", 0) else max(0, healthy - desired)
-        if status.get("disruptionsAllowed", 0) != right:
-            text = f"allows {status.get('disruptionsAllowed', 0)} disruptions with {healthy} healthy pods of {desired} that it wants"
+        expected = 0 if failed or not status.get("expectedPods", 0) else max(0, healthy - desired)
+        if status.get("disruptionsAllowed", 0) != expected:
+            text = (
+                f"allows {status.get('disruptionsAllowed', 0)} disruptions with {healthy} healthy pods "
+                f"and {desired} required"
+            )
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="allowed")
 
-    def _well(self, pod: Obj, t: float) -> bool:
-        """Tell whether a pod is ready and stays, or was and did a moment ago."""
+    def _seems_healthy(self, pod: Obj, t: float) -> bool:
+        """Return whether a pod is ready and not terminating, or was so a moment ago."""
         now = self.context.facts.get("epoch_s", 0.0) + t
         if terminating(pod):
             meta = pod["metadata"]
             return bool(
-                now - parse(meta["deletionTimestamp"]) + float(meta.get("deletionGracePeriodSeconds") or 0) <= SEEN_S
+                now - parse(meta["deletionTimestamp"]) + float(meta.get("deletionGracePeriodSeconds") or 0) <= MAX_LAG_S
             )
         found = condition(pod, "Ready")
         if found is None or found["status"] == "True":
             return found is not None
         since = found.get("lastTransitionTime")
-        return bool(since and get(pod, "status", "startTime") != since and now - parse(since) <= SEEN_S)
+        return bool(since and get(pod, "status", "startTime") != since and now - parse(since) <= MAX_LAG_S)
 
 
 def _charged(entry: Write, prev: Obj) -> Iterable[Violation]:
-    """An eviction that is charged to a budget finds at least one disruption left."""
+    """Check that a PDB had a disruption left for each eviction charged to it."""
     before, after = prev.get("status") or {}, entry.obj.get("status") or {}
     fresh = [name for name in after.get("disruptedPods") or () if name not in (before.get("disruptedPods") or {})]
     if fresh and before.get("disruptionsAllowed", 0) < len(fresh):
-        text = f"granted the eviction of {', '.join(fresh)} while it allowed {before.get('disruptionsAllowed', 0)} disruptions"
+        text = (
+            f"granted the eviction of {', '.join(fresh)} "
+            f"while it allowed {before.get('disruptionsAllowed', 0)} disruptions"
+        )
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="budget")
 
 
@@ -162,7 +179,8 @@ PROPERTIES = (
         "KC037",
         "37",
         "budget-binds-evictions",
-        "An eviction is granted only while the disruption budget allows one, and counts against it until the pod is seen to go.",
+        "An eviction is granted only while the PodDisruptionBudget allows one, "
+        "and counts against it until the pod's deletion is observed.",
         "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
         _Budgets,
         Guarantee.AS_SEEN,
@@ -171,7 +189,8 @@ PROPERTIES = (
         "KC137",
         "37",
         "budget-counts",
-        "A budget's status counts no more healthy pods than are ready, and allows what is beyond those it wants.",
+        "A PodDisruptionBudget counts only ready pods as healthy, "
+        "and allows one disruption for each healthy pod above desiredHealthy.",
         "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
         _Counted,
         Guarantee.AS_SEEN,

@@ -1,6 +1,6 @@
-"""What stands still, or goes round, for as long as a fault lasts: containers killed while they start, updates that wait for a dead node.
+"""Problems that last only as long as a fault: containers killed while starting, updates blocked by a dead node.
 
-All is well again once the fault is healed, so nothing of it is seen at the end. It is judged in the last moment before healing.
+They leave no trace at the end of the run, so they are checked just before healing.
 """
 
 from __future__ import annotations
@@ -21,27 +21,30 @@ from kchaos.properties.disruption import UnderFaults, fault_words
 from kchaos.properties.pending_reasons import start_s
 
 PATIENT_S = 40.0
-"""Who is given so long to start was thought of: a livenessProbe asks three times within 20 s by default, and many add a delay of a few seconds."""
+"""A probe that allows this long to start was set on purpose.
+
+By default a livenessProbe runs three times within 20 s, and many add a delay of a few seconds.
+"""
 KILLED, PATIENT = "killed while it starts", "killed while it starts very slowly"
-"""Roots of what a probe does to slow starters: one weakness, told once for an application; whoever is patient is told apart."""
-LARGE = 20
-"""Nodes of a cluster in which some are always down."""
+"""Roots for probes that kill slow starters, each reported once per application. The second is for generous probes."""
+LARGE_CLUSTER = 20
+"""The number of nodes at which a cluster always has some that are down."""
 HANDLERS = ("httpGet", "tcpSocket", "exec", "grpc")
 
 
-# -- probes that kill what starts slowly -------------------------------------------------------------------------------
+# -- probes that kill slow-starting containers -------------------------------------------------------------------------
 
 
-def impatient(container: Obj, needs_s: float) -> tuple[str, float] | None:
-    """Return which probe (``startup`` or ``liveness``) kills a container that needs so long to start, and after how many seconds."""
+def killing_probe(container: Obj, needs_s: float) -> tuple[str, float] | None:
+    """Return the probe (``startup`` or ``liveness``) that kills a container needing ``needs_s`` to start, and when."""
     kind = "startup" if container.get("startupProbe") else "liveness"
     probe = container.get(f"{kind}Probe")
-    _, bad = probe_times(probe, 0.0, needs_s) if probe else (None, None)
-    return None if bad is None else (kind, bad)
+    _, killed_at_s = probe_times(probe, 0.0, needs_s) if probe else (None, None)
+    return None if killed_at_s is None else (kind, killed_at_s)
 
 
-def killed(context: Context, faults: Iterable[dict[str, Any]]) -> Iterator[tuple[str, Obj, str, float]]:
-    """Yield (workload, container, probe, seconds) for each container that a probe kills again and again during a slow start, as of now."""
+def killed_while_starting(context: Context, faults: Iterable[dict[str, Any]]) -> Iterator[tuple[str, Obj, str, float]]:
+    """Yield (workload, container, probe, seconds) for each container that a probe keeps killing in a slow start."""
     slow: dict[str, float] = {}
     for one in faults:
         if one["name"] == "slow-start":
@@ -49,7 +52,7 @@ def killed(context: Context, faults: Iterable[dict[str, Any]]) -> Iterator[tuple
             slow[target] = start_s(context, target) + float(
                 catalog().get("slow-start").complete(one["args"])["extra_s"]
             )
-    told: dict[tuple[str, str], None] = {}
+    reported: dict[tuple[str, str], None] = {}
     for pod in context.view.table("pods").values() if slow else ():
         workload = workload_of(context, pod)
         if workload not in slow or terminating(pod):
@@ -58,39 +61,40 @@ def killed(context: Context, faults: Iterable[dict[str, Any]]) -> Iterator[tuple
             one["name"]: int(one.get("restartCount", 0)) for one in get(pod, "status", "containerStatuses", default=())
         }
         for container in pod["spec"]["containers"]:
-            found = impatient(container, slow[workload]) if restarts.get(container["name"]) else None
-            if found is not None and (workload, container["name"]) not in told:
-                told[workload, container["name"]] = None
+            found = killing_probe(container, slow[workload]) if restarts.get(container["name"]) else None
+            if found is not None and (workload, container["name"]) not in reported:
+                reported[workload, container["name"]] = None
                 yield workload, container, *found
 
 
-def patience(container: Obj) -> str:
-    """Return the startupProbe to write: what the container is asked already, for five minutes."""
+def startup_probe_advice(container: Obj) -> str:
+    """Return advice for a startupProbe that reuses the container's existing check and allows five minutes."""
     if container.get("startupProbe"):
         return remedy("too little time to start", container=container["name"])
-    asked = next((name for name in HANDLERS if container["livenessProbe"].get(name)), "")
-    return remedy("killed while it starts", container=container["name"], asked=asked)
+    handler = next((name for name in HANDLERS if container["livenessProbe"].get(name)), "")
+    return remedy("killed while it starts", container=container["name"], handler=handler)
 
 
 class _Starts(UnderFaults):
-    """A container that starts slowly is given the time."""
+    """Checks that probes give a slow-starting container enough time."""
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         super()._phase(mark)
         return self._judge(mark.t) if self.phase == "heal" else ()
 
     def _judge(self, t: float) -> Iterable[Violation]:
-        for workload, container, kind, bad in killed(self.context, self.faults):
-            if not self.whole(workload):
+        for workload, container, kind, killed_at_s in killed_while_starting(self.context, self.faults):
+            if not self.was_fully_up(workload):
                 continue
-            patient = bad >= PATIENT_S
+            patient = killed_at_s >= PATIENT_S
             text = (
-                f"the {kind} probe kills container {container['name']} {max(1.0, bad):.0f} s after it begins, so one that needs a minute to start"
-                " (a busy node, a cold cache) never does: a rollout on such a day does not end, and a first install does not come up"
+                f"the {kind} probe kills container {container['name']} {max(1.0, killed_at_s):.0f} s after launch. "
+                "If it needs a minute to start (busy node, cold cache), it never comes up: "
+                "rollouts and first installs hang"
             )
             severity, root = (Severity.INFO, PATIENT) if patient else (Severity.WARNING, KILLED)
             yield Violation(
-                t=t, object=workload, summary=text, severity=severity, root=root, advice=patience(container)
+                t=t, object=workload, summary=text, severity=severity, root=root, advice=startup_probe_advice(container)
             )
 
 
@@ -98,7 +102,7 @@ class _Starts(UnderFaults):
 
 
 class _Daemons(UnderFaults):
-    """An update of a DaemonSet passes dead nodes by."""
+    """Checks that a DaemonSet's update continues despite dead nodes."""
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         super()._phase(mark)
@@ -125,13 +129,14 @@ class _Daemons(UnderFaults):
         value = rolling.get("maxUnavailable", 1)
         surges = rolling.get("maxSurge", 0) not in (0, "0%")
         by_hand = get(daemon, "spec", "updateStrategy", "type") == "OnDelete"
-        grows = (
-            isinstance(value, str) and value.endswith("%") and scaled(value, LARGE, True) > lost
-        )  # with the cluster: it was thought of
+        # a percentage grows with the cluster, so it is deliberate
+        grows = isinstance(value, str) and value.endswith("%") and scaled(value, LARGE_CLUSTER, True) > lost
         if not lost or have >= len(pods) - lost or scaled(value, want, True) > lost or surges or by_hand or grows:
             return
         down = fault_words([one for one in self.faults if one["name"] != "rollout"])
-        text = f"while {down} lasts its update stands still, {have} of {want} pods done: the dead pod uses up maxUnavailable: {value}"
+        text = (
+            f"during {down} its update is stuck at {have} of {want} pods: the dead pod uses up maxUnavailable: {value}"
+        )
         share = "10%" if scaled("10%", want, True) > lost else f"{lost + 1} (or 10% on more than {10 * lost} nodes)"
         yield Violation(
             t=t,
@@ -149,7 +154,7 @@ PROPERTIES = (
         "KC210",
         "",
         "starts-slowly",
-        "A container that needs a minute to start is not killed while it does.",
+        "A container that needs a minute to start is not killed by its probes.",
         K8S + "concepts/configuration/liveness-readiness-startup-probes/#startup-probe",
         _Starts,
         Guarantee.WITHOUT_FAULTS,

@@ -1,4 +1,4 @@
-"""Jobs and CronJobs: never more pods than parallelism, each success counted once, back-off as asked, and an end that says why."""
+"""Properties of Jobs and CronJobs: parallelism, success counts, retries and completion."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from kchaos.models.api.pods import condition, controller_of, ended, is_true, not
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.node.assumptions import DEFAULTS
-from kchaos.properties.advice_texts import WAITS, remedy, told
-from kchaos.properties.common import Obj, declare, folded
-from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
-from kchaos.properties.pending_reasons import of_pod, together
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
+from kchaos.properties.common import Obj, declare, stateless
+from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, fault_words
+from kchaos.properties.pending_reasons import group_reasons, why_pod_unready
+from kchaos.properties.stale_views import FreshViewMonitor
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
 INDEX = "batch.kubernetes.io/job-completion-index"
 SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 STUCK_S = 300.0
-"""A Job that has not ended this long after it was made is told; one that was made anew is waited for longer (BACKOFF_S of the engine)."""
+"""A Job still unfinished this long after creation is reported. For a recreated Job the engine waits longer."""
 Writes = Mapping[str, Callable[[Write], Iterable[Violation]]]
 
 
@@ -34,7 +34,7 @@ def _job_of(context: Context, pod: Obj) -> Obj | None:
     return job if job is not None and uid(job) == ref["uid"] else None
 
 
-def _over(job: Obj) -> bool:
+def _finished(job: Obj) -> bool:
     return is_true(job, "Complete") or is_true(job, "Failed")
 
 
@@ -48,31 +48,31 @@ def _active(context: Context, job: Obj) -> list[Obj]:
     return found
 
 
-def _is_made(entry: Write) -> bool:
-    """Tell whether a Job's controller makes a pod."""
+def _is_creation(entry: Write) -> bool:
+    """Return whether a write is the Job controller creating a pod."""
     return entry.type == "ADDED" and entry.actor == "job-controller"
 
 
-def _made_late(job: Obj, pod: Obj) -> bool:
-    """Tell whether a pod was made for a Job that had ended, on an older view of it: its controller looks at no pod of such a Job any more."""
+def _created_late(job: Obj, pod: Obj) -> bool:
+    """Return whether a pod was created from a stale view after its Job finished. The controller ignores such pods."""
     over = next(
         (one for kind in ("Complete", "Failed") if (one := condition(job, kind)) and one["status"] == "True"), None
     )
     return over is not None and parse(pod["metadata"]["creationTimestamp"]) >= parse(over["lastTransitionTime"])
 
 
-def run_of_cron(context: Context, pod: Obj) -> bool:
-    """Tell whether a pod belongs to a CronJob's run, of schedule or by hand: that property speaks for all of them (job-ends)."""
+def belongs_to_cronjob(context: Context, pod: Obj) -> bool:
+    """Return whether a pod belongs to a scheduled or manual run of a CronJob. job-ends checks those."""
     job = _job_of(context, pod)
     return job is not None and any(ref["kind"] == "CronJob" for ref in job["metadata"].get("ownerReferences") or ())
 
 
 class _Counts(BaseMonitor):
-    """Judges each pod that is made for a Job, and each count that is written of it."""
+    """Checks each pod created for a Job and each count written to its status."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._good: dict[str, dict[str, None]] = {}
+        self._succeeded: dict[str, dict[str, None]] = {}
         """Job uid -> uids of its pods that succeeded."""
         self._before: dict[str, int] = {}
         """Job uid -> successes that were counted when the history began."""
@@ -87,19 +87,19 @@ class _Counts(BaseMonitor):
     def _note(self, pod: Obj) -> None:
         ref = controller_of(pod) if phase(pod) == "Succeeded" else None
         if ref is not None and ref["kind"] == "Job":
-            self._good.setdefault(ref["uid"], {})[uid(pod)] = None
+            self._succeeded.setdefault(ref["uid"], {})[uid(pod)] = None
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         self._note(entry.obj)
-        return self._made(entry) if _is_made(entry) else ()
+        return self._created(entry) if _is_creation(entry) else ()
 
-    def _made(self, entry: Write) -> Iterable[Violation]:
+    def _created(self, entry: Write) -> Iterable[Violation]:
         job = _job_of(self.context, entry.obj)
         if job is None:
             return
         active, most = _active(self.context, job), int(job["spec"].get("parallelism", 1))
         if len(active) >= most:
-            text = f"a pod was made while {len(active)} were active; parallelism is {most}"
+            text = f"a pod was created while {len(active)} were active; parallelism is {most}"
             yield Violation(t=entry.t, object=short_id(job), summary=text, root="parallelism")
         index = notes_of(entry.obj).get(INDEX)
         if index is not None and any(notes_of(pod).get(INDEX) == index for pod in active):
@@ -115,13 +115,13 @@ class _Counts(BaseMonitor):
             int(status.get("succeeded", 0)),
             int(get(entry.prev, "status", "succeeded", default=0)) if entry.prev else 0,
         )
-        seen = len(self._good.get(uid(job), {})) + self._before.get(uid(job), 0)
+        actual = len(self._succeeded.get(uid(job), {})) + self._before.get(uid(job), 0)
         if count < had:
             yield Violation(
-                t=entry.t, object=short_id(job), summary=f"status.succeeded falls from {had} to {count}", root="falls"
+                t=entry.t, object=short_id(job), summary=f"status.succeeded fell from {had} to {count}", root="falls"
             )
-        if count > seen:
-            text = f"status.succeeded is {count}, and only {seen} pods have succeeded"
+        if count > actual:
+            text = f"status.succeeded is {count}, but only {actual} pods have succeeded"
             yield Violation(t=entry.t, object=short_id(job), summary=text, root="counted twice")
         want = job["spec"].get("completions")
         before = entry.prev is not None and is_true(entry.prev, "Complete")
@@ -137,25 +137,25 @@ class _Counts(BaseMonitor):
             )
 
     def finish(self, t: float) -> Iterable[Violation]:
-        """At rest every pod that has ended was counted: its finalizer has gone (KEP-2307)."""
+        """Check that every finished pod was counted, which removes its finalizer (KEP-2307)."""
         for pod in self.context.view.table("pods").values():
             job = _job_of(self.context, pod)
             if (
                 job is not None
                 and ended(pod)
                 and FINALIZER in (pod["metadata"].get("finalizers") or ())
-                and not _made_late(job, pod)
+                and not _created_late(job, pod)
             ):
                 text = f"{pod['metadata']['name']} has ended and is not counted: it still has the finalizer {FINALIZER}"
                 yield Violation(t=t, object=short_id(job), summary=text, root="not counted")
 
 
 def _retries(context: Context, entry: Write) -> Iterable[Violation]:
-    return _tried_again(context, entry) if _is_made(entry) else ()
+    return _tried_again(context, entry) if _is_creation(entry) else ()
 
 
 def _tried_again(context: Context, entry: Write) -> Iterable[Violation]:
-    """Look at Jobs whose failed pods are counted as a whole, and where no policy tells some of them apart."""
+    """Check backoffLimit, for Jobs without backoffLimitPerIndex or a podFailurePolicy."""
     job = _job_of(context, entry.obj)
     if job is None or job["spec"].get("backoffLimitPerIndex") is not None or job["spec"].get("podFailurePolicy"):
         return
@@ -164,7 +164,7 @@ def _tried_again(context: Context, entry: Write) -> Iterable[Violation]:
         yield Violation(
             t=entry.t,
             object=short_id(job),
-            summary=f"a pod was made after {failed} failures; backoffLimit is {limit}",
+            summary=f"a pod was created after {failed} failures; backoffLimit is {limit}",
             root="retries",
         )
 
@@ -180,7 +180,7 @@ def _gives_up(context: Context, entry: Write) -> Iterable[Violation]:
         return
     failed, limit = int(get(job, "status", "failed", default=0)), int(job["spec"].get("backoffLimit", 6))
     if failed <= limit:
-        text = f"given up after {failed} failures; backoffLimit is {limit}"
+        text = f"gave up after {failed} failures; backoffLimit is {limit}"
         yield Violation(t=entry.t, object=short_id(job), summary=text, root="gives up")
 
 
@@ -191,8 +191,8 @@ def _runs_of(context: Context, cron_uid: str, space: str) -> Iterator[Obj]:
             yield job
 
 
-class _Once(Sighted):
-    """Judges each Job that a CronJob makes: one for each time, always; none beside another with Forbid, as far as the controller sees."""
+class _Once(FreshViewMonitor):
+    """Checks that a CronJob creates one Job per time and, with Forbid and a fresh view, none while another runs."""
 
     def writes(self) -> Writes:
         return {"jobs": self._scheduled}
@@ -206,23 +206,26 @@ class _Once(Sighted):
         others = [job for job in _runs_of(self.context, ref["uid"], space) if uid(job) != uid(entry.obj)]
         owner = f"CronJob/{space}/{ref['name']}"
         if minute is not None and any(notes_of(job).get(SCHEDULED) == minute for job in others):
-            yield Violation(t=entry.t, object=owner, summary=f"two Jobs were made for {minute}", root="twice")
+            yield Violation(t=entry.t, object=owner, summary=f"two Jobs were created for {minute}", root="twice")
         cron = self.context.view.get("cronjobs", f"{space}/{ref['name']}")
-        busy = [job for job in others if not (_over(job) or terminating(job))]
-        if self.sighted and cron is not None and cron["spec"].get("concurrencyPolicy") == "Forbid" and busy:
-            text = f"{entry.obj['metadata']['name']} was made while {busy[0]['metadata']['name']} ran; concurrencyPolicy is Forbid"
+        busy = [job for job in others if not (_finished(job) or terminating(job))]
+        if self.views_fresh and cron is not None and cron["spec"].get("concurrencyPolicy") == "Forbid" and busy:
+            text = (
+                f"{entry.obj['metadata']['name']} was created while {busy[0]['metadata']['name']} ran; "
+                "concurrencyPolicy is Forbid"
+            )
             yield Violation(t=entry.t, object=owner, summary=text, root="overlap")
 
 
 class _Ends(UnderFaults):
-    """A Job that was made comes to an end, and one fault does not fail it for good."""
+    """Checks that a Job finishes, and that one fault does not fail it permanently."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._made: dict[str, float] = {}
-        self._before = [key for key, job in context.view.table("jobs").items() if not _over(job)]
+        self._created: dict[str, float] = {}
+        self._before = [key for key, job in context.view.table("jobs").items() if not _finished(job)]
         """Jobs that ran when the history began."""
-        self._told: dict[str, str] = {}
+        self._attach_errors: dict[str, str] = {}
         """Pod -> why its volume can't be attached."""
 
     def marks(self) -> Handlers:
@@ -230,7 +233,7 @@ class _Ends(UnderFaults):
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
         if mark.data["reason"] == "FailedAttachVolume":
-            self._told[f"{mark.data['namespace']}/{mark.data['name']}"] = mark.data["message"]
+            self._attach_errors[f"{mark.data['namespace']}/{mark.data['name']}"] = mark.data["message"]
         return ()
 
     def writes(self) -> Writes:
@@ -238,14 +241,14 @@ class _Ends(UnderFaults):
 
     def _written(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "ADDED":
-            self._made[entry.key] = entry.t
+            self._created[entry.key] = entry.t
         elif entry.type == "DELETED":
-            self._made.pop(entry.key, None)
+            self._created.pop(entry.key, None)
         return ()
 
     def _operation(self, mark: Mark) -> Iterable[Violation]:
         if mark.data["what"] == "run-job" and mark.data["state"] == "refused":
-            text = f"it can't be made anew: {mark.data['why']}"
+            text = f"it can't be recreated: {mark.data['why']}"
             yield Violation(
                 t=mark.t,
                 object=mark.data["target"],
@@ -255,38 +258,38 @@ class _Ends(UnderFaults):
             )
 
     def finish(self, t: float) -> Iterable[Violation]:
-        for key, since in self._made.items():
+        for key, since in self._created.items():
             job = self.context.view.get("jobs", key)
             if job is None or terminating(job) or job["spec"].get("suspend") or is_true(job, "Complete"):
                 continue
             failed = condition(job, "Failed")
             if failed is not None and failed["status"] == "True":
                 yield self._failed(job, failed, since)
-            elif self._at_work(job):
-                yield from self._late(job)
-            elif t - since > STUCK_S:  # one of the schedule's may just have begun
+            elif self._is_running(job):
+                yield from self._predict_deadline(job)
+            elif t - since > STUCK_S:  # a scheduled run may have just begun
                 yield self._stuck(job, since, t)
         for key in self._before:
             job = self.context.view.get("jobs", key)
-            failed = condition(job, "Failed") if job is not None and key not in self._made else None
+            failed = condition(job, "Failed") if job is not None and key not in self._created else None
             if job is not None and failed is not None and failed["status"] == "True":
                 yield self._failed(job, failed, self.chaos_s)
-            elif job is not None and key not in self._made and not _over(job) and self._at_work(job):
-                yield from self._late(job)
+            elif job is not None and key not in self._created and not _finished(job) and self._is_running(job):
+                yield from self._predict_deadline(job)
 
-    def _at_work(self, job: Obj) -> bool:
-        """Tell whether all active pods of a Job run: it may take as long as it needs."""
+    def _is_running(self, job: Obj) -> bool:
+        """Return whether all active pods of a Job are running, in which case it may take as long as it needs."""
         active = _active(self.context, job)
         return bool(active) and all(is_true(pod, "Ready") for pod in active)
 
     def _run_s(self, job: Obj) -> float:
-        """Return how long one of its pods runs."""
+        """Return how long one pod of the Job runs, in seconds."""
         table = self.context.settings.get("workloads", {})
         names = (short_id(job).partition("/")[2], self._object(job).partition("/")[2], "*")
         return float(next((table[one]["run_s"] for one in names if "run_s" in table.get(one, {})), DEFAULTS.run_s))
 
-    def _late(self, job: Obj) -> Iterable[Violation]:
-        """Look ahead: a Job whose pods run for hours is not waited for, and yet it is known whether it ends in time."""
+    def _predict_deadline(self, job: Obj) -> Iterable[Violation]:
+        """Predict whether a running Job will miss its deadline, because the simulation does not wait for hours."""
         limit, start = job["spec"].get("activeDeadlineSeconds"), get(job, "status", "startTime")
         if limit is None or start is None:
             return
@@ -295,11 +298,14 @@ class _Ends(UnderFaults):
         if last + need <= parse(start) + float(limit):
             return
         again = (
-            f"; begun again {last - parse(start):.0f} s after its start"
+            f"; restarted {last - parse(start):.0f} s after its start"
             if last - parse(start) > 60 and need <= float(limit)
             else ""
         )
-        text = f"the Job can't end in time {self._when}: it needs {need:.0f} s{again}, and activeDeadlineSeconds gives it {limit} s"
+        text = (
+            f"the Job can't finish in time {self._when}: it needs {need:.0f} s{again}, "
+            f"but activeDeadlineSeconds allows {limit} s"
+        )
         yield self._fails(job, text, remedy("past its deadline"), self.chaos_s)
 
     @property
@@ -307,7 +313,7 @@ class _Ends(UnderFaults):
         return f"during {fault_words(self.faults)}" if self.faults else "without any fault"
 
     def _object(self, job: Obj) -> str:
-        """Return the user's own object: the CronJob of a Job that was made from one."""
+        """Return the id to report: the Job's CronJob if it has one, otherwise the Job."""
         refs = job["metadata"].get("ownerReferences") or ()
         owner = next((ref["name"] for ref in refs if ref["kind"] == "CronJob"), None)
         return f"CronJob/{job['metadata']['namespace']}/{owner}" if owner is not None else short_id(job)
@@ -315,41 +321,46 @@ class _Ends(UnderFaults):
     def _failed(self, job: Obj, failed: Obj, since: float) -> Violation:
         reason, limit = failed.get("reason", ""), int(job["spec"].get("backoffLimit", 6))
         count = int(get(job, "status", "failed", default=0))
-        text = f"the Job fails for good ({reason}) {self._when}: {failed.get('message', '')}"
+        text = f"the Job fails permanently ({reason}) {self._when}: {failed.get('message', '')}"
         advice = remedy("an index out of tries") if reason in ("FailedIndexes", "MaxFailedIndexesExceeded") else ""
         if reason == "PodFailurePolicy" and _KILLED.search(text):
             advice = remedy("a policy that fails killed pods")
         if reason == "DeadlineExceeded":
             given, need = job["spec"].get("activeDeadlineSeconds"), self._run_s(job)
-            text = f"the Job fails for good ({reason}) {self._when}: it may take {given} s (activeDeadlineSeconds), and its pod runs for {need:.0f} s"
+            text = (
+                f"the Job fails permanently ({reason}) {self._when}: it may take {given} s (activeDeadlineSeconds), "
+                f"and its pod runs for {need:.0f} s"
+            )
             advice = remedy("past its deadline")
         if reason == "BackoffLimitExceeded":
-            text = f"the Job fails for good {self._when}: {count} pod{'s' * (count != 1)} failed, and backoffLimit is {limit}"
+            text = (
+                f"the Job fails permanently {self._when}: {count} pod{'s' * (count != 1)} failed, "
+                f"and backoffLimit is {limit}"
+            )
             advice = remedy("out of tries")
         return self._fails(job, text, advice, since)
 
     def _fails(self, job: Obj, text: str, advice: str, since: float) -> Violation:
-        severity = Severity.ERROR if not self.faults else Severity.INFO if self.beyond else Severity.WARNING
-        root = BEYOND if severity is Severity.INFO else f"fails {self._object(job)}"
+        severity = Severity.ERROR if not self.faults else Severity.INFO if self.multiple_faults else Severity.WARNING
+        root = MULTIPLE_FAULTS if severity is Severity.INFO else f"fails {self._object(job)}"
         return Violation(t=since, object=self._object(job), summary=text, severity=severity, root=root, advice=advice)
 
     def _stuck(self, job: Obj, since: float, t: float) -> Violation:
-        waits = together((pod["metadata"]["name"], self._why(pod)) for pod in _active(self.context, job))
-        left = waits or "no pod of it is there"
-        text = f"the Job has not ended {t - since:.0f} s after it was made, {self._when}; {left}"
+        waits = group_reasons((pod["metadata"]["name"], self._why(pod)) for pod in _active(self.context, job))
+        left = waits or "it has no pods"
+        text = f"the Job has not finished {t - since:.0f} s after it was created, {self._when}; {left}"
         disk = _MULTI_ATTACH.search(waits)
         volume = self.context.view.get("persistentvolumes", disk[1]) if disk else None
         claim = get(volume, "spec", "claimRef", "name") if volume else None
-        root = (
-            f"stuck for {claim}" if claim else f"stuck {self._object(job)}"
-        )  # all who wait for one disk are one finding
+        # all Jobs that wait for the same disk are one finding
+        root = f"stuck for {claim}" if claim else f"stuck {self._object(job)}"
         return Violation(
             t=since,
             object=self._object(job),
             summary=text,
             severity=Severity.ERROR,
             root=root,
-            advice=told(WAITS, waits),
+            advice=advice_for_message(WAITS, waits),
         )
 
     def _why(self, pod: Obj) -> str:
@@ -357,7 +368,9 @@ class _Ends(UnderFaults):
         if found is not None and found["status"] == "False":
             return str(found.get("message", ""))
         meta = pod["metadata"]
-        return self._told.get(f"{meta['namespace']}/{meta['name']}") or of_pod(self.context, pod, short_id(pod))
+        return self._attach_errors.get(f"{meta['namespace']}/{meta['name']}") or why_pod_unready(
+            self.context, pod, short_id(pod)
+        )
 
 
 _KILLED = re.compile(r"exit code (?:137|143)\b")
@@ -370,7 +383,8 @@ PROPERTIES = (
         "KC032",
         "32",
         "job-counts",
-        "Never more than parallelism pods of a Job are active, each index once; each success is counted once, and it completes at completions.",
+        "A Job has at most spec.parallelism active pods, and at most one per index. It counts each success once, "
+        "and completes at spec.completions.",
         _DOCS + "job/#parallel-jobs",
         _Counts,
     ),
@@ -378,16 +392,17 @@ PROPERTIES = (
         "KC033",
         "33",
         "job-retries",
-        "A Job is given up after more than backoffLimit failures, not before, and makes no pod after that.",
+        "A Job gives up only after more than backoffLimit failures, and creates no pod after that.",
         _DOCS + "job/#pod-backoff-failure-policy",
-        folded({"pods": _retries, "jobs": _gives_up}),
+        stateless({"pods": _retries, "jobs": _gives_up}),
         Guarantee.AS_SEEN,
     ),
     declare(
         "KC034",
         "34",
         "cron-once",
-        "A CronJob makes one Job for each scheduled time; with Forbid, none while one runs.",
+        "A CronJob creates one Job per scheduled time. With concurrencyPolicy Forbid, "
+        "it creates none while another runs.",
         _DOCS + "cron-jobs/#concurrency-policy",
         _Once,
         Guarantee.AS_SEEN,
@@ -396,7 +411,7 @@ PROPERTIES = (
         "KC209",
         "33",
         "job-ends",
-        "A Job completes, also if one fault meets its pods, or says why it fails.",
+        "A Job completes, even if one fault hits its pods, or reports why it failed.",
         _DOCS + "job/#job-termination-and-cleanup",
         _Ends,
         Guarantee.WITHOUT_FAULTS,

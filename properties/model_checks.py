@@ -1,7 +1,8 @@
-"""Which claims bind Kubernetes itself: broken by the models as they are shipped, they accuse kchaos and never the application.
+"""Separates violations of Kubernetes' own rules, which are bugs in kchaos, from findings about the application.
 
-Controllers, scheduler, kubelets and API servers are models here. Properties hold them to their rules, so that a change of a model that
-breaks one is found. Whoever runs kchaos on manifests can't change them: such a violation is told as a remark to report, with its replay.
+Controllers, scheduler, kubelets and API servers are models. Properties check their rules to catch a change that breaks
+a model. Users can't fix such a violation in their manifests, so with the released models it becomes info, with a replay
+and a request to report it.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from kchaos.models.faults import objects
 from kchaos.properties.released import unaltered
 from kchaos.scenario import Step
 
-OF_KUBERNETES = (
+MODEL_PROPERTIES = (
     "KC004",
     "KC005",
     "KC006",
@@ -74,33 +75,35 @@ OF_KUBERNETES = (
     "KC057",
     "KC058",
 )
-"""What no manifest can bring about. Claims of applications (the others) are broken by what they ask for."""
-BY_ROOT = {"KC031": ("two per node",)}
-"""Claims of applications of which single breaches are Kubernetes' own: by their root."""
-PLEASE_REPORT = "kchaos broke a rule of Kubernetes itself: its mistake, not your application's, and it decides nothing"
-"""What reports say above these."""
-BY_USERS = tuple(kind.name for kind in objects.KINDS)
-"""What users do to single objects: it may break any rule."""
+"""Properties that no manifest can violate. All others depend on the application."""
+MODEL_ROOTS = {"KC031": ("two per node",)}
+"""Application property -> the roots of those violations that only Kubernetes can cause."""
+PLEASE_REPORT = (
+    "kchaos broke a rule of Kubernetes itself: a bug in kchaos, not in your application; the verdict ignores it"
+)
+"""The heading of these findings in reports."""
+USER_STEPS = tuple(kind.name for kind in objects.KINDS)
+"""Steps in which a user changes single objects. They can break any rule."""
 
 
-def binds_kubernetes(prop: Property, violation: Violation) -> bool:
-    """Tell whether only Kubernetes can have broken a claim so. What has advice can be changed by who is advised."""
-    return not violation.advice and (prop.id in OF_KUBERNETES or violation.root in BY_ROOT.get(prop.id, ()))
+def is_model_violation(prop: Property, violation: Violation) -> bool:
+    """Return whether only Kubernetes can have caused a violation. One that has advice is the user's to fix."""
+    return not violation.advice and (prop.id in MODEL_PROPERTIES or violation.root in MODEL_ROOTS.get(prop.id, ()))
 
 
 def remarked(
     found: Iterable[tuple[Property, Violation]], steps: Sequence[Step] = (), shipped: Callable[[], bool] = unaltered
 ) -> list[tuple[Property, Violation]]:
-    """Return the violations of a scenario with these steps, those that only a mistake of kchaos explains as remarks to report.
+    """Return a scenario's violations, with those that must be bugs in kchaos turned into "please report" info.
 
-    All stay as they are where the models were altered, which is to be caught, or where a step does what users do to single objects.
-    ``shipped`` tells whether the models are those that kchaos ships; it is asked only if that matters.
+    Nothing changes if the models were modified (their bugs should fail the run) or if a step changes single objects.
+    ``shipped`` returns whether the models are the released ones; it is called only when needed.
     """
-    all_ = list(found)
-    ours = [binds_kubernetes(prop, one) for prop, one in all_]
-    if not any(ours) or any(step.do in BY_USERS for step in steps) or not shipped():
-        return all_
+    violations = list(found)
+    model_bugs = [is_model_violation(prop, one) for prop, one in violations]
+    if not any(model_bugs) or any(step.do in USER_STEPS for step in steps) or not shipped():
+        return violations
     return [
-        (prop, msgspec.structs.replace(one, severity=Severity.INFO, please_report=True) if mine else one)
-        for (prop, one), mine in zip(all_, ours, strict=True)
+        (prop, msgspec.structs.replace(one, severity=Severity.INFO, please_report=True) if is_bug else one)
+        for (prop, one), is_bug in zip(violations, model_bugs, strict=True)
     ]

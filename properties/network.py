@@ -1,7 +1,8 @@
-"""The node network: addresses of Services, pods that reach each other, leases and what nodes make of them, DNS, NetworkPolicy.
+"""Properties of the network: Service addresses, pod connectivity, subnet leases, DNS and NetworkPolicy.
 
-Objects are judged write by write. What packets and lookups came to is recorded at the end of a run in which a fault changed the network's
-tables (marks ``packet``, ``dns``), and which nodes' overlay entries differ from the leases whenever that changes (mark ``overlay``).
+Objects are checked at each write. If a fault changed the network's tables, the results of packets and lookups are
+recorded at the end of the run (marks ``packet`` and ``dns``). The mark ``overlay`` records each change in which overlay
+entries of a node differ from the leases.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ Marks = Mapping[str, Callable[[Mark], Iterable[Violation]]]
 
 
 class _Packets(BaseMonitor, ABC):
-    """Shared: the marks of packets along one kind of path."""
+    """Base class of monitors that check the packets on one kind of path."""
 
     path = ""
 
@@ -34,15 +35,16 @@ class _Packets(BaseMonitor, ABC):
 
     @abstractmethod
     def judge(self, t: float, data: Mapping[str, Any]) -> Iterable[Violation]:
-        """Return what is wrong with what became of one packet."""
+        """Check the outcome of one packet."""
 
 
 LATE_S = 10.0
-"""The controller writes EndpointSlices at once and kube-proxy syncs once a second; the rest is for a busy API server."""
+"""The controller writes EndpointSlices at once and kube-proxy syncs once a second; the rest is for a busy API server.
+"""
 AFTER_FAULTS_S = 60.0
-"""After a fault, what was cut off has first to find its API server again: a reflector waits up to 30 s, and as much again by its jitter."""
+"""Time to reconnect to the API server after a fault: a reflector waits up to 30 s, plus as much jitter."""
 AFTER_REFUSALS_S = 1005.0
-"""A controller whose writes were refused tries again when its work queue's back-off is over, up to 1000 s (DefaultControllerRateLimiter)."""
+"""A controller retries rejected writes after a back-off of up to 1000 s (DefaultControllerRateLimiter)."""
 REFUSALS = (
     "request-refused",
     "request-conflict",
@@ -54,19 +56,19 @@ REFUSALS = (
 
 
 class _Unready(UnderFaults):
-    """48. Rules send no requests to a pod that has not been ready for longer than it takes to tell all proxies."""
+    """Checks that an unready pod gets no requests once all proxies have had time to learn of it (KC048)."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._asked: dict[str, dict[str, None]] = {}
+        self._backends: dict[str, dict[str, None]] = {}
         self._since: dict[str, float] = {}
-        """Since when a pod that once was there has not been ready."""
+        """Pod -> since when it has been unready or deleted."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod}
 
     def marks(self) -> Marks:
-        return {**super().marks(), "asked": self._told}
+        return {**super().marks(), "asked": self._backends_changed}
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type != "DELETED" and ready(entry.obj):
@@ -75,10 +77,10 @@ class _Unready(UnderFaults):
             self._since.setdefault(entry.key, entry.t)
         return ()
 
-    def _told(self, mark: Mark) -> Iterable[Violation]:
+    def _backends_changed(self, mark: Mark) -> Iterable[Violation]:
         service, pods = mark.data["service"], dict.fromkeys(mark.data["pods"])
-        gone = [pod for pod in self._asked.get(service, ()) if pod not in pods]
-        self._asked[service] = pods
+        gone = [pod for pod in self._backends.get(service, ()) if pod not in pods]
+        self._backends[service] = pods
         for pod in pods:
             found = self.context.view.get("pods", pod)
             if found is not None and not ready(found):
@@ -86,11 +88,11 @@ class _Unready(UnderFaults):
         yield from self._late(mark.t, service, gone)
 
     def finish(self, t: float) -> Iterable[Violation]:
-        for service, pods in self._asked.items():
+        for service, pods in self._backends.items():
             yield from self._late(t, service, pods)
 
     def _late(self, t: float, service: str, pods: Iterable[str]) -> Iterable[Violation]:
-        """Tell of pods that were asked until now and have not been ready for too long; while a fault lasts nothing is promised."""
+        """Report pods that got requests until now despite being unready for too long, except during a fault."""
         found = self.context.view.get("services", service)
         if found is None or found["spec"].get("publishNotReadyAddresses"):
             return
@@ -108,7 +110,7 @@ class _Unready(UnderFaults):
 
 
 class _Addresses(_Packets):
-    """49. ClusterIPs and node ports are held by one Service; a node with externalTrafficPolicy Local asks its own pods, source unchanged."""
+    """Checks that cluster IPs and node ports are unique, and that Local traffic keeps its node and source (KC049)."""
 
     path = "node port"
 
@@ -129,28 +131,31 @@ class _Addresses(_Packets):
             theirs = other["spec"]
             for address in sorted(ips & set(theirs.get("clusterIPs") or [theirs.get("clusterIP")])):
                 yield Violation(
-                    t=entry.t, object=short_id(entry.obj), summary=f"has {address}, which is {key}'s", root="cluster IP"
+                    t=entry.t,
+                    object=short_id(entry.obj),
+                    summary=f"has {address}, which belongs to {key}",
+                    root="cluster IP",
                 )
             held = {(port.get("protocol", "TCP"), port.get("nodePort")) for port in theirs.get("ports") or ()}
             for protocol, port in sorted(ports & held):
-                text = f"has node port {port}/{protocol}, which is {key}'s"
+                text = f"has node port {port}/{protocol}, which belongs to {key}"
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="node port")
 
     def judge(self, t: float, data: Mapping[str, Any]) -> Iterable[Violation]:
         if not data["local"]:
             return
-        away = [node for node in data["nodes"] if node != data["node"]]
-        if away:
-            text = f"externalTrafficPolicy is Local, yet {data['node']} sent a request to {', '.join(away)}"
+        other_nodes = [node for node in data["nodes"] if node != data["node"]]
+        if other_nodes:
+            text = f"externalTrafficPolicy is Local, yet {data['node']} sent a request to {', '.join(other_nodes)}"
             yield Violation(t=t, object=f"Service/{data['service']}", summary=text, root="crosses nodes")
         changed = [source for source in data["sources"] if source != data["address"]]
-        if changed and not away:
+        if changed and not other_nodes:
             text = f"externalTrafficPolicy is Local, yet its pods see {changed[0]} instead of the client"
             yield Violation(t=t, object=f"Service/{data['service']}", summary=text, root="source lost")
 
 
 class _Reach(_Packets):
-    """50. Every pod reaches every pod, and is seen under its own address."""
+    """Checks that every pod reaches every pod, with its own address as the source (KC050)."""
 
     path = "pod"
 
@@ -164,7 +169,7 @@ class _Reach(_Packets):
 
 
 class _Leases(BaseMonitor):
-    """51. Subnets are disjoint and stay with their node; after healing all nodes' entries are those of the leases."""
+    """Checks that subnets never overlap or move, and that all nodes match the leases after healing (KC051)."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -185,21 +190,21 @@ class _Leases(BaseMonitor):
         if entry.type == "DELETED":
             self._held.pop(entry.key, None)  # it is free again
             return
-        mine = entry.obj["spec"].get("podCIDR")
+        cidr = entry.obj["spec"].get("podCIDR")
         before = self._held.get(entry.key)
-        if mine == before or not mine:
+        if cidr == before or not cidr:
             return
         if before is not None:
             yield Violation(
                 t=entry.t,
                 object=short_id(entry.obj),
-                summary=f"had the pod subnet {before}, now {mine}",
+                summary=f"had the pod subnet {before}, now {cidr}",
                 root="moved lease",
             )
-        self._held[entry.key] = mine
+        self._held[entry.key] = cidr
         for key, other in self._held.items():
-            if key != entry.key and ip_network(mine).overlaps(ip_network(other)):
-                text = f"has the pod subnet {mine}, which overlaps {key}'s {other}"
+            if key != entry.key and ip_network(cidr).overlaps(ip_network(other)):
+                text = f"has the pod subnet {cidr}, which overlaps {key}'s {other}"
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="overlapping leases")
 
     def _overlay(self, mark: Mark) -> Iterable[Violation]:
@@ -221,8 +226,8 @@ class _Leases(BaseMonitor):
                 yield Violation(t=t, object=f"Node/{node}", summary=text, root="stale entries")
 
 
-class _Names(BaseMonitor):
-    """52. A Service's name stands for its ClusterIP; a headless one's for the ready endpoints, and for nothing without any."""
+class _Dns(BaseMonitor):
+    """Checks that a Service resolves to its cluster IP, and a headless one to its ready endpoints if any (KC052)."""
 
     def marks(self) -> Marks:
         return {"dns": self._answer}
@@ -232,12 +237,12 @@ class _Names(BaseMonitor):
         service = self.context.view.get("services", key)
         if service is None or service["spec"].get("type") == "ExternalName":
             return
-        own = service["spec"].get("clusterIP")
-        want = [own] if own and own != "None" else self._endpoints(key)
+        cluster_ip = service["spec"].get("clusterIP")
+        want = [cluster_ip] if cluster_ip and cluster_ip != "None" else self._endpoints(key)
         have = list(mark.data["addresses"])
         if sorted(want) != sorted(have):
             text = (
-                f"its name stands for {', '.join(have) or 'nothing'} instead of {', '.join(sorted(want)) or 'nothing'}"
+                f"its name resolves to {', '.join(have) or 'nothing'} instead of {', '.join(sorted(want)) or 'nothing'}"
             )
             yield Violation(t=mark.t, object=f"Service/{key}", summary=text, root="records")
         elif not want and mark.data["rcode"] != "NXDOMAIN":
@@ -264,7 +269,7 @@ class _Names(BaseMonitor):
 
 
 class _Policies(_Packets):
-    """54. Policies add up; a pod that one selects is closed but for what some policy allows."""
+    """Checks that a pod selected by NetworkPolicies has exactly the traffic that one of them allows (KC054)."""
 
     path = "policy"
 
@@ -275,17 +280,17 @@ class _Policies(_Packets):
             return
         if source["spec"].get("nodeName") == target["spec"].get("nodeName") and source["spec"].get("hostNetwork"):
             return
-        allowed = self._open(target, source, "Ingress", data, target) and self._open(
+        allowed = self._allows(target, source, "Ingress", data, target) and self._allows(
             source, target, "Egress", data, target
         )
         if allowed and data["forbidden"]:
-            text = f"is kept from {data['to']} on port {data['port']} although its NetworkPolicies allow it"
+            text = f"is blocked from {data['to']} on port {data['port']} although its NetworkPolicies allow it"
             yield Violation(t=t, object=f"Pod/{data['client']}", summary=text, root="kept out")
         elif not allowed and not data["forbidden"] and data["verdict"] == "answered":
             text = f"is reached by {data['client']} on port {data['port']}, which no NetworkPolicy allows"
             yield Violation(t=t, object=f"Pod/{data['to']}", summary=text, root="let through")
 
-    def _open(self, pod: Obj, peer: Obj, direction: str, data: Mapping[str, Any], target: Obj) -> bool:
+    def _allows(self, pod: Obj, peer: Obj, direction: str, data: Mapping[str, Any], target: Obj) -> bool:
         selected = False
         for policy in self.context.view.table("networkpolicies").values():
             spec = policy["spec"]
@@ -308,7 +313,7 @@ class _Policies(_Packets):
             if "ipBlock" in one:
                 block = one["ipBlock"]
                 if address in ip_network(block["cidr"]) and not any(
-                    address in ip_network(but) for but in block.get("except") or ()
+                    address in ip_network(excluded) for excluded in block.get("except") or ()
                 ):
                     return True
                 continue
@@ -349,7 +354,8 @@ PROPERTIES = (
         "KC048",
         "48",
         "no-traffic-to-unready",
-        "No requests go to a pod that has not been ready for longer than controller and proxy take.",
+        "A pod that is not ready gets no requests once the EndpointSlice controller and kube-proxy "
+        "have had time to react.",
         K8S + "workloads/pods/pod-lifecycle/#pod-readiness-gate",
         _Unready,
         Guarantee.WITHOUT_FAULTS,
@@ -358,7 +364,7 @@ PROPERTIES = (
         "KC049",
         "49",
         "service-addresses",
-        "Addresses and node ports are unique; externalTrafficPolicy Local never crosses nodes.",
+        "Cluster IPs and node ports are unique. With externalTrafficPolicy Local, traffic never goes to another node.",
         K8S + "services-networking/service/",
         _Addresses,
     ),
@@ -376,7 +382,8 @@ PROPERTIES = (
         "KC051",
         "51",
         "leases",
-        "Pod subnets are disjoint and stay; after healing every node's entries equal the leases.",
+        "Pod subnets never overlap or change. After healing, every node's routes, "
+        "ARP and FDB entries match the subnet leases.",
         "https://github.com/flannel-io/flannel/blob/master/Documentation/reservations.md",
         _Leases,
         Guarantee.WITHOUT_FAULTS,
@@ -386,9 +393,9 @@ PROPERTIES = (
         "KC052",
         "52",
         "dns-follows-endpoints",
-        "DNS answers are the Service's address, or its ready endpoints.",
+        "A Service's DNS name resolves to its cluster IP or, if it is headless, to its ready endpoints.",
         "https://github.com/kubernetes/dns/blob/master/docs/specification.md",
-        _Names,
+        _Dns,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),
@@ -396,7 +403,7 @@ PROPERTIES = (
         "KC054",
         "54",
         "network-policy",
-        "Policies add up to an allow list; a selected pod is closed otherwise.",
+        "NetworkPolicies are additive: a selected pod gets and sends only the traffic that one of them allows.",
         K8S + "services-networking/network-policies/",
         _Policies,
     ),

@@ -1,4 +1,4 @@
-"""Nodes that fall silent: they are noticed, their pods leave when their tolerations say so, and not too many nodes at once."""
+"""Properties of unreachable nodes: detection, taint-based eviction and its rate limit, and recovery."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from kchaos.models.api.tree import get
 from kchaos.models.controllers.tainteviction import tolerates
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, folded
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, stateless
+from kchaos.properties.stale_views import FreshViewMonitor
 
 NOTICED_S = 90.0
-"""Longer than the grace period (50 s since 1.32), a renewal of the lease (10 s) before it and a pass of the monitor (5 s) after it."""
-APART_S = 9.5
-"""One node in ten seconds (--node-eviction-rate 0.1), less what a request takes."""
+"""Longer than the grace period (50 s since 1.32) plus one lease renewal (10 s) and one monitor pass (5 s)."""
+TAINT_INTERVAL_S = 9.5
+"""One node per ten seconds (--node-eviction-rate 0.1), minus the time that a request takes."""
 LATE_S = 60.0
 """Longer than a pass of the controllers and the requests that delete a pod."""
 ZONE, REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
-OURS = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
+LIFECYCLE_TAINTS = ("node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready")
 Handlers = Mapping[str, Callable[[Mark], Iterable[Violation]]]
 Writes = Mapping[str, Callable[[Write], Iterable[Violation]]]
 
 
-class _Noticed(Sighted):
-    """A node that says nothing for longer than the grace period is not ready any more."""
+class _Noticed(FreshViewMonitor):
+    """Checks that a node without heartbeats for longer than the grace period is no longer Ready."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -59,14 +59,14 @@ class _Noticed(Sighted):
 
     def _judge(self, step: int, t: float) -> Iterable[Violation]:
         names, since = self._silent.pop(step)
-        for name in names if self.sighted and t - since > NOTICED_S else ():
+        for name in names if self.views_fresh and t - since > NOTICED_S else ():
             node = self.context.view.get("nodes", name)
             if node is not None and is_true(node, "Ready"):
-                text = f"is Ready although it has said nothing for {t - since:.0f} s"
+                text = f"is Ready although it has sent no heartbeat for {t - since:.0f} s"
                 yield Violation(t=t, object=short_id(node), summary=text, root="silent node")
 
 
-def _evicting(node: Obj | None) -> list[Obj]:
+def _no_execute_taints(node: Obj | None) -> list[Obj]:
     return (
         [taint for taint in get(node, "spec", "taints", default=()) if taint["effect"] == "NoExecute"]
         if node is not None
@@ -74,8 +74,8 @@ def _evicting(node: Obj | None) -> list[Obj]:
     )
 
 
-def _stays_s(pod: Obj, taint: Obj) -> float | None:
-    """Return how long a pod tolerates a taint, None for ever (the first toleration that fits)."""
+def _toleration_s(pod: Obj, taint: Obj) -> float | None:
+    """Return how long a pod tolerates a taint, by the first matching toleration; None means forever."""
     for one in pod["spec"].get("tolerations") or ():
         if tolerates(one, taint):
             seconds = one.get("tolerationSeconds")
@@ -83,8 +83,8 @@ def _stays_s(pod: Obj, taint: Obj) -> float | None:
     return 0.0
 
 
-class _Evictions(Sighted):
-    """Pods leave tainted nodes when their tolerations end, neither before nor long after; nodes are tainted one by one."""
+class _Evictions(FreshViewMonitor):
+    """Checks that pods are evicted when their tolerations expire, and that nodes are tainted one at a time."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -108,8 +108,8 @@ class _Evictions(Sighted):
 
     def _node(self, entry: Write) -> Iterable[Violation]:
         name = entry.key
-        now = {taint["key"]: taint for taint in (_evicting(entry.obj) if entry.type != "DELETED" else ())}
-        before = {taint["key"]: taint for taint in _evicting(entry.prev)}
+        now = {taint["key"]: taint for taint in (_no_execute_taints(entry.obj) if entry.type != "DELETED" else ())}
+        before = {taint["key"]: taint for taint in _no_execute_taints(entry.prev)}
         if entry.type != "DELETED" and is_true(entry.obj, "Ready"):
             self._up[name] = self._down_s = None
         else:
@@ -117,7 +117,11 @@ class _Evictions(Sighted):
             if not self._up and self._down_s is None:
                 self._down_s = entry.t
         fresh = [key for key in now if key not in before]
-        if self.sighted and any(key in OURS for key in fresh) and not any(key in OURS for key in before):
+        if (
+            self.views_fresh
+            and any(key in LIFECYCLE_TAINTS for key in fresh)
+            and not any(key in LIFECYCLE_TAINTS for key in before)
+        ):
             yield from self._rate(entry)
         if any(key not in now for key in before):
             yield from self._overdue(entry.prev, entry.t)
@@ -127,11 +131,14 @@ class _Evictions(Sighted):
     def _rate(self, entry: Write) -> Iterable[Violation]:
         marks = labels(entry.obj)
         zone = f"{marks.get(REGION, '')}/{marks.get(ZONE, '')}"
-        last, other = self._tainted.get(zone, (-APART_S - entry.t, ""))
-        if entry.t - last < APART_S and other != entry.key:
-            text = f"was tainted NoExecute {entry.t - last:.1f} s after {other} of the same zone; one in ten seconds may be"
+        last, other = self._tainted.get(zone, (-TAINT_INTERVAL_S - entry.t, ""))
+        if entry.t - last < TAINT_INTERVAL_S and other != entry.key:
+            text = (
+                f"was tainted NoExecute {entry.t - last:.1f} s after {other} of the same zone; "
+                "the limit is one node per 10 s"
+            )
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="eviction rate")
-        if self._down_s is not None and entry.t - self._down_s > 2 * SEEN_S:
+        if self._down_s is not None and entry.t - self._down_s > 2 * MAX_LAG_S:
             text = f"was tainted NoExecute although no node has been ready for {entry.t - self._down_s:.0f} s"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="all zones down")
         self._tainted[zone] = (entry.t, entry.key)
@@ -139,26 +146,29 @@ class _Evictions(Sighted):
     # -- pods ----------------------------------------------------------------------------------------------------------
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
-        if not self.sighted or entry.actor != "node-controller" or not begins_deletion(entry):
+        if not self.views_fresh or entry.actor != "node-controller" or not begins_deletion(entry):
             return
         node = self.context.view.get("nodes", entry.obj["spec"].get("nodeName") or "")
-        taints = _evicting(node)
+        taints = _no_execute_taints(node)
         name = node["metadata"]["name"] if node is not None else ""
-        if node is None or (not taints and entry.t - self._removed.get(name, -SEEN_S - 1.0) <= SEEN_S):
+        if node is None or (not taints and entry.t - self._removed.get(name, -MAX_LAG_S - 1.0) <= MAX_LAG_S):
             return
         due = [
-            (self._since.get(name, {}).get(taint["key"], 0.0), _stays_s(entry.obj, taint), taint["key"])
+            (self._since.get(name, {}).get(taint["key"], 0.0), _toleration_s(entry.obj, taint), taint["key"])
             for taint in taints
         ]
         if any(stays is not None and entry.t >= since + stays - 1.0 for since, stays, _ in due):
             return
-        told = (
+        reason = (
             f"{due[0][2]}, which it tolerates for {due[0][1]:g} s, is {entry.t - due[0][0]:.0f} s old"
             if due and due[0][1]
-            else "no taint asks for it"
+            else "no taint requires it"
         )
         yield Violation(
-            t=entry.t, object=short_id(entry.obj), summary=f"was evicted from {name}: {told}", root="evicted too early"
+            t=entry.t,
+            object=short_id(entry.obj),
+            summary=f"was evicted from {name}: {reason}",
+            root="evicted too early",
         )
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
@@ -167,28 +177,31 @@ class _Evictions(Sighted):
                 yield from self._overdue(node, mark.t)
 
     def _overdue(self, node: Obj | None, t: float) -> Iterator[Violation]:
-        """Yield what should long have been evicted from a node."""
-        for taint in _evicting(node) if self.sighted and node is not None else ():
+        """Report the pods whose eviction from a node is long overdue."""
+        for taint in _no_execute_taints(node) if self.views_fresh and node is not None else ():
             name = node["metadata"]["name"] if node is not None else ""
             since = self._since.get(name, {}).get(taint["key"], t)
             for pod in self.context.view.table("pods").values():
                 if pod["spec"].get("nodeName") != name or terminating(pod) or ended(pod):
                     continue
-                stays = _stays_s(pod, taint)
+                stays = _toleration_s(pod, taint)
                 bound = condition(pod, "PodScheduled")
                 stamp = (
                     parse(bound["lastTransitionTime"]) if bound is not None and bound.get("lastTransitionTime") else 0.0
                 )
                 begun = max(since, stamp - self.context.facts.get("epoch_s", 0.0))
                 if stays is not None and t > begun + stays + LATE_S:
-                    text = f"is still on {name}, {t - begun:.0f} s after {taint['key']}, which it tolerates for {stays:g} s"
+                    text = (
+                        f"is still on {name}, {t - begun:.0f} s after {taint['key']}, "
+                        f"which it tolerates for {stays:g} s"
+                    )
                     yield Violation(t=t, object=short_id(pod), summary=text, root="evicted too late")
 
 
 def _node_conditions(context: Context, t: float) -> Iterable[Violation]:
     for node in context.view.table("nodes").values():
         found = condition(node, "Ready")
-        left = [taint["key"] for taint in node["spec"].get("taints") or () if taint["key"] in OURS]
+        left = [taint["key"] for taint in node["spec"].get("taints") or () if taint["key"] in LIFECYCLE_TAINTS]
         if found is not None and found["status"] != "True":
             text = f"is still not ready after healing: Ready is {found['status']}"
             yield Violation(t=t, object=short_id(node), summary=text, root="node recovery")
@@ -196,7 +209,7 @@ def _node_conditions(context: Context, t: float) -> Iterable[Violation]:
             yield Violation(
                 t=t,
                 object=short_id(node),
-                summary=f"is ready again, and still has the taint {left[0]}",
+                summary=f"is ready again, but still has the taint {left[0]}",
                 root="node recovery",
             )
 
@@ -207,9 +220,9 @@ PROPERTIES = (
         "KC040",
         "40",
         "node-recovers",
-        "A node that renews its Lease again is Ready again, and loses the taints of its silence.",
+        "A node that resumes renewing its Lease becomes Ready and loses its not-ready and unreachable taints.",
         K8S + "architecture/nodes/#heartbeats",
-        folded(end=_node_conditions),
+        stateless(end=_node_conditions),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),
@@ -217,7 +230,7 @@ PROPERTIES = (
         "KC140",
         "40",
         "silence-is-noticed",
-        "A node that is silent for longer than the grace period is not Ready any more.",
+        "A node that sends no heartbeat for longer than the grace period is no longer Ready.",
         K8S + "architecture/nodes/#heartbeats",
         _Noticed,
         Guarantee.AS_SEEN,
@@ -226,7 +239,8 @@ PROPERTIES = (
         "KC041",
         "41",
         "eviction-by-taints",
-        "Pods leave a tainted node when their tolerations end, not before; nodes of a zone are tainted one in ten seconds, none if no zone is up.",
+        "Pods are evicted from a tainted node when their tolerations expire, not before. "
+        "At most one node per zone is tainted every 10 s, and none if all zones are down.",
         K8S + "scheduling-eviction/taint-and-toleration/#taint-based-evictions",
         _Evictions,
         Guarantee.AS_SEEN,

@@ -1,4 +1,4 @@
-"""Why pods do not come up or find no place, in words: probes that give up too soon, pods of higher priority."""
+"""Explains why pods are not created, scheduled or ready: rejections, higher-priority pods, impatient probes."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.node.assumptions import DEFAULTS, probe_times
 from kchaos.properties.common import Obj, workload_of
 
-PATIENCE_S = 600
-"""Nobody means a container to wait longer than this before it is asked whether it is ready."""
-SCARCE = ("nsufficient", "Too many pods")
+MAX_PROBE_DELAY_S = 600
+"""A readinessProbe's initial delay of this length or more is assumed to be a mistake."""
+NODE_FULL = ("nsufficient", "Too many pods")
 """What the scheduler says when a node is full."""
 
 
@@ -31,16 +31,16 @@ def start_s(context: Context, workload: str) -> float:
 
 
 def _spec(pod: Obj, status: Obj) -> Obj:
-    """Return the container that a status is of."""
+    """Return the spec of the container that a status belongs to."""
     groups = [*(pod["spec"].get("containers") or ()), *(pod["spec"].get("initContainers") or ())]
     found: Obj = next((one for one in groups if one["name"] == status["name"]), {})
     return found
 
 
 def gives_up(context: Context, pod: Obj, status: Obj, workload: str) -> str:
-    """Return which probe kills a container of a pod before it has started up, and when; empty if none does."""
+    """Describe the probe that kills a container before it has started; empty if none does."""
     ended_ = get(status, "lastState", "terminated") or get(status, "state", "terminated") or {}
-    # a server answers SIGTERM with 0; of what has work to do, 0 says that it is done
+    # a server exits with 0 on SIGTERM; for a batch container, 0 means that it is done
     stopped = (137, 143, 0) if pod["spec"].get("restartPolicy", "Always") == "Always" else (137, 143)
     if ended_.get("exitCode") not in stopped or ended_.get("reason") == "OOMKilled":
         return ""
@@ -49,38 +49,41 @@ def gives_up(context: Context, pod: Obj, status: Obj, workload: str) -> str:
     kind = "startup" if spec.get("startupProbe") else "liveness"
     if not spec.get(f"{kind}Probe"):
         return ""
-    _, bad = probe_times(spec[f"{kind}Probe"], 0.0, needs)
-    if bad is None:
+    _, killed_at_s = probe_times(spec[f"{kind}Probe"], 0.0, needs)
+    if killed_at_s is None:
         return ""
     remedy = "raise its failureThreshold" if kind == "startup" else "add a startupProbe"
-    return f"the {kind} probe gives up after {bad:g} s, the container needs {needs:g} s to start (assumed): {remedy}"
+    return (
+        f"the {kind} probe gives up after {killed_at_s:g} s, the container needs {needs:g} s to start (assumed): "
+        f"{remedy}"
+    )
 
 
-def of_container(context: Context, pod: Obj, status: Obj, workload: str) -> str:
-    """Return what a container that is not ready waits for; empty if nothing is known of it."""
+def why_container_unready(context: Context, pod: Obj, status: Obj, workload: str) -> str:
+    """Return why a container is not ready; empty if unknown."""
     if why := gives_up(context, pod, status, workload):
         return why
     reason = str(get(status, "state", "waiting", "reason", default=""))
     delay_s = int(get(_spec(pod, status), "readinessProbe", "initialDelaySeconds", default=0))
-    if get(status, "state", "running") and delay_s >= PATIENCE_S:
-        return f"its readinessProbe does not ask before {delay_s} s have passed"
+    if get(status, "state", "running") and delay_s >= MAX_PROBE_DELAY_S:
+        return f"its readinessProbe does not run before {delay_s} s have passed"
     if get(status, "lastState", "terminated", "reason") == "OOMKilled":
         return ", ".join(one for one in (reason, "killed for using more memory than its limit") if one)
     return reason
 
 
-def of_pod(context: Context, pod: Obj, workload: str) -> str:
-    """Return what the containers of a pod wait for."""
+def why_pod_unready(context: Context, pod: Obj, workload: str) -> str:
+    """Return why a pod's containers are not ready."""
     statuses = [
         *get(pod, "status", "initContainerStatuses", default=()),
         *get(pod, "status", "containerStatuses", default=()),
     ]
-    found = (of_container(context, pod, one, workload) for one in statuses if not one.get("ready"))
-    return next((words for words in found if words), "not ready")
+    found = (why_container_unready(context, pod, one, workload) for one in statuses if not one.get("ready"))
+    return next((reason for reason in found if reason), "not ready")
 
 
-def together(waits: Iterable[tuple[str, str]]) -> str:
-    """Return (pod, what it waits for) in words, pods that wait for the same put together, at most three sorts."""
+def group_reasons(waits: Iterable[tuple[str, str]]) -> str:
+    """Format (pod, reason) pairs, grouped by reason, with at most three reasons."""
     groups: dict[str, list[str]] = {}
     for pod, why in waits:
         groups.setdefault(why, []).append(pod)
@@ -91,11 +94,11 @@ def together(waits: Iterable[tuple[str, str]]) -> str:
     return "; ".join(parts)
 
 
-# -- being made --------------------------------------------------------------------------------------------------------
+# -- creation ----------------------------------------------------------------------------------------------------------
 
 
-CREATES = ("FailedCreate", "ReplicaSetCreateError")
-MAKERS = {
+CREATE_FAILURES = ("FailedCreate", "ReplicaSetCreateError")
+CREATORS = {
     "ReplicaSet": "replicasets",
     "StatefulSet": "statefulsets",
     "DaemonSet": "daemonsets",
@@ -104,36 +107,38 @@ MAKERS = {
 }
 
 
-class Refused:
-    """What events say of pods, and of sets of pods, that can't be made."""
+class CreateFailures:
+    """Collects the events about pods and ReplicaSets that can't be created."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._told: dict[str, str] = {}
+        self._messages: dict[str, str] = {}
 
     def event(self, mark: Mark) -> Iterable[Violation]:
-        """Note an event."""
+        """Record an event if it reports a failed creation."""
         data = mark.data
-        if data["type"] == "Warning" and data["reason"] in CREATES and "already exists" not in data["message"]:
-            obj = self._context.view.get(MAKERS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
+        if data["type"] == "Warning" and data["reason"] in CREATE_FAILURES and "already exists" not in data["message"]:
+            obj = self._context.view.get(CREATORS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
             if obj is not None:
-                self._told[workload_of(self._context, obj) if controller_of(obj) else short_id(obj)] = data["message"]
+                self._messages[workload_of(self._context, obj) if controller_of(obj) else short_id(obj)] = data[
+                    "message"
+                ]
         return ()
 
     def why(self, workload: str) -> str:
-        """Return why pods of a workload (``Kind/namespace/name``) could not be made; empty if nothing was told."""
-        message = self._told.get(workload, "")
+        """Return why pods of a workload (``Kind/namespace/name``) could not be created; empty if no event says."""
+        message = self._messages.get(workload, "")
         return _FORBIDDEN.sub("", message) if "forbidden: " in message else message
 
 
 _FORBIDDEN = re.compile(r"^.*? forbidden: ")
 
 
-# -- places ------------------------------------------------------------------------------------------------------------
+# -- scheduling --------------------------------------------------------------------------------------------------------
 
 
-class Room:
-    """What is requested on each node, and by pods of which priority: read when it is first asked for."""
+class Capacity:
+    """The resources requested on each node, by pod priority. Computed on first use."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -150,31 +155,31 @@ class Room:
             if node_name not in self._nodes or ended(pod):
                 continue
             free, held = self._nodes[node_name]
-            asked = {**pod_resources(pod["spec"], "requests"), "pods": 1000}
-            for name, amount in asked.items():
+            requests = {**pod_resources(pod["spec"], "requests"), "pods": 1000}
+            for name, amount in requests.items():
                 if name in free:
                     free[name] -= amount
-            held.append((int(pod["spec"].get("priority") or 0), workload_of(self._context, pod), asked))
+            held.append((int(pod["spec"].get("priority") or 0), workload_of(self._context, pod), requests))
 
     def outranked(self, pod: Obj, message: str) -> str:
-        """Return in words that pods of higher priority have the room which ``pod`` lacks; empty if that is not it."""
-        if not any(part in message for part in SCARCE):
+        """Describe the higher-priority pods that use the capacity ``pod`` needs; empty if they are not the cause."""
+        if not any(part in message for part in NODE_FULL):
             return ""
         if not self._nodes:
             self._read()
         priority = int(pod["spec"].get("priority") or 0)
-        asked = {**pod_resources(pod["spec"], "requests"), "pods": 1000}
-        key = (priority, tuple(sorted(asked.items())))
+        requests = {**pod_resources(pod["spec"], "requests"), "pods": 1000}
+        key = (priority, tuple(sorted(requests.items())))
         if key not in self._known:
-            self._known[key] = self._words(priority, asked)
+            self._known[key] = self._describe(priority, requests)
         return self._known[key]
 
-    def _words(self, priority: int, asked: dict[str, int]) -> str:
+    def _describe(self, priority: int, requests: dict[str, int]) -> str:
         owners: dict[str, int] = {}
         for free, held in self._nodes.values():
             above = [one for one in held if one[0] > priority]
-            room = {name: free.get(name, 0) + sum(one[2].get(name, 0) for one in above) for name in asked}
-            if above and all(room[name] >= amount for name, amount in asked.items()):
+            room = {name: free.get(name, 0) + sum(one[2].get(name, 0) for one in above) for name in requests}
+            if above and all(room[name] >= amount for name, amount in requests.items()):
                 owners.update({owner: rank for rank, owner, _ in above})
         if not owners:
             return ""
@@ -183,4 +188,4 @@ class Room:
             for owner, rank in sorted(owners.items(), key=lambda one: (-one[1], one[0]))[:3]
         ]
         more = f" and {len(owners) - 3} more" if len(owners) > 3 else ""
-        return f" Pods of higher priority have the room: {', '.join(shown)}{more}; its own priority is {priority}"
+        return f" Pods of higher priority use the capacity: {', '.join(shown)}{more}; its own priority is {priority}"

@@ -1,4 +1,4 @@
-"""Placement: what the scheduler binds fits, and whom it preempts is of less importance."""
+"""Properties of the scheduler: pods fit the nodes they are bound to, and only lower priorities are preempted."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.controllers.daemonset_decide import node_fits
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare
+from kchaos.properties.stale_views import FreshViewMonitor
 
 SCHEDULER = "kube-scheduler"
 CORDON = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
@@ -22,7 +22,7 @@ REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 class _Fit(BaseMonitor):
-    """The sum of requests on a node, kept incrementally; judged when a pod is bound."""
+    """Keeps a running sum of the requests on each node, and checks it when a pod is bound."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -38,12 +38,12 @@ class _Fit(BaseMonitor):
         node, key = pod["spec"].get("nodeName"), pod["metadata"]["uid"]
         if not node or ended(pod) or key in self._pods:
             return {}
-        asked = {**pod_resources(pod["spec"], "requests"), "pods": 1000}
-        self._pods[key] = (node, asked)
+        requests = {**pod_resources(pod["spec"], "requests"), "pods": 1000}
+        self._pods[key] = (node, requests)
         used = self._used.setdefault(node, {})
-        for name, amount in asked.items():
+        for name, amount in requests.items():
             used[name] = used.get(name, 0) + amount
-        return asked
+        return requests
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if entry.type == "DELETED" or ended(entry.obj):
@@ -54,26 +54,29 @@ class _Fit(BaseMonitor):
             return
         if entry.obj["spec"].get("nodeName") is None or entry.obj["metadata"]["uid"] in self._pods:
             return
-        asked = self._count(entry.obj)
+        requests = self._count(entry.obj)
         if entry.actor != "kube-scheduler":
             return
         node = self.context.view.get("nodes", entry.obj["spec"]["nodeName"])
         if node is None:
             return
         free = get(node, "status", "allocatable", default={})
-        for name in asked:
+        for name in requests:
             total = self._used[node["metadata"]["name"]][name]
-            if name in free and asked[name] and total > milli(free[name]):
-                text = f"was bound to {node['metadata']['name']}, which then has {canonical(total)} {name} of {free[name]} requested"
+            if name in free and requests[name] and total > milli(free[name]):
+                text = (
+                    f"was bound to {node['metadata']['name']}, which then has {canonical(total)} {name} of "
+                    f"{free[name]} requested"
+                )
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="over-commit")
         for taint in node["spec"].get("taints") or ():
-            if taint["effect"] == "NoSchedule" and not _tolerated(entry.obj, taint) and not _fresh(taint):
+            if taint["effect"] == "NoSchedule" and not _tolerated(entry.obj, taint) and not _is_lifecycle_taint(taint):
                 text = f"was bound to {node['metadata']['name']} in spite of taint {taint['key']}"
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="taint")
 
 
-def _fresh(taint: Obj) -> bool:
-    """The scheduler may not have seen a taint that is just set: taints of the node lifecycle controller are not judged."""
+def _is_lifecycle_taint(taint: Obj) -> bool:
+    """Return whether a taint is the node lifecycle controller's, which the scheduler may not have seen yet."""
     return str(taint["key"]).startswith("node.kubernetes.io/")
 
 
@@ -89,23 +92,23 @@ def _tolerated(pod: Obj, taint: Obj) -> bool:
 
 
 def _bound(entry: Write) -> bool:
-    """Tell whether a write is the scheduler's binding of a pod."""
+    """Return whether a write is the scheduler's binding of a pod."""
     before = entry.prev["spec"].get("nodeName") if entry.prev is not None else None
     return (
         entry.type == "MODIFIED" and entry.actor == SCHEDULER and bool(entry.obj["spec"].get("nodeName")) and not before
     )
 
 
-class _Rules(Sighted):
-    """What a pod asks of its node and of its neighbours holds when it is bound, as the scheduler could see it."""
+class _Rules(FreshViewMonitor):
+    """Checks a pod's scheduling constraints when it is bound, against what the scheduler could see."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._cordoned = {
             key: 0.0 for key, node in context.view.table("nodes").items() if node["spec"].get("unschedulable")
         }
-        self._left: list[tuple[float, Obj]] = []
-        """Pods that went a moment ago, and when: the scheduler may count them or not."""
+        self._just_deleted: list[tuple[float, Obj]] = []
+        """(Time, pod) of pods that were just deleted. The scheduler may or may not count them."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod, "nodes": self._node}
@@ -119,27 +122,30 @@ class _Rules(Sighted):
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         if begins_deletion(entry) and entry.obj["spec"].get("nodeName"):
-            self._left = [*((t, one) for t, one in self._left if entry.t - t <= SEEN_S), (entry.t, entry.obj)]
-        if not self.sighted or not _bound(entry):
+            self._just_deleted = [
+                *((t, one) for t, one in self._just_deleted if entry.t - t <= MAX_LAG_S),
+                (entry.t, entry.obj),
+            ]
+        if not self.views_fresh or not _bound(entry):
             return
         pod = entry.obj
         node = self.context.view.get("nodes", pod["spec"]["nodeName"])
         if node is None:
             return
         found = (
-            *self._own(pod, node, entry.t),
+            *self._node_conflicts(pod, node, entry.t),
             *self._ports(pod, node),
-            *self._apart(pod, node),
+            *self._anti_affinity(pod, node),
             *self._spread(pod, node),
         )
         for root, why in found:
             text = f"was bound to {node['metadata']['name']}, {why}"
             yield Violation(t=entry.t, object=short_id(pod), summary=text, root=root)
 
-    def _own(self, pod: Obj, node: Obj, t: float) -> Iterator[tuple[str, str]]:
-        """Yield what the node object itself speaks against."""
+    def _node_conflicts(self, pod: Obj, node: Obj, t: float) -> Iterator[tuple[str, str]]:
+        """Yield (root, reason) for each conflict with the node itself: cordon, node affinity, volumes."""
         name = node["metadata"]["name"]
-        if t - self._cordoned.get(name, t) > SEEN_S and not _tolerated(pod, CORDON):
+        if t - self._cordoned.get(name, t) > MAX_LAG_S and not _tolerated(pod, CORDON):
             yield "cordon", "which is cordoned"
         if not node_fits(pod["spec"], node):
             yield "node affinity", "which its nodeSelector or node affinity excludes"
@@ -163,24 +169,24 @@ class _Rules(Sighted):
                 yield volume
 
     def _placed(self) -> Iterator[tuple[Obj, Obj]]:
-        """Yield the pods that are on a node, with it."""
+        """Yield (pod, node) for each bound pod that has not ended."""
         for pod in self.context.view.table("pods").values():
             node = self.context.view.get("nodes", pod["spec"].get("nodeName") or "")
             if node is not None and not ended(pod):
                 yield pod, node
 
     def _ports(self, pod: Obj, node: Obj) -> Iterator[tuple[str, str]]:
-        """Yield which of its host ports are taken."""
+        """Yield (root, reason) for each host port conflict."""
         wanted = dict.fromkeys(_host_ports(pod))
         for other, where in self._placed() if wanted else ():
             taken = (
                 [one for one in _host_ports(other) if one in wanted] if where is node and uid(other) != uid(pod) else []
             )
             if taken:
-                yield "host port", f"whose port {taken[0][1]}/{taken[0][0]} {other['metadata']['name']} has"
+                yield "host port", f"whose port {taken[0][1]}/{taken[0][0]} is used by {other['metadata']['name']}"
 
-    def _apart(self, pod: Obj, node: Obj) -> Iterator[tuple[str, str]]:
-        """Yield whom the pod does not want near; only terms of one namespace are looked at."""
+    def _anti_affinity(self, pod: Obj, node: Obj) -> Iterator[tuple[str, str]]:
+        """Yield (root, reason) for each violated anti-affinity term. Only terms within one namespace are checked."""
         for term in get(pod, "spec", "affinity", "podAntiAffinity", REQUIRED, default=()):
             if term.keys() & {"namespaces", "namespaceSelector", "matchLabelKeys", "mismatchLabelKeys"}:
                 continue
@@ -192,7 +198,7 @@ class _Rules(Sighted):
                     break
 
     def _spread(self, pod: Obj, node: Obj) -> Iterator[tuple[str, str]]:
-        """Yield broken constraints; those with options that change what counts are not looked at."""
+        """Yield (root, reason) for each violated spread constraint, except those with options that affect counting."""
         for one in pod["spec"].get("topologySpreadConstraints") or ():
             plain = not one.keys() & {"minDomains", "nodeAffinityPolicy", "nodeTaintsPolicy", "matchLabelKeys"}
             if one["whenUnsatisfiable"] != "DoNotSchedule" or not plain:
@@ -212,16 +218,17 @@ class _Rules(Sighted):
                     and fits(labels(other))
                 ):
                     counts[value] += uid(other) != uid(pod)
-            mine = counts.get(labels(node).get(key, ""), 0) + 1
-            for _, gone in self._left:  # still there for who has not seen them go
+            in_domain = counts.get(labels(node).get(key, ""), 0) + 1
+            for _, gone in self._just_deleted:  # the scheduler may not have seen these deletions
                 where_gone = self.context.view.get("nodes", gone["spec"]["nodeName"])
                 value = labels(where_gone).get(key) if where_gone is not None else None
                 if value in counts and gone["metadata"]["namespace"] == space and fits(labels(gone)):
                     counts[value] += 1
-            if mine - min(counts.values(), default=0) > one["maxSkew"]:
+            if in_domain - min(counts.values(), default=0) > one["maxSkew"]:
                 yield (
                     "spread",
-                    f"where {mine} of its kind are then in one {key}, and {min(counts.values())} in another (maxSkew {one['maxSkew']})",
+                    f"which puts {in_domain} matching pods in one {key}, "
+                    f"and {min(counts.values())} in another (maxSkew {one['maxSkew']})",
                 )
 
 
@@ -238,34 +245,38 @@ def _gates(context: Context, entry: Write) -> Iterable[Violation]:
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="gates")
 
 
-class _Preemption(Sighted):
-    """Whom the scheduler deletes makes room for a pod of higher priority that waits, or did when the scheduler chose."""
+class _Preemption(FreshViewMonitor):
+    """Checks that a pod is preempted only for a higher-priority pod that is pending, or was a moment ago."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._waited: dict[str, tuple[float, int]] = {}
-        """Uids of pods that wait no more: until when they did, and their priority."""
+        """Uid of a pod that is no longer pending -> (until when it was, its priority)."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod}
 
     def _pod(self, entry: Write) -> Iterable[Violation]:
         yield from _gates(self.context, entry)
-        if entry.prev is not None and _waits(entry.prev) and (entry.type == "DELETED" or not _waits(entry.obj)):
-            self._waited = {key: one for key, one in self._waited.items() if entry.t - one[0] <= SEEN_S}
+        if (
+            entry.prev is not None
+            and _is_pending(entry.prev)
+            and (entry.type == "DELETED" or not _is_pending(entry.obj))
+        ):
+            self._waited = {key: one for key, one in self._waited.items() if entry.t - one[0] <= MAX_LAG_S}
             self._waited[uid(entry.obj)] = (entry.t, _priority(entry.obj))
-        if not self.sighted or entry.actor != SCHEDULER or not begins_deletion(entry):
+        if not self.views_fresh or entry.actor != SCHEDULER or not begins_deletion(entry):
             return
-        mine = _priority(entry.obj)
-        waiting = [_priority(pod) for pod in self.context.view.table("pods").values() if _waits(pod)]
-        waiting += [priority for t, priority in self._waited.values() if entry.t - t <= SEEN_S]
-        if not any(priority > mine for priority in waiting):
-            text = f"was preempted (priority {mine}), and no pod of a higher priority waits"
+        victim_priority = _priority(entry.obj)
+        waiting = [_priority(pod) for pod in self.context.view.table("pods").values() if _is_pending(pod)]
+        waiting += [priority for t, priority in self._waited.values() if entry.t - t <= MAX_LAG_S]
+        if not any(priority > victim_priority for priority in waiting):
+            text = f"was preempted (priority {victim_priority}), but no pod of a higher priority is pending"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="preemption")
 
 
-def _waits(pod: Obj) -> bool:
-    """Tell whether a pod still needs a node."""
+def _is_pending(pod: Obj) -> bool:
+    """Return whether a pod still needs a node."""
     return not pod["spec"].get("nodeName") and not terminating(pod)
 
 
@@ -279,7 +290,7 @@ PROPERTIES = (
         "KC038",
         "38",
         "no-overcommit",
-        "The scheduler never binds beyond allocatable nor against a NoSchedule taint.",
+        "The scheduler never exceeds a node's allocatable resources or ignores a NoSchedule taint.",
         K8S + "kube-scheduler/",
         _Fit,
         Guarantee.AS_SEEN,
@@ -288,7 +299,8 @@ PROPERTIES = (
         "KC138",
         "38",
         "bound-where-it-may-run",
-        "A pod is bound to no cordoned node, and only where its node affinity, volumes, host ports, anti-affinity and hard spreading allow.",
+        "A pod is never bound to a cordoned node, and only where its node affinity, volumes, host ports, "
+        "anti-affinity and DoNotSchedule spread constraints allow.",
         K8S + "assign-pod-node/",
         _Rules,
         Guarantee.AS_SEEN,
@@ -297,7 +309,7 @@ PROPERTIES = (
         "KC039",
         "39",
         "preemption",
-        "Preemption takes pods of lower priority only; a gated pod is not bound.",
+        "Only pods of lower priority are preempted. A pod with a scheduling gate is not bound.",
         K8S + "pod-priority-preemption/",
         _Preemption,
         Guarantee.AS_SEEN,

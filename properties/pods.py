@@ -1,4 +1,4 @@
-"""Pods and what runs in them: one node, phases that advance, restarts, readiness, the order of stopping."""
+"""Properties of pods and containers: node binding, phases, restarts, readiness and the order of termination."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.common import declare, folded, running_at_start
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.common import declare, running_at_start, stateless
+from kchaos.properties.stale_views import FreshViewMonitor
 
 _RANK = {"Pending": 0, "Running": 1, "Succeeded": 2, "Failed": 2}
 
@@ -39,7 +39,10 @@ def _restart_counts(context: Context, entry: Write) -> Iterable[Violation]:
         old = {c["name"]: c.get("restartCount", 0) for c in (entry.prev.get("status") or {}).get(key) or ()}
         for one in (entry.obj.get("status") or {}).get(key) or ():
             if one.get("restartCount", 0) < old.get(one["name"], 0):
-                text = f"container {one['name']}: restartCount fell from {old[one['name']]} to {one.get('restartCount', 0)}"
+                text = (
+                    f"container {one['name']}: restartCount fell from {old[one['name']]} to "
+                    f"{one.get('restartCount', 0)}"
+                )
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="restarts")
 
 
@@ -80,8 +83,8 @@ def _init_first(context: Context, entry: Write) -> Iterable[Violation]:
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="init")
 
 
-class _Lives(BaseMonitor):
-    """What really runs, from the marks of container runtimes."""
+class _RunsOnce(BaseMonitor):
+    """Checks that a pod runs on one node only, from the marks of the container runtimes."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -90,9 +93,9 @@ class _Lives(BaseMonitor):
         }
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        return {"pod": self._seen}
+        return {"pod": self._mark}
 
-    def _seen(self, mark: Mark) -> Iterable[Violation]:
+    def _mark(self, mark: Mark) -> Iterable[Violation]:
         uid, node, event = mark.data["uid"], mark.data["node"], mark.data["event"]
         nodes = self._running.setdefault(uid, {})
         if event == "started":
@@ -106,11 +109,11 @@ class _Lives(BaseMonitor):
 
 
 class _Stopping(BaseMonitor):
-    """preStop, then SIGTERM, then at the end of grace SIGKILL, then the API object goes."""
+    """Checks the order of termination: preStop, SIGTERM, and SIGKILL at the end of the grace period."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._seen: dict[str, dict[str, float]] = {}
+        self._event_times: dict[str, dict[str, float]] = {}
         self._timed = True
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
@@ -131,23 +134,23 @@ class _Stopping(BaseMonitor):
     def _mark(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
         key = f"{data['uid']}/{data['container']}"
-        seen = self._seen.setdefault(key, {})
+        times = self._event_times.setdefault(key, {})
         event = data["event"]
         if event == "started":
-            seen.clear()
-        seen[event] = mark.t
+            times.clear()
+        times[event] = mark.t
         who = f"Pod/{data['pod']}"
         grace = float(data.get("grace_s", 0))
-        hook = self._sleep_s(data) if "prestop-done" in seen else grace
-        if event == "sigterm" and grace > 0 and "prestop" not in seen and self._sleep_s(data) > 0:
+        hook = self._sleep_s(data) if "prestop-done" in times else grace
+        if event == "sigterm" and grace > 0 and "prestop" not in times and self._sleep_s(data) > 0:
             yield Violation(
                 t=mark.t, object=who, summary=f"{data['container']}: SIGTERM without its preStop hook", root="hook"
             )
         if (
             self._timed
             and event == "sigterm"
-            and "prestop" in seen
-            and mark.t < seen["prestop"] + min(hook, grace) - 1e-6
+            and "prestop" in times
+            and mark.t < times["prestop"] + min(hook, grace) - 1e-6
         ):
             yield Violation(
                 t=mark.t,
@@ -155,58 +158,61 @@ class _Stopping(BaseMonitor):
                 summary=f"{data['container']}: SIGTERM before preStop had ended",
                 root="stop order",
             )
-        if event == "sigkill" and "sigterm" not in seen:
+        if event == "sigkill" and "sigterm" not in times:
             yield Violation(
                 t=mark.t, object=who, summary=f"{data['container']}: killed without SIGTERM", root="stop order"
             )
         elif event == "sigkill":
-            begun = seen.get("prestop", seen["sigterm"])
+            begun = times.get("prestop", times["sigterm"])
             if self._timed and mark.t < begun + grace - 1e-6:
                 text = f"{data['container']}: killed {mark.t - begun:.1f} s into a grace period of {grace:.0f} s"
                 yield Violation(t=mark.t, object=who, summary=text, root="grace")
 
 
-class _BackOff(Sighted):
-    """After its second end a container waits 10 s until it is started again, then twice as long each time; 10 min of running end that."""
+class _BackOff(FreshViewMonitor):
+    """Checks the restart back-off: 10 s after the second exit, then doubling, and reset by 10 min of running."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._lives: dict[str, _Life] = {}
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        return {**super().marks(), "container": self._seen, "pod": self._anew}
+        return {**super().marks(), "container": self._mark, "pod": self._reset}
 
     def fault(self, mark: Mark) -> Iterable[Violation]:
         if mark.data["name"] in faults_with(Trait.CUTS_POWER):
-            self._lives.clear()  # a kubelet remembers back-offs while it runs
+            self._lives.clear()  # a kubelet keeps back-offs only in memory
         return super().fault(mark)
 
-    def _anew(self, mark: Mark) -> Iterable[Violation]:
+    def _reset(self, mark: Mark) -> Iterable[Violation]:
         for key in [key for key in self._lives if key.startswith(mark.data["uid"] + "/")]:
             del self._lives[key]
         return ()
 
-    def _seen(self, mark: Mark) -> Iterable[Violation]:
+    def _mark(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
         key = f"{data['uid']}/{data['container']}"
         life = self._lives.setdefault(key, _Life(mark.t, 0.0, 0))
         if data["event"] == "exited":
-            ends = 1 if mark.t - life.started_s >= RESET_S else life.ends + 1
-            self._lives[key] = life._replace(ended_s=mark.t, ends=ends)
+            exits = 1 if mark.t - life.started_s >= RESET_S else life.exits + 1
+            self._lives[key] = life._replace(ended_s=mark.t, exits=exits)
         elif data["event"] == "started":
-            wait = min(LONGEST_S, FIRST_S * 2.0 ** (life.ends - 2)) if life.ends > 1 else 0.0
-            if self.sighted and mark.t < life.ended_s + wait - 0.5:
-                text = f"{data['container']}: started {mark.t - life.ended_s:.1f} s after its {life.ends}. end in a row; the back-off is {wait:.0f} s"
+            wait = min(LONGEST_S, FIRST_S * 2.0 ** (life.exits - 2)) if life.exits > 1 else 0.0
+            if self.views_fresh and mark.t < life.ended_s + wait - 0.5:
+                text = (
+                    f"{data['container']}: started {mark.t - life.ended_s:.1f} s after {life.exits} exits in a row; "
+                    f"the back-off is {wait:.0f} s"
+                )
                 yield Violation(t=mark.t, object=f"Pod/{data['pod']}", summary=text, root="back-off")
             self._lives[key] = life._replace(started_s=mark.t)
 
 
 class _Life(NamedTuple):
-    """When a container was last started, when it ended, and how often in a row."""
+    """When a container last started and exited, and its number of exits in a row."""
 
     started_s: float
     ended_s: float
-    ends: int
+    exits: int
 
 
 FIRST_S, LONGEST_S, RESET_S = 10.0, 300.0, 600.0
@@ -218,7 +224,7 @@ PROPERTIES = (
         "one-node",
         "A pod is bound to one node for life and its phase only advances.",
         "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md",
-        folded({"pods": _one_node}),
+        stateless({"pods": _one_node}),
     ),
     declare(
         "KC112",
@@ -226,13 +232,13 @@ PROPERTIES = (
         "runs-once",
         "The processes of one pod run on one node only.",
         "https://github.com/kubernetes/design-proposals-archive/blob/main/storage/pod-safety.md",
-        _Lives,
+        _RunsOnce,
     ),
     declare(
         "KC013",
         "13",
         "stop-order",
-        "preStop, SIGTERM, the rest of grace, SIGKILL: in this order, and not early.",
+        "A container stops in this order, with no step early: preStop, SIGTERM, the rest of the grace period, SIGKILL.",
         SAFETY + "#pod-termination",
         _Stopping,
     ),
@@ -240,15 +246,16 @@ PROPERTIES = (
         "KC014",
         "14",
         "restart-count",
-        "restartCount never falls.",
+        "A container's restartCount never decreases.",
         SAFETY + "#restart-policy",
-        folded({"pods": _restart_counts}),
+        stateless({"pods": _restart_counts}),
     ),
     declare(
         "KC114",
         "14",
         "restart-back-off",
-        "A container that ends again and again is started after 10 s, 20 s … 300 s; 10 min of running begin that anew.",
+        "A container that keeps exiting is restarted after 10 s, 20 s and so on up to 300 s. "
+        "Running for 10 min resets the back-off.",
         SAFETY + "#restart-policy",
         _BackOff,
         Guarantee.AS_SEEN,
@@ -259,7 +266,7 @@ PROPERTIES = (
         "init-first",
         "Init containers run to success before any app container starts.",
         "https://kubernetes.io/docs/concepts/workloads/pods/init-containers/",
-        folded({"pods": _init_first}),
+        stateless({"pods": _init_first}),
     ),
     declare(
         "KC016",
@@ -267,7 +274,7 @@ PROPERTIES = (
         "ready-means-ready",
         "A pod is Ready only if every container and readiness gate is.",
         SAFETY + "#pod-conditions",
-        folded({"pods": _ready_means_ready}),
+        stateless({"pods": _ready_means_ready}),
         Guarantee.AS_SEEN,
     ),
 )

@@ -1,7 +1,7 @@
-"""Who is preempted and finds no room again: one cause, whatever it costs the workload.
+"""Reports a workload that is preempted and can't be rescheduled as one finding, whatever the consequences.
 
-The scheduler takes pods of lower priority wherever one of a higher priority finds no room. On a cluster that is just large enough a rollout, a
-drain or a lost node is enough for that.
+The scheduler evicts lower-priority pods when a higher-priority pod does not fit. On a cluster with no spare capacity, a
+rollout, a drain or a lost node is enough for that.
 """
 
 from __future__ import annotations
@@ -20,23 +20,23 @@ RULE = "KC212"
 ZONAL = "zonal volume"
 """Root of a pod that waits for the zone of its disk."""
 FOLLOWS = ("KC069", "KC201", "KC202", "KC204")
-"""What being preempted brings about: an outage, rollouts that never end, no recovery."""
+"""Properties that preemption breaks in turn: recovery, scheduling, availability and rollouts."""
 
 
-class _By(NamedTuple):
+class _Preemptor(NamedTuple):
     t: float
     workload: str
     priority: int
-    klass: str
+    priority_class: str
 
 
 class _Preempted(UnderFaults):
-    """Whoever is preempted finds room again."""
+    """Checks that the replacements of preempted pods can be scheduled."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._by: dict[str, _By] = {}
-        self._meanwhile: dict[str, tuple[int, int]] = {}
+        self._by: dict[str, _Preemptor] = {}
+        self._before_healing: dict[str, tuple[int, int]] = {}
         """Workload -> how many of its pods had no node before healing, and how many had one."""
 
     def marks(self) -> Handlers:
@@ -50,7 +50,7 @@ class _Preempted(UnderFaults):
         other = next((pod for pod in pods.values() if pod["metadata"]["uid"] in mark.data["message"]), None)
         if victim is not None and other is not None:
             spec = other["spec"]
-            by = _By(
+            by = _Preemptor(
                 mark.t,
                 workload_of(self.context, other),
                 int(spec.get("priority") or 0),
@@ -62,10 +62,10 @@ class _Preempted(UnderFaults):
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         super()._phase(mark)
         if self.phase == "heal":
-            self._meanwhile = {workload: self._places(workload) for workload in self._by}
+            self._before_healing = {workload: self._pending_and_bound(workload) for workload in self._by}
         return ()
 
-    def _places(self, workload: str) -> tuple[int, int]:
+    def _pending_and_bound(self, workload: str) -> tuple[int, int]:
         pods: list[Obj] = [
             pod
             for pod in self.context.view.table("pods").values()
@@ -76,31 +76,30 @@ class _Preempted(UnderFaults):
 
     def finish(self, t: float) -> Iterable[Violation]:
         for workload, by in self._by.items():
-            missing, placed = self._meanwhile.get(workload, (0, 0))
-            left, _ = self._places(workload)
-            if not missing + left or not self.whole(workload):
+            missing, placed = self._before_healing.get(workload, (0, 0))
+            left, _ = self._pending_and_bound(workload)
+            if not missing + left or not self.was_fully_up(workload):
                 continue
             severity = Severity.ERROR if left or not placed else Severity.WARNING if self.planned else Severity.INFO
-            ends = "" if left else " while that lasts"
+            ends = "" if left else " while the fault lasts"
             kind, _, name = by.workload.partition("/")
-            find = "finds" if (left or missing) == 1 else "find"
             text = (
                 f"{kind} {name} (priority {by.priority}) preempts it during {fault_words(self.faults)}, and"
-                f" {left or missing} of its {self.replicas(workload)} pods {find} no room again{ends}"
+                f" {left or missing} of its {self.replicas(workload)} pods can't be rescheduled{ends}"
             )
             yield Violation(
                 t=by.t,
                 object=workload,
                 summary=text,
-                severity=Severity.INFO if self.beyond else severity,
+                severity=Severity.INFO if self.multiple_faults else severity,
                 root=f"preempted {workload}",
                 figures={"unbounded": bool(left)},
-                advice=remedy("preempted", name=by.klass),
+                advice=remedy("preempted", name=by.priority_class),
             )
 
 
 def one_cause(found: Sequence[tuple[Property, Violation]]) -> list[tuple[Property, Violation]]:
-    """Return the violations of a run without those that only say what it costs a workload to be preempted, or to have its disk in a lost zone."""
+    """Drop the violations that are only consequences of preemption or of a disk in a lost zone."""
     causes = {one.object: (prop.id, one.severity.rank) for prop, one in found if prop.id == RULE or one.root == ZONAL}
     return [
         (prop, one)
@@ -118,7 +117,7 @@ PROPERTIES = (
         RULE,
         "",
         "room-again",
-        "Whoever is preempted finds room again.",
+        "A preempted pod's replacement can be scheduled.",
         K8S + "concepts/scheduling-eviction/pod-priority-preemption/#preemption",
         _Preempted,
         Guarantee.WITHOUT_FAULTS,

@@ -1,4 +1,4 @@
-"""What must come to an end: placing pods, coming up, drains, rollouts, recovery after faults."""
+"""Liveness properties: pods are scheduled and come up, drains and rollouts finish, workloads recover."""
 
 from __future__ import annotations
 
@@ -10,30 +10,36 @@ from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, ended, is_true, ready, terminating
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.advice import all_drained, of_drain, of_placement, of_refusal, of_rollout, placement
-from kchaos.properties.advice_texts import WAITS, remedy, told
-from kchaos.properties.common import Obj, declare, folded, workload_of
-from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
-from kchaos.properties.jobs import run_of_cron
-from kchaos.properties.pending_reasons import Refused, Room, of_pod, together
+from kchaos.models.api.workloads import SCALED
+from kchaos.properties.advice import (
+    all_drained,
+    drain_advice,
+    rejection_advice,
+    rollout_advice,
+    scheduling_advice,
+    trim_scheduler_message,
+)
+from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
+from kchaos.properties.common import Obj, declare, stateless, workload_of
+from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, fault_words
+from kchaos.properties.jobs import belongs_to_cronjob
+from kchaos.properties.pending_reasons import Capacity, CreateFailures, group_reasons, why_pod_unready
 from kchaos.properties.preemption import ZONAL
 
-STALLS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "ReplicaSetCreateError")
-STALLED = {
+STALL_REASONS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "ReplicaSetCreateError")
+PLURALS = {
     "Pod": "pods",
     "Deployment": "deployments",
     "ReplicaSet": "replicasets",
     "StatefulSet": "statefulsets",
     "DaemonSet": "daemonsets",
 }
-SIZED = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
-"""Kinds whose users say how many pods there are to be."""
 OVERDUE_S = 30.0
-"""A pod that has not gone this long after its grace period is stuck."""
+"""A pod that still exists this long after its grace period is stuck."""
 
 
 class _Drains(UnderFaults):
-    """A drain ends."""
+    """Checks that a drain finishes."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -57,16 +63,19 @@ class _Drains(UnderFaults):
             owner = blocked.data["owner"]
             first = next((one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"])
             others = f" (after {first} had been drained)" if first != data["target"] else ""
-            text = f"the drain of {data['target']}{others} never ends: {blocked.data['pod']} can't be evicted. {blocked.data['why']}"
-            told = self.drains and not all_drained(self.context, owner)  # else nowhere is left to go
-            severity = Severity.WARNING if told else Severity.INFO if self.beyond else Severity.ERROR
+            text = (
+                f"the drain of {data['target']}{others} never ends: {blocked.data['pod']} can't be evicted. "
+                f"{blocked.data['why']}"
+            )
+            two_drains = self.drains and not all_drained(self.context, owner)  # else no node is left
+            severity = Severity.WARNING if two_drains else Severity.INFO if self.multiple_faults else Severity.ERROR
             yield Violation(
                 t=blocked.t,
                 object=owner,
                 summary=text,
                 severity=severity,
-                root=f"drain {owner}" if self.drains or not self.beyond else BEYOND,
-                advice=of_drain(self.context, self._evicted(blocked.data["pod"], owner)),
+                root=f"drain {owner}" if self.drains or not self.multiple_faults else MULTIPLE_FAULTS,
+                advice=drain_advice(self.context, self._evicted(blocked.data["pod"], owner)),
             )
 
     def _evicted(self, key: str, owner: str) -> Obj | None:
@@ -76,9 +85,9 @@ class _Drains(UnderFaults):
         return found or next((pod for pod in pods if workload_of(self.context, pod) == owner), None)
 
     def _overdue(self, mark: Mark) -> Iterable[Violation]:
-        """Nothing refused the drain: a pod that was let go is still there, long after its grace period."""
-        if self.beyond:
-            return  # what stops a node's agent stops its pods from going too
+        """Report evicted pods that block a drain because they still exist long after their grace period."""
+        if self.multiple_faults:
+            return  # another fault may have stopped the kubelet, which keeps pods from terminating
         wall = self.context.facts.get("epoch_s", 0.0) + mark.t
         for pod in self.context.view.table("pods").values():
             if pod["spec"].get("nodeName") != mark.data["target"] or not terminating(pod):
@@ -87,7 +96,10 @@ class _Drains(UnderFaults):
             if late > OVERDUE_S:
                 owner, name = workload_of(self.context, pod), pod["metadata"]["name"]
                 held = "".join(f", held by finalizer {one}" for one in pod["metadata"].get("finalizers") or ())
-                text = f"the drain of {mark.data['target']} never ends: {name} is still there {late:.0f} s after its grace period{held}"
+                text = (
+                    f"the drain of {mark.data['target']} never ends: {name} is still there {late:.0f} s after its "
+                    f"grace period{held}"
+                )
                 yield Violation(
                     t=mark.t,
                     object=owner,
@@ -99,15 +111,15 @@ class _Drains(UnderFaults):
 
 
 class _Rollouts(UnderFaults):
-    """A rollout ends, and one that is undone leaves things as they were."""
+    """Checks that a rollout finishes, and that a rollback restores the previous state."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._begun: dict[str, tuple[str, float]] = {}
         self._bad: dict[str, None] = {}
         """Workloads that were given a bad template at some time."""
-        self._told: dict[str, dict[str, str]] = {}
-        """Workload -> reason -> last message of the events that tell why a rollout does not go on."""
+        self._failures: dict[str, dict[str, str]] = {}
+        """Workload -> reason -> the last message of the events that explain a stalled rollout."""
 
     def marks(self) -> Handlers:
         return {**super().marks(), "operation": self._operation, "event": self._event}
@@ -121,20 +133,23 @@ class _Rollouts(UnderFaults):
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
-        if data["type"] != "Warning" or data["reason"] not in STALLS or "already exists" in data["message"]:
+        if data["type"] != "Warning" or data["reason"] not in STALL_REASONS or "already exists" in data["message"]:
             return ()
-        obj = self.context.view.get(STALLED.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
+        obj = self.context.view.get(PLURALS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
         if obj is not None:
             owner = short_id(obj) if data["kind"] == "Deployment" else workload_of(self.context, obj)
-            self._told.setdefault(owner, {})[data["reason"]] = data["message"]
+            self._failures.setdefault(owner, {})[data["reason"]] = data["message"]
         return ()
 
     @staticmethod
     def _stuck(target: str, found: Obj, begun: float, why: str) -> Violation:
-        """Say that a StatefulSet waits after a bad template was undone: by design, and no field of it changes that."""
+        """Report a StatefulSet that is stuck after a rollback. This is by design, and no setting changes it."""
         alone = not int(get(found, "status", "availableReplicas", default=0))
-        more = ", and nobody serves" if alone else ""
-        text = f"a bad template was undone, yet the StatefulSet is stuck: {why}{more}. The broken pod must be deleted by hand"
+        more = ", and no pod serves" if alone else ""
+        text = (
+            f"a bad template was rolled back, but the StatefulSet is stuck: {why}{more}. "
+            "The broken pod must be deleted by hand"
+        )
         return Violation(
             t=begun,
             object=target,
@@ -151,7 +166,7 @@ class _Rollouts(UnderFaults):
     def finish(self, t: float) -> Iterable[Violation]:
         for target, (what, begun) in self._begun.items():
             kind, space, owner = target.split("/")
-            if not self.whole(target):
+            if not self.was_fully_up(target):
                 continue
             plural = {"Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets"}[kind]
             found = self.context.view.get(plural, f"{space}/{owner}")
@@ -160,27 +175,26 @@ class _Rollouts(UnderFaults):
             why = _unfinished(found)
             if why is None:
                 continue
-            cause = placement(" ".join(self._told.get(target, {}).values()))
-            if self.beyond and not cause and found["kind"] == "Deployment" and self._serves(found):
-                continue  # all serve, and a back-off that two faults at once have lengthened may still run
-            if (
-                target in self._bad and kind == "StatefulSet"
-            ):  # whatever was rolled out since waits behind the broken pod
+            cause = trim_scheduler_message(" ".join(self._failures.get(target, {}).values()))
+            if self.multiple_faults and not cause and found["kind"] == "Deployment" and self._serves(found):
+                continue  # all pods serve, and a back-off that two faults lengthened may still be running
+            # later rollouts also wait for the broken pod
+            if target in self._bad and kind == "StatefulSet":
                 yield self._stuck(target, found, begun, why)
             else:
                 text = f"the {what} never ends: {why}." + (f" {cause}" if cause else "")
-                yield Violation(  # what keeps new pods from being placed stops every update, also one that undoes another
+                yield Violation(  # a cause that blocks new pods blocks rollouts and rollbacks alike: one root
                     t=begun,
                     object=target,
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"{'rollout' if cause else what} {target}",
-                    advice=of_rollout(cause, found),
+                    advice=rollout_advice(cause, found),
                 )
 
 
 def _unfinished(obj: Obj) -> str | None:
-    """Return in words what a workload's rollout still waits for, None if it is complete."""
+    """Describe what a workload's rollout still waits for; None if it is complete."""
     status, want = obj.get("status") or {}, obj["spec"].get("replicas", 1)
     if obj["kind"] == "DaemonSet":
         want = status.get("desiredNumberScheduled", 0)
@@ -188,63 +202,63 @@ def _unfinished(obj: Obj) -> str | None:
     else:
         have, up = status.get("updatedReplicas", 0), status.get("availableReplicas", 0)
         if obj["kind"] == "Deployment" and have >= want and status.get("replicas", 0) > have:
-            return f"{status['replicas'] - have} of the old pods can't go before a new one is ready"
+            return f"{status['replicas'] - have} of the old pods can't be stopped before a new one is ready"
         if obj["kind"] == "StatefulSet" and status.get("currentRevision") == status.get("updateRevision"):
             have = status.get("currentReplicas", 0)
     if get(obj, "spec", "updateStrategy", "type") == "OnDelete":
-        return None  # whoever deletes a pod gets a new one
+        return None  # pods are updated only when a user deletes them
     generation = int(obj["metadata"].get("generation", 0))
     if obj["kind"] == "Deployment" and int(status.get("observedGeneration", generation)) < generation:
-        return "no ReplicaSet of the new template is made"
+        return "no ReplicaSet is created for the new template"
     if have < want:
-        return f"{have} of {want} pods are of the new template"
+        return f"{have} of {want} pods use the new template"
     if up < want:
         return f"{up} of {want} pods are available"
     return None
 
 
 class _Placed(UnderFaults):
-    """Every pod finds a node: at the end of the run without faults, and again after healing; and while a fault lasts, if it can."""
+    """Checks that every pod is scheduled: in the run without faults, during a single fault, and after healing."""
 
     def marks(self) -> Handlers:
         return {"phase": self._phase, "fault": self._fault}
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         super()._phase(mark)
-        if self.phase == "heal" and self.faults and not self.planned and not self.beyond:
-            room = Room(self.context)
-            for pod in _unplaced(self.context):
+        if self.phase == "heal" and self.faults and not self.planned and not self.multiple_faults:
+            room = Capacity(self.context)
+            for pod in _unscheduled(self.context):
                 yield from self._stranded(mark.t, pod, room)
 
-    def _stranded(self, t: float, pod: Obj, room: Room) -> Iterable[Violation]:
-        """Say that a lost pod's replacement finds no place; where others serve on, that is how Kubernetes means it."""
+    def _stranded(self, t: float, pod: Obj, room: Capacity) -> Iterable[Violation]:
+        """Report that a lost pod's replacement can't be scheduled. That is normal if other pods still serve."""
         text, owner = self._text(pod, room), workload_of(self.context, pod)
-        if not self.whole(owner):
+        if not self.was_fully_up(owner):
             return
         volume = "volume" in text.lower()
         alone = self.replicas(owner) < 2
         yield Violation(
             t=t,
             object=owner,
-            summary=f"its replacement can't be placed while {fault_words(self.faults)} lasts: {text}",
+            summary=f"its replacement can't be scheduled during {fault_words(self.faults)}: {text}",
             severity=Severity.WARNING if volume and alone else Severity.INFO,
             root=ZONAL if volume else f"no place {owner}",
-            advice=remedy("a disk in a lost zone") if volume else of_placement(text, lost=True),
+            advice=remedy("a disk in a lost zone") if volume else scheduling_advice(text, lost=True),
         )
 
     @staticmethod
-    def _text(pod: Obj, room: Room) -> str:
+    def _text(pod: Obj, room: Capacity) -> str:
         found = condition(pod, "PodScheduled")
         message = str(found.get("message", "not scheduled")) if found is not None else "not scheduled"
-        return placement(message) + room.outranked(pod, message)
+        return trim_scheduler_message(message) + room.outranked(pod, message)
 
     def finish(self, t: float) -> Iterable[Violation]:
         if self.faults:
             yield from self._forgotten(t)
             return
-        room = Room(self.context)
-        for pod in _unplaced(self.context):
-            summary = f"{pod['metadata']['name']} can't be placed: {self._text(pod, room)}"
+        room = Capacity(self.context)
+        for pod in _unscheduled(self.context):
+            summary = f"{pod['metadata']['name']} can't be scheduled: {self._text(pod, room)}"
             owner = workload_of(self.context, pod)
             yield Violation(
                 t=t,
@@ -252,60 +266,62 @@ class _Placed(UnderFaults):
                 summary=summary,
                 severity=Severity.ERROR,
                 root=f"placement {owner}",
-                advice=of_placement(summary),
+                advice=scheduling_advice(summary),
             )
 
     def _forgotten(self, t: float) -> Iterable[Violation]:
-        """Long after healing the scheduler has bound a pod or has said why it can't."""
-        for pod in _unplaced(self.context):
+        """Report pods that the scheduler has neither bound nor marked unschedulable long after healing."""
+        for pod in _unscheduled(self.context):
             if (
                 condition(pod, "PodScheduled") is None
                 and pod["spec"].get("schedulerName", "default-scheduler") == "default-scheduler"
             ):
                 owner = workload_of(self.context, pod)
-                text = f"{pod['metadata']['name']} waits for a node after healing, and the scheduler has said nothing of it"
+                text = (
+                    f"{pod['metadata']['name']} waits for a node after healing, and the scheduler has given no reason"
+                )
                 yield Violation(t=t, object=owner, summary=text, severity=Severity.ERROR, root=f"forgotten {owner}")
 
 
 class _ComesUp(UnderFaults):
-    """Without any fault, every pod is made, and ready in the end."""
+    """Checks that without any fault every pod is created and becomes ready."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._told = Refused(context)
+        self._failures = CreateFailures(context)
 
     def marks(self) -> Handlers:
-        return {**super().marks(), "event": self._told.event}
+        return {**super().marks(), "event": self._failures.event}
 
     def finish(self, t: float) -> Iterable[Violation]:
         if self.faults:
             return
         counts: dict[str, list[int]] = {}
         for pod in self.context.view.table("pods").values():
-            if terminating(pod) or ended(pod) or run_of_cron(self.context, pod):
+            if terminating(pod) or ended(pod) or belongs_to_cronjob(self.context, pod):
                 continue
             row = counts.setdefault(workload_of(self.context, pod), [0, 0])
             row[0] += ready(pod) or bool(pod["spec"].get("schedulingGates"))  # gated: meant to wait (KC316)
             row[1] += 1
-        placed = {workload_of(self.context, pod) for pod in _unplaced(self.context)}
-        for owner in self._asked():
-            made, want = counts.get(owner, [0, 0])[1], self.replicas(owner)
-            if made < want:
+        pending = {workload_of(self.context, pod) for pod in _unscheduled(self.context)}
+        for owner in self._replicated_workloads():
+            created, want = counts.get(owner, [0, 0])[1], self.replicas(owner)
+            if created < want:
                 counts.pop(owner, None)
-                cause = self._told.why(owner)
-                text = f"{made} of {want} pods are made, without any fault" + (f": {cause}" if cause else "")
+                cause = self._failures.why(owner)
+                text = f"{created} of {want} pods are created, without any fault" + (f": {cause}" if cause else "")
                 yield Violation(
                     t=t,
                     object=owner,
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"comes up {owner}",
-                    advice=of_refusal(cause),
+                    advice=rejection_advice(cause),
                 )
-        for owner, (up, all_) in counts.items():
-            if up < all_ and owner not in placed:
+        for owner, (up, total) in counts.items():
+            if up < total and owner not in pending:
                 waits = _waits(self.context, owner)
-                text = f"{up} of {all_} pods are ready, without any fault" + (
+                text = f"{up} of {total} pods are ready, without any fault" + (
                     f"; still waiting: {waits}" if waits else ""
                 )
                 yield Violation(
@@ -314,18 +330,18 @@ class _ComesUp(UnderFaults):
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"comes up {owner}",
-                    advice=told(WAITS, waits),
+                    advice=advice_for_message(WAITS, waits),
                 )
 
-    def _asked(self) -> Iterable[str]:
-        """Yield what asks for a number of pods; of DaemonSets another property speaks, and what owns a set speaks for it."""
+    def _replicated_workloads(self) -> Iterable[str]:
+        """Yield the top-level workloads that have spec.replicas. daemon-per-node checks DaemonSets."""
         for plural in ("deployments", "statefulsets", "replicasets", "replicationcontrollers"):
             for obj in self.context.view.table(plural).values():
                 if controller_of(obj) is None and not terminating(obj) and not obj["spec"].get("paused"):
                     yield short_id(obj)
 
 
-def _unplaced(context: Context) -> list[Obj]:
+def _unscheduled(context: Context) -> list[Obj]:
     return [
         pod
         for pod in context.view.table("pods").values()
@@ -337,7 +353,7 @@ def _unplaced(context: Context) -> list[Obj]:
 
 
 def _recovered(context: Context, t: float) -> Iterable[Violation]:
-    """After healing every workload is as large and as ready as before (eventually stable reconciliation)."""
+    """Check that after healing every workload has as many ready pods as before (eventually stable reconciliation)."""
     before: dict[str, int] = context.facts.get("ready_before", {})
     now: dict[str, int] = {}
     for pod in context.view.table("pods").values():
@@ -348,47 +364,46 @@ def _recovered(context: Context, t: float) -> Iterable[Violation]:
     size = UnderFaults(context)
     for workload, had in before.items():
         want = _wanted(context, workload, had, size)
-        if now.get(workload, 0) < want and workload not in stuck and size.whole(workload):
+        if now.get(workload, 0) < want and workload not in stuck and size.was_fully_up(workload):
             waits = _waits(context, workload)
             text = f"{now.get(workload, 0)} of {want} pods are ready after healing" + (
                 f"; still waiting: {waits}" if waits else ""
             )
-            homeless = any(workload_of(context, pod) == workload for pod in _unplaced(context))
+            unschedulable = any(workload_of(context, pod) == workload for pod in _unscheduled(context))
             yield Violation(
                 t=t,
                 object=workload,
                 summary=text,
                 severity=Severity.ERROR,
                 root=f"recovery {workload}",
-                advice=of_placement(waits) if homeless else "",
+                advice=scheduling_advice(waits) if unschedulable else "",
             )
 
 
 def _wanted(context: Context, workload: str, had: int, size: UnderFaults) -> int:
-    """Return how many of the pods that were ready before are still asked for."""
+    """Return how many of the pods that were ready before are still desired."""
     kind, _, key = workload.partition("/")
     if kind == "Pod":
-        return (
-            had if context.view.get("pods", key) is not None else 0
-        )  # nothing makes a bare Pod again: no-outage says that
+        # nothing recreates a bare Pod: no-outage reports that
+        return had if context.view.get("pods", key) is not None else 0
     if kind == "Job":
         return min(had, _work_left(context.view.get("jobs", key)))
-    return min(had, size.replicas(workload)) if kind in SIZED else had
+    return min(had, size.replicas(workload)) if kind in SCALED else had
 
 
 def _work_left(job: Obj | None) -> int:
-    """Return for how many pods a Job still has work: none if it is gone, done or given up, which job-ends says."""
+    """Return how many pods a Job still has work for; 0 if it is gone, complete or failed (see job-ends)."""
     if job is None or is_true(job, "Complete") or is_true(job, "Failed") or job["spec"].get("suspend"):
         return 0
     done, completions = int(get(job, "status", "succeeded", default=0)), job["spec"].get("completions")
     parallel = int(job["spec"].get("parallelism", 1))
-    if completions is None:  # a work queue: after the first success no pod is made any more
+    if completions is None:  # a work queue creates no pods after the first success
         return 0 if done else parallel
     return min(parallel, int(completions) - done)
 
 
 def _waits(context: Context, workload: str) -> str:
-    """Return in words what the pods of a workload that are not ready wait for."""
+    """Describe what a workload's unready pods wait for."""
     out = []
     for pod in context.view.table("pods").values():
         if ready(pod) or workload_of(context, pod) != workload:
@@ -397,11 +412,11 @@ def _waits(context: Context, workload: str) -> str:
         if terminating(pod):
             why = f"terminating on {pod['spec'].get('nodeName', 'no node')}"
         elif found is not None and found["status"] == "False":
-            why = placement(str(found.get("message", "")))
+            why = trim_scheduler_message(str(found.get("message", "")))
         else:
-            why = of_pod(context, pod, workload)
+            why = why_pod_unready(context, pod, workload)
         out.append((pod["metadata"]["name"], why))
-    return together(out)
+    return group_reasons(out)
 
 
 K8S = "https://kubernetes.io/docs/"
@@ -410,7 +425,7 @@ PROPERTIES = (
         "KC201",
         "39",
         "placed",
-        "Every pod finds a node.",
+        "Every pod can be scheduled.",
         K8S + "concepts/scheduling-eviction/",
         _Placed,
         Guarantee.WITHOUT_FAULTS,
@@ -420,7 +435,7 @@ PROPERTIES = (
         "KC203",
         "",
         "drain-ends",
-        "A drain ends.",
+        "A node drain finishes.",
         K8S + "tasks/administer-cluster/safely-drain-node/",
         _Drains,
         Guarantee.WITHOUT_FAULTS,
@@ -430,7 +445,7 @@ PROPERTIES = (
         "KC204",
         "",
         "rollout-ends",
-        "A rollout ends, and undoing a bad one restores what was.",
+        "A rollout finishes, and rolling back a bad one restores the previous state.",
         K8S + "concepts/workloads/controllers/deployment/#failed-deployment",
         _Rollouts,
         Guarantee.WITHOUT_FAULTS,
@@ -450,9 +465,9 @@ PROPERTIES = (
         "KC069",
         "69",
         "stable-again",
-        "Once faults stop, the desired state is reached and stays.",
+        "Once faults stop, the cluster reaches the desired state and stays there.",
         "https://www.usenix.org/conference/osdi24/presentation/sun-xudong",
-        folded(end=_recovered),
+        stateless(end=_recovered),
         Guarantee.ALWAYS,
         liveness=True,
     ),

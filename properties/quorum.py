@@ -1,4 +1,4 @@
-"""A quorum whose members are pods of several workloads: one Deployment or StatefulSet for each, as some charts of etcd, Elasticsearch or Consul make."""
+"""Checks quorums that span workloads, as in etcd, Elasticsearch or Consul charts with one workload per member."""
 
 from __future__ import annotations
 
@@ -9,25 +9,25 @@ from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare
-from kchaos.properties.disruption import BEYOND, Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, fault_words
 
 
-class _Together(UnderFaults):
-    """Times in which fewer members of a group served than it needs."""
+class _GroupQuorum(UnderFaults):
+    """Finds periods in which fewer members of a group served than its quorum."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         table: dict[str, dict[str, Any]] = context.settings.get("together", {})
-        self._groups: dict[str, tuple[str, ...]] = {key: tuple(own["of"]) for key, own in table.items()}
-        self._asked = {key: own.get("quorum") for key, own in table.items()}
+        self._groups: dict[str, tuple[str, ...]] = {key: tuple(group["of"]) for key, group in table.items()}
+        self._configured = {key: group.get("quorum") for key, group in table.items()}
         self._serving: dict[str, int] = {}
         self._names: dict[str, str] = {}
         """``namespace/name`` -> the workload with its kind."""
         self._members: dict[str, int] = {}
         """Group -> pods that served when chaos began."""
         self._since: dict[str, float] = {}
-        self._short: dict[str, tuple[float, float]] = {}
-        """Group -> (when it first was too small, for how long in all)."""
+        self._lost: dict[str, tuple[float, float]] = {}
+        """Group -> (when it first lost its quorum, total seconds without it)."""
 
     def marks(self) -> Handlers:
         return {**super().marks(), "members": self._changed} if self._groups else {}
@@ -35,9 +35,9 @@ class _Together(UnderFaults):
     def _count(self, group: str) -> int:
         return sum(self._serving.get(one, 0) for one in self._groups[group])
 
-    def _needs(self, group: str) -> int:
-        asked = self._asked[group]
-        return int(asked) if asked is not None else self._members[group] // 2 + 1
+    def _quorum(self, group: str) -> int:
+        configured = self._configured[group]
+        return int(configured) if configured is not None else self._members[group] // 2 + 1
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         super()._phase(mark)
@@ -50,9 +50,9 @@ class _Together(UnderFaults):
         self._names[workload.partition("/")[2]] = workload
         self._serving[workload.partition("/")[2]] = int(mark.data["serving"])
         for group, members in self._members.items():
-            if members < self._needs(group):
-                continue  # it was too small before any fault
-            if self._count(group) < self._needs(group):
+            if members < self._quorum(group):
+                continue  # it had no quorum before any fault
+            if self._count(group) < self._quorum(group):
                 self._since.setdefault(group, mark.t)
             elif group in self._since:
                 self._close(group, mark.t)
@@ -60,20 +60,25 @@ class _Together(UnderFaults):
 
     def _close(self, group: str, t: float) -> None:
         start = self._since.pop(group)
-        first, length = self._short.get(group, (start, 0.0))
-        self._short[group] = (first, length + t - start)
+        first, length = self._lost.get(group, (start, 0.0))
+        self._lost[group] = (first, length + t - start)
 
     def finish(self, t: float) -> Iterable[Violation]:
-        never = dict(self._since)
-        for group in never:
+        unrecovered = dict(self._since)
+        for group in unrecovered:
             self._close(group, t)
-        for group, (start, length) in self._short.items():
-            ends = f"to the end, {length:.0f} s in all," if group in never else f"for {length:.0f} s"
-            needs, members = self._needs(group), self._members[group]
-            text = f"fewer than {needs} of {members} members ({', '.join(self._groups[group])}) served {ends} during {fault_words(self.faults)}"
+        for group, (start, length) in self._lost.items():
+            ends = f"until the end, {length:.0f} s in total," if group in unrecovered else f"for {length:.0f} s"
+            needs, members = self._quorum(group), self._members[group]
+            text = (
+                f"fewer than {needs} of {members} members ({', '.join(self._groups[group])}) served {ends} during "
+                f"{fault_words(self.faults)}"
+            )
             severity, root = Severity.ERROR, f"quorum of {group}"
-            if self.beyond and group not in never:
-                severity, root = (Severity.WARNING, f"two drains {group}") if self.drains else (Severity.INFO, BEYOND)
+            if self.multiple_faults and group not in unrecovered:
+                severity, root = (
+                    (Severity.WARNING, f"two drains {group}") if self.drains else (Severity.INFO, MULTIPLE_FAULTS)
+                )
             yield Violation(
                 t=start,
                 object=self._names.get(group, group),
@@ -81,7 +86,7 @@ class _Together(UnderFaults):
                 severity=severity,
                 root=root,
                 figures={"outage_s": round(length, 1), "quorum": needs},
-                advice=remedy("members side by side"),
+                advice=remedy("members not spread"),
             )
 
 
@@ -90,9 +95,9 @@ PROPERTIES = (
         "KC214",
         "",
         "quorum-of-several",
-        "A group whose members are several workloads keeps its quorum.",
+        "A group whose members run in several workloads keeps its quorum.",
         "https://kubernetes.io/docs/concepts/workloads/pods/disruptions/",
-        _Together,
+        _GroupQuorum,
         Guarantee.WITHOUT_FAULTS,
     ),
 )

@@ -1,7 +1,8 @@
-"""Who may what, by brute force over roles and bindings as they are stored: the judge of the security layer, which it does not use.
+"""A brute-force RBAC evaluator over stored roles and bindings: an independent oracle for the security model.
 
-Each rule becomes a regular expression over a line ``verb group resource name``. What a set of rules means is the set of lines that it
-matches, among the words that occur in it and words that never occur (for what only a wildcard can match).
+Each rule becomes a regular expression over a line ``verb group resource name``. A set of rules means the set of lines
+it matches. Lines are built from the words in the rules, plus unused words that only a wildcard can match.
+
 Source: https://kubernetes.io/docs/reference/access-authn-authz/rbac/.
 """
 
@@ -18,7 +19,7 @@ RBAC = "rbac.authorization.k8s.io"
 EVERYTHING: Obj = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}
 
 
-def _words(values: Iterable[str] | None) -> str:
+def _alternatives(values: Iterable[str] | None) -> str:
     parts = [
         "[^ ]*" if one == "*" else "[^ /]+" + re.escape(one[1:]) if one.startswith("*/") else re.escape(one)
         for one in values or ()
@@ -27,15 +28,16 @@ def _words(values: Iterable[str] | None) -> str:
 
 
 def pattern(rule: Obj) -> re.Pattern[str]:
-    """Return what a rule for resources matches."""
-    names = _words(rule["resourceNames"]) if rule.get("resourceNames") else "[^ ]*"
+    """Return the regular expression for a resource rule."""
+    names = _alternatives(rule["resourceNames"]) if rule.get("resourceNames") else "[^ ]*"
     return re.compile(
-        f"{_words(rule.get('verbs'))} {_words(rule.get('apiGroups'))} {_words(rule.get('resources'))} {names}"
+        f"{_alternatives(rule.get('verbs'))} {_alternatives(rule.get('apiGroups'))} "
+        f"{_alternatives(rule.get('resources'))} {names}"
     )
 
 
 class Rights:
-    """Brute force over the raw objects."""
+    """Evaluates permissions by brute force over the raw objects."""
 
     def __init__(self, table: Callable[[str], Mapping[str, Obj]]) -> None:
         self._table = table
@@ -48,7 +50,7 @@ class Rights:
         return known[1]
 
     def rules(self, user: str, groups: Groups, space: str) -> list[Obj]:
-        """Return the rules that somebody has in a namespace (empty: cluster-wide)."""
+        """Return the rules that a user has in a namespace (empty: cluster-wide)."""
         out: list[Obj] = []
         for kind in ("clusterrolebindings", "rolebindings"):
             for binding in self._table(kind).values():
@@ -57,10 +59,10 @@ class Rights:
                     continue
                 for subject in binding.get("subjects") or ():
                     person = subject["kind"] == "User" and subject["name"] == user
-                    robot = f"system:serviceaccount:{subject.get('namespace') or where}:{subject['name']}"
+                    account = f"system:serviceaccount:{subject.get('namespace') or where}:{subject['name']}"
                     if person or (subject["kind"] == "Group" and subject["name"] in groups):
                         break
-                    if subject["kind"] == "ServiceAccount" and robot == user:
+                    if subject["kind"] == "ServiceAccount" and account == user:
                         break
                 else:
                     continue
@@ -73,7 +75,7 @@ class Rights:
         return out
 
     def may(self, user: str, groups: Groups, verb: str, group: str, resource: str, space: str, name: str) -> bool:
-        """Tell whether somebody may do it."""
+        """Return whether a user may make a request."""
         if "system:masters" in groups:
             return True
         line = f"{verb} {group} {resource} {name}"
@@ -82,21 +84,21 @@ class Rights:
         )
 
     def lines(self, rules: list[Obj]) -> set[str]:
-        """Return all that rules for resources allow, in words that occur and words that never do."""
-        said = [
+        """Return every line that the resource rules allow, over their own words and the unused word ``never``."""
+        mentioned = [
             {word for rule in rules for word in rule.get(field) or () if word != "*"}
             for field in ("verbs", "apiGroups", "resources")
         ]
-        verbs, groups = {"never", *said[0]}, {"never", *said[1]}
+        verbs, groups = {"never", *mentioned[0]}, {"never", *mentioned[1]}
         places = {"never", "never/scale", "never/log", "never/never"}
-        places |= {place.replace("*/", "never/") for place in said[2]}
+        places |= {place.replace("*/", "never/") for place in mentioned[2]}
         named = {name for rule in rules for name in rule.get("resourceNames") or ()}
         out = set()
         for rule in rules:
             if not rule.get("resources"):
                 continue
             fits = self._pattern(rule)
-            mine = (
+            candidates = (
                 [
                     one
                     for one in words
@@ -104,7 +106,7 @@ class Rights:
                 ]
                 for words, field in ((verbs, "verbs"), (groups, "apiGroups"), (places, "resources"))
             )
-            for verb, group, place in itertools.product(*mine):
+            for verb, group, place in itertools.product(*candidates):
                 for name in (*(rule.get("resourceNames") or ("never", "")), *named):
                     line = f"{verb} {group} {place} {name}"
                     if fits.fullmatch(line):
@@ -112,7 +114,7 @@ class Rights:
         return out
 
     def beyond(self, user: str, groups: Groups, space: str, rules: list[Obj]) -> bool:
-        """Tell whether rules allow anything that somebody may not do there."""
+        """Return whether the rules allow anything that the user may not do in the namespace."""
         if "system:masters" in groups:
             return False
         held = [self._pattern(rule) for rule in self.rules(user, groups, space) if rule.get("resources")]
@@ -121,14 +123,16 @@ class Rights:
     def may_write(
         self, user: str, groups: Groups, plural: str, space: str, path: str, obj: Obj, old: Obj | None
     ) -> bool:
-        """Tell whether somebody may write that role or binding, apart from the right to write any."""
+        """Return whether writing a role or binding passes the escalation check. Write permission is not checked."""
         if old is not None and _same(old, obj):
             return True
         if plural in ("roles", "clusterroles"):
             if self.may(user, groups, "escalate", RBAC, plural, space, path):
                 return True
-            gathers = bool(obj.get("aggregationRule") or (old or {}).get("aggregationRule"))
-            return not self.beyond(user, groups, space, [*(obj.get("rules") or []), *([EVERYTHING] if gathers else [])])
+            aggregates = bool(obj.get("aggregationRule") or (old or {}).get("aggregationRule"))
+            return not self.beyond(
+                user, groups, space, [*(obj.get("rules") or []), *([EVERYTHING] if aggregates else [])]
+            )
         ref = obj["roleRef"]
         kind = "clusterroles" if ref["kind"] == "ClusterRole" else "roles"
         if self.may(user, groups, "bind", RBAC, kind, space, ref["name"]):

@@ -1,7 +1,7 @@
-"""Whether the models are those that kchaos ships: then a rule of Kubernetes that they break is a mistake of kchaos, else what somebody has altered.
+"""Detects whether the models are the released ones. Only then is a broken Kubernetes rule a bug in kchaos.
 
-Two ways to alter them are told apart from nothing else: a program that puts something of its own in their place (functions, methods, their code,
-constants), and files that were edited (`released.json` lists them as they were, by their digests). What holds no digest counts as unaltered.
+Two kinds of modification are detected: patches at run time (functions, methods, their code, constants) and edited files
+(`released.json` has the digests of the released ones). Without that list, the files count as unmodified.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ import kchaos.models.faults.catalog  # with these, all that a cluster consists o
 FILE = Path(__file__).with_name("released.json")
 MODELS = Path(kchaos.models.__path__[0])
 PREFIX = "kchaos.models."
-OWN = "__"
-"""Names that Python itself sets begin so: also after import."""
+DUNDER = "__"
+"""Marks the names that Python itself sets, even after import."""
 
 
-class _Place(NamedTuple):
+class _Snapshot(NamedTuple):
     """One module or class as it was loaded: its names, and the code of its functions."""
 
     title: str
@@ -34,7 +34,7 @@ class _Place(NamedTuple):
     names: dict[str, Any]
     code: dict[str, CodeType]
     tables: dict[str, Any]
-    """Copies of those that can be changed in place."""
+    """Copies of the values that can be changed in place."""
 
 
 def _code(value: Any) -> CodeType | None:
@@ -51,12 +51,12 @@ def _names(holder: Any) -> dict[str, Any]:
     return {
         name: value
         for name, value in vars(holder).items()
-        if not (name.startswith(OWN) and name.endswith(OWN) and _code(value) is None)
+        if not (name.startswith(DUNDER) and name.endswith(DUNDER) and _code(value) is None)
         and not isinstance(value, ModuleType)
     }
 
 
-def _places() -> Iterator[_Place]:
+def _snapshots() -> Iterator[_Snapshot]:
     for title, module in sorted(sys.modules.items()):
         if title.startswith(PREFIX):
             classes = {
@@ -69,30 +69,30 @@ def _places() -> Iterator[_Place]:
                 names = _names(holder)
                 code = {name: code for name, value in names.items() if (code := _code(value)) is not None}
                 tables = {name: copy(value) for name, value in names.items() if type(value) in (dict, list, set)}
-                yield _Place(where, holder, names, code, tables)
+                yield _Snapshot(where, holder, names, code, tables)
 
 
-_LOADED = tuple(_places())
+_LOADED = tuple(_snapshots())
 
 
-def _changed(place: _Place) -> list[str]:
-    """Return the names that stand for something else than when they were loaded."""
-    found = _names(place.holder)
-    known = place.names
+def _changed(snapshot: _Snapshot) -> list[str]:
+    """Return the names whose values have changed since they were loaded."""
+    found = _names(snapshot.holder)
+    known = snapshot.names
     out = [
         name for name in {**known, **found} if name not in found or name not in known or found[name] is not known[name]
     ]
-    out += [name for name, code in place.code.items() if name not in out and _code(found[name]) is not code]
-    return out + [name for name, table in place.tables.items() if name not in out and found[name] != table]
+    out += [name for name, code in snapshot.code.items() if name not in out and _code(found[name]) is not code]
+    return out + [name for name, table in snapshot.tables.items() if name not in out and found[name] != table]
 
 
 def replaced() -> list[str]:
-    """Return what a program has put in the place of something of the models: ``module.name`` or ``module.Class.name``."""
-    return [f"{place.title}.{name}" for place in _LOADED for name in _changed(place)]
+    """Return the names in the models that were patched at run time: ``module.name`` or ``module.Class.name``."""
+    return [f"{snapshot.title}.{name}" for snapshot in _LOADED for name in _changed(snapshot)]
 
 
 def digests(folder: Path = MODELS) -> dict[str, str]:
-    """Return the digest of each source file below a folder, whatever its line ends."""
+    """Return the digest of each source file below a folder, ignoring the style of line endings."""
     return {
         path.relative_to(folder).as_posix(): hashlib.sha256(path.read_bytes().replace(b"\r\n", b"\n")).hexdigest()[:16]
         for path in sorted(folder.rglob("*.py"))
@@ -100,7 +100,7 @@ def digests(folder: Path = MODELS) -> dict[str, str]:
 
 
 def edited(file: Path = FILE, folder: Path = MODELS) -> list[str]:
-    """Return the files of the models that are not as they were released."""
+    """Return the model files that differ from the release."""
     if not file.exists():
         return []
     known: Mapping[str, str] = json.loads(file.read_text(encoding="utf-8"))
@@ -110,12 +110,12 @@ def edited(file: Path = FILE, folder: Path = MODELS) -> list[str]:
 
 @cache
 def _as_installed() -> bool:
-    """Tell it of the files; what is loaded does not change with them."""
+    """Return whether no model file was edited. Cached, because later edits do not affect the loaded code."""
     return not edited()
 
 
 def unaltered() -> bool:
-    """Tell whether the models that run here are those that kchaos ships."""
+    """Return whether the models that run here are those that kchaos ships."""
     return _as_installed() and not replaced()
 
 

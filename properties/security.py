@@ -1,6 +1,6 @@
-"""Authentication, authorisation and admission: what the audit tells of ordinary users' requests, against roles, bindings and writes.
+"""Properties of authentication, authorisation and admission: audit entries against roles, bindings and writes.
 
-The history has a mark ``audit`` for each request of a user who is neither an administrator nor a component of the cluster.
+The history has an ``audit`` mark for each request by a user who is neither an administrator nor a cluster component.
 """
 
 from __future__ import annotations
@@ -13,26 +13,25 @@ from kchaos.models.api.ids import short_id
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.tree import get
 from kchaos.models.security.bootstrap import bootstrap_objects
-from kchaos.properties.api_machinery import everywhere_bound
-from kchaos.properties.common import Obj, declare, folded
+from kchaos.properties.common import Obj, declare, everywhere, stateless
 from kchaos.properties.rbac_oracle import Rights
 
 REVOKED_S = 1.0
-"""So long after a revocation an API server may still grant (its caches of roles trail by milliseconds)."""
+"""How long after a revocation an API server may still allow a request (its role caches lag by milliseconds)."""
 ROLES = ("roles", "clusterroles", "rolebindings", "clusterrolebindings")
 _ENFORCE = "pod-security.kubernetes.io/enforce"
 Writes = Mapping[str, Callable[[Write], Iterable[Violation]]]
 Marks = Mapping[str, Callable[[Mark], Iterable[Violation]]]
 
 
-def _asked(mark: Mark) -> str:
+def _describe_request(mark: Mark) -> str:
     data = mark.data
     where = f" in {data['namespace']}" if data["namespace"] else ""
     return f"{data['user']}: {data['verb']} {data['resource']} {data['name']}".rstrip() + where
 
 
 class _InOrder(BaseMonitor):
-    """What was refused on the way is not written, and what an ordinary user wrote was served."""
+    """Checks that a rejected request writes nothing, and that every write by an ordinary user is audited."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -40,7 +39,7 @@ class _InOrder(BaseMonitor):
         self._users: dict[str, str] = {}
 
     def writes(self) -> Writes:
-        return everywhere_bound(self._written)
+        return everywhere(self._written)
 
     def marks(self) -> Marks:
         return {"audit": self._audited}
@@ -54,16 +53,19 @@ class _InOrder(BaseMonitor):
         write = self._last.pop(data["actor"], None)
         self._users[data["actor"]] = data["user"]
         if write is not None and data["code"] in (401, 403) and write.t == mark.t:
-            text = f"{_asked(mark)} was refused with {data['code']} at {data['stage']}, and {write.resource} {write.key} is written"
+            text = (
+                f"{_describe_request(mark)} was refused with {data['code']} at {data['stage']}, "
+                f"but {write.resource} {write.key} was written"
+            )
             yield Violation(t=mark.t, object=short_id(write.obj), summary=text, root="written")
         if data["code"] < 400 and data["stage"] != "complete":
-            text = f"{_asked(mark)} was answered at {data['stage']}"
+            text = f"{_describe_request(mark)} was answered at {data['stage']}"
             yield Violation(t=mark.t, object=f"User/{data['user']}", summary=text, root="stage")
 
     def finish(self, t: float) -> Iterable[Violation]:
         for actor, write in self._last.items():
             if actor in self._users:
-                text = f"{self._users[actor]} wrote it, and no audit entry tells of that"
+                text = f"{self._users[actor]} wrote it, but no audit entry records that"
                 yield Violation(t=write.t, object=short_id(write.obj), summary=text, root="unseen")
 
 
@@ -75,18 +77,18 @@ def _builtin() -> dict[str, dict[str, Obj]]:
     return out
 
 
-class _Judging(BaseMonitor):
-    """Base of those that compare with the rights as stored: the cluster's own roles and those of the history."""
+class _RbacMonitor(BaseMonitor):
+    """Base class of monitors that use the stored permissions: the built-in roles and those in the history."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._own: dict[str, dict[str, Obj]] = {}
+        self._builtin_roles: dict[str, dict[str, Obj]] = {}
         self._undone: Write | None = None
 
     def _table(self, kind: str) -> Mapping[str, Obj]:
-        if not self._own:
-            self._own = _builtin()
-        table = {**self._own[kind], **self.context.view.table(kind)}
+        if not self._builtin_roles:
+            self._builtin_roles = _builtin()
+        table = {**self._builtin_roles[kind], **self.context.view.table(kind)}
         write = self._undone
         if write is not None and write.resource == kind:
             table.pop(write.key, None)
@@ -94,14 +96,14 @@ class _Judging(BaseMonitor):
                 table[write.key] = write.prev
         return table
 
-    def rights(self, before: Write | None = None) -> Rights:
-        """Return who may what now, or was allowed before a write."""
+    def permissions(self, before: Write | None = None) -> Rights:
+        """Return the permissions now, or as they were before a write."""
         self._undone = before
         return Rights(self._table)
 
 
-class _NoEscalation(_Judging):
-    """A role or binding gives no more than its author had; roleRef stays."""
+class _NoEscalation(_RbacMonitor):
+    """Checks that a role or binding grants no more than its author had, and that roleRef never changes."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -137,15 +139,15 @@ class _NoEscalation(_Judging):
             return
         path = data["name"]
         space = write.obj["metadata"].get("namespace", "")
-        if not self.rights(write).may_write(
+        if not self.permissions(write).may_write(
             data["user"], data["groups"], write.resource, space, path, write.obj, write.prev
         ):
-            text = f"{data['user']} gave away more than it held: it may neither do all of this nor escalate or bind"
+            text = f"{data['user']} granted permissions that it does not hold, without the escalate or bind verb"
             yield Violation(t=mark.t, object=short_id(write.obj), summary=text, root="escalation")
 
 
-class _Granted(_Judging):
-    """What is served has been granted; a revocation is effective within a second."""
+class _Granted(_RbacMonitor):
+    """Checks that every served request was allowed, and that a revocation takes effect within a second."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -166,23 +168,23 @@ class _Granted(_Judging):
         data = mark.data
         if data["code"] >= 400 or mark.t - self._changed_s <= REVOKED_S:
             return
-        asked = (data["verb"], data["group"], data["resource"], data["namespace"], data["name"])
-        if not self.rights().may(data["user"], data["groups"], *asked):
-            text = f"{_asked(mark)} was served, and no role that it holds allows that"
+        request = (data["verb"], data["group"], data["resource"], data["namespace"], data["name"])
+        if not self.permissions().may(data["user"], data["groups"], *request):
+            text = f"{_describe_request(mark)} was served, but no role that it holds allows that"
             yield Violation(t=mark.t, object=f"User/{data['user']}", summary=text, root="not granted")
 
 
-# -- admission -------------------------------------------------------------------------------------------------------------
+# -- admission ---------------------------------------------------------------------------------------------------------
 
 
 def _baseline(spec: Obj) -> Iterable[str]:
     yield from (f"{field}" for field in ("hostNetwork", "hostPID", "hostIPC") if spec.get(field))
-    yield from (f"a volume of the host ({one['name']})" for one in spec.get("volumes") or () if one.get("hostPath"))
+    yield from (f"a hostPath volume ({one['name']})" for one in spec.get("volumes") or () if one.get("hostPath"))
     for one in (*(spec.get("initContainers") or ()), *spec.get("containers", ())):
         if get(one, "securityContext", "privileged"):
             yield f"a privileged container ({one['name']})"
         if any(port.get("hostPort") for port in one.get("ports") or ()):
-            yield f"a port of the host ({one['name']})"
+            yield f"a hostPort ({one['name']})"
 
 
 def _restricted(spec: Obj) -> Iterable[str]:
@@ -205,7 +207,7 @@ def _pods(context: Context, entry: Write) -> Iterable[Violation]:
     wrong = list(_baseline(spec)) if level in ("baseline", "restricted") else []
     wrong += list(_restricted(spec)) if level == "restricted" else []
     if wrong:
-        text = f"namespace {space} enforces {level}, and the pod was taken with {', '.join(wrong)}"
+        text = f"namespace {space} enforces {level}, but the pod was admitted with {', '.join(wrong)}"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="pod security")
     for key, limits in context.view.table("limitranges").items():
         if key.startswith(space + "/"):
@@ -218,9 +220,9 @@ def _bounds(entry: Write, limit: Obj, spec: Obj) -> Iterable[Violation]:
         return
     for one in spec.get("containers", ()):
         for name, most in (limit.get("max") or {}).items():
-            mine = get(one, "resources", "limits", name)
-            if mine is None or milli(mine) > milli(most):
-                text = f"container {one['name']} was taken with {name} limit {mine}, and at most {most} are allowed"
+            actual = get(one, "resources", "limits", name)
+            if actual is None or milli(actual) > milli(most):
+                text = f"container {one['name']} was admitted with {name} limit {actual}, but the maximum is {most}"
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="limits")
 
 
@@ -242,8 +244,8 @@ PROPERTIES = (
         "KC055",
         "55",
         "requests-in-order",
-        "No request is served before authentication, authorisation and admission: what one of them refused is not written,"
-        " and the audit sees every write.",
+        "No request is served before authentication, authorisation and admission. A rejected request writes nothing, "
+        "and every write is audited.",
         "https://kubernetes.io/docs/concepts/security/controlling-access/",
         _InOrder,
     ),
@@ -251,7 +253,8 @@ PROPERTIES = (
         "KC056",
         "56",
         "no-escalation",
-        "Nobody creates or widens a role past what they hold without escalate, nor binds past it without bind; roleRef never changes.",
+        "Users cannot grant permissions that they lack: not in a role without the escalate verb, "
+        "nor in a binding without the bind verb. roleRef never changes.",
         _DOCS + "rbac/#privilege-escalation-prevention-and-bootstrapping",
         _NoEscalation,
     ),
@@ -259,7 +262,8 @@ PROPERTIES = (
         "KC057",
         "57",
         "granted-only",
-        f"Every request that is served was allowed by a role that the user holds; a revocation is effective within {REVOKED_S:g} s.",
+        "Every request that is served was allowed by a role that the user holds; "
+        f"a revocation is effective within {REVOKED_S:g} s.",
         _DOCS + "rbac/",
         _Granted,
     ),
@@ -267,8 +271,8 @@ PROPERTIES = (
         "KC058",
         "58",
         "admission-holds",
-        "Pods keep the level that their namespace enforces and the maxima of its LimitRanges; kubelets leave taints alone.",
+        "Pods comply with their namespace's Pod Security level and LimitRange maximums. Kubelets do not change taints.",
         _DOCS + "admission-controllers/",
-        folded({"pods": _pods, "nodes": _nodes}),
+        stateless({"pods": _pods, "nodes": _nodes}),
     ),
 )

@@ -1,6 +1,6 @@
-"""A workload of one pod is away whenever that pod is: why, which is what the findings are grouped by, and what to change.
+"""Finds the cause of a single-pod workload's outage, and the advice for it.
 
-One cause is one finding, whatever fault shows it. What needs another change is another cause.
+Findings are grouped by cause, whichever fault exposes it. Outages that need different changes have different causes.
 """
 
 from __future__ import annotations
@@ -15,21 +15,21 @@ from kchaos.models.datastores import pod_spec
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import (
-    BORNE,
     READY_TOO_EARLY,
+    UNLESS_PINNED,
     can_surge,
     containers_of,
+    data_store,
     database,
-    kept_by,
-    lets_all_go,
-    one_node,
-    only_place,
+    pinned_to,
+    single_node_claim,
+    strategy_advice,
     two_or_more,
     workload_object,
 )
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.disruption import TOO_EARLY
-from kchaos.properties.storage import kept_disk
+from kchaos.properties.storage import claim_held_by_dead_node
 
 BARE = "a bare pod"
 TAKES_ALL = "a rollout takes all pods"
@@ -39,25 +39,25 @@ UNREACHABLE: Obj = {"key": "node.kubernetes.io/unreachable", "effect": "NoExecut
 
 
 class Cause(NamedTuple):
-    """Why it is away, as the root of findings; what to change; more words for the summary.
+    """The cause of an outage: the finding's root, its advice, and a ``detail`` to append to the summary.
 
-    ``earlier``: the root by which results of earlier versions know the same.
+    ``earlier``: the root of the same finding in results of earlier versions.
     """
 
     root: str
     advice: str
     earlier: str
-    says: str = ""
+    detail: str = ""
 
 
-def only_votes(context: Context, workload: str) -> bool:
-    """Tell whether a workload is a member without data, such as an arbiter: one by design, and the others serve on without it."""
+def is_arbiter(context: Context, workload: str) -> bool:
+    """Return whether a workload is a member without data, such as an arbiter, which the others can serve without."""
     obj = workload_object(context, workload)
-    found = kept_by(context, obj) if obj is not None else None
+    found = data_store(context, obj) if obj is not None else None
     return found is not None and found.votes
 
 
-def of_single(
+def single_pod_cause(
     context: Context, workload: str, faults: Iterable[dict[str, Any]], held: bool, by_hand: bool = False
 ) -> Cause:
     """Return why a workload of one pod did not serve.
@@ -68,7 +68,7 @@ def of_single(
     obj, names, earlier = (
         workload_object(context, workload),
         {one["name"] for one in faults},
-        _earlier(workload, faults),
+        _earlier_root(workload, faults),
     )
     if workload.startswith("Pod/"):
         return Cause(BARE, remedy("a bare pod", more=", with two or more replicas"), earlier)
@@ -76,9 +76,9 @@ def of_single(
         return Cause("one pod", remedy("one pod", more="run two or more replicas"), earlier)
     if held and by_hand:
         return Cause("started by hand", remedy("started by hand"), earlier, BY_HAND)
-    if names & faults_with(Trait.ROLLS) and (why := lets_all_go(context, obj)):
+    if names & faults_with(Trait.ROLLS) and (why := strategy_advice(context, obj)):
         return Cause(TAKES_ALL, why, "")
-    claim, program = one_node(context, obj), database(context, obj)
+    claim, program = single_node_claim(context, obj), database(context, obj)
     surges = can_surge(context, obj)
     if (
         obj["kind"] == "Deployment"
@@ -87,10 +87,10 @@ def of_single(
         and not claim
         and not all("readinessProbe" in one for one in containers_of(obj))
     ):
-        return Cause(TOO_EARLY, READY_TOO_EARLY, "")  # with one, a rollout would keep the old pod
-    if held and names & faults_with(Trait.SILENCES_NODE) and _stays(obj):
-        says = ": it tolerates that its node does not answer, and stays there"
-        return Cause("stays on a dead node", remedy("stays on a dead node"), earlier, says)
+        return Cause(TOO_EARLY, READY_TOO_EARLY, "")  # with a probe, a rollout would keep the old pod
+    if held and names & faults_with(Trait.SILENCES_NODE) and _tolerates_dead_node(obj):
+        detail = ": it tolerates an unreachable node, so it stays there"
+        return Cause("stays on a dead node", remedy("stays on a dead node"), earlier, detail)
     if (
         held
         and names & faults_with(Trait.SILENCES_NODE, without=Trait.FENCES_NODE)
@@ -101,46 +101,46 @@ def of_single(
         return Cause("one database", remedy("one database", program=program), earlier)
     if claim:
         return Cause("one pod with a disk", remedy("one pod with a disk", claim=claim), earlier)
-    if place := only_place(context, obj, names):
-        says = (
+    if place := pinned_to(context, obj, names):
+        detail = (
             ""
             if surges or not names & faults_with(Trait.ROLLS)
             else ": a new one can't run beside it on its node (hostPort, hostNetwork or anti-affinity)"
         )
-        more = f", and {two_or_more(context, workload)}{BORNE}"
-        return Cause("kept in one place", remedy("kept in one place", place=place, more=more), earlier, says)
+        more = f", and {two_or_more(context, workload)}{UNLESS_PINNED}"
+        return Cause("kept in one place", remedy("kept in one place", place=place, more=more), earlier, detail)
     return Cause("one pod", remedy("one pod", more=two_or_more(context, workload)), earlier)
 
 
-def _stays(obj: Obj) -> bool:
-    """Tell whether pods tolerate for ever that their node is dead; of a StatefulSet's also that somebody says so, which else sets them free."""
+def _tolerates_dead_node(obj: Obj) -> bool:
+    """Return whether the pods tolerate a dead node forever; for a StatefulSet, also the out-of-service taint."""
     taints = [UNREACHABLE, *([{**UNREACHABLE, "key": OUT_OF_SERVICE}] if obj["kind"] == "StatefulSet" else [])]
     return all(stay_s({"spec": pod_spec(obj)}, [taint]) is None for taint in taints)
 
 
 def _on_a_dead_node(context: Context, obj: Obj) -> Cause | None:
-    """Return what keeps a replacement away until somebody says that the node is dead; None if nothing does."""
+    """Return the cause if the replacement must wait until someone declares the node dead; otherwise None."""
     if obj["kind"] == "StatefulSet":
-        says = ": nothing replaces a StatefulSet's pod on a node that does not answer"
+        detail = ": nothing replaces a StatefulSet's pod on an unreachable node"
         return Cause(
             "held by a dead node",
             remedy("held by a dead node", what="its name and its disks"),
             "single StatefulSet replica",
-            says,
+            detail,
         )
-    if disk := kept_disk(context, obj):
-        says = ": its disk stays on the dead node, and the new pod waits for it until somebody acts"
+    if disk := claim_held_by_dead_node(context, obj):
+        detail = ": its disk stays on the dead node, and the new pod waits for it until someone intervenes"
         return Cause(
             "held by a dead node",
-            remedy("held by a dead node", what=f"the disk of claim {disk}"),
+            remedy("held by a dead node", what=f"the disk of PVC {disk}"),
             "a disk stays on a dead node",
-            says,
+            detail,
         )
     return None
 
 
-def _earlier(workload: str, faults: Iterable[dict[str, Any]]) -> str:
-    """Return the root that told planned faults from others, and unplanned ones of a StatefulSet from both."""
+def _earlier_root(workload: str, faults: Iterable[dict[str, Any]]) -> str:
+    """Return the root that earlier versions used: planned faults, unplanned ones, or unplanned on a StatefulSet."""
     if all(one["planned"] for one in faults) or faults_with(Trait.ROLLS) & {one["name"] for one in faults}:
         return "single replica planned"
     return "single StatefulSet replica" if workload.startswith("StatefulSet/") else "single replica unplanned"

@@ -1,4 +1,4 @@
-"""Whether the control plane sees what happens: what it does on an old view is not held against it (guarantee *as the component saw it*)."""
+"""Tracks whether the control plane's views are fresh. Acting on a stale view is no violation (Guarantee.AS_SEEN)."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 
 
-class Sighted(BaseMonitor):
-    """Knows whether any fault has touched the control plane yet; from then on its components may act on an old view."""
+class FreshViewMonitor(BaseMonitor):
+    """A monitor that tracks whether a fault has hit the control plane, after which its views may be stale."""
 
-    stands: tuple[str, ...] = ()
-    """Further faults that the claim stands."""
+    tolerated_faults: tuple[str, ...] = ()
+    """Additional faults under which the property must still hold."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self.sighted = True
+        self.views_fresh = True
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
         """Follow faults."""
         return {"fault": self.fault}
 
     def fault(self, mark: Mark) -> Iterable[Violation]:
-        """Note a fault."""
+        """Record whether a fault can make views stale."""
         if mark.data["action"] == "injected" and mark.data["name"] not in (
             *faults_with(Trait.KEEPS_VIEWS_FRESH),
-            *self.stands,
+            *self.tolerated_faults,
         ):
-            self.sighted = False
+            self.views_fresh = False
         return ()

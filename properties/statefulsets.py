@@ -1,4 +1,4 @@
-"""StatefulSets: identity, order, partitions, claims."""
+"""Properties of StatefulSets: identity, ordering, partitions and PVCs."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import (
-    SEEN_S,
+    MAX_LAG_S,
     Obj,
     begins_deletion,
     declare,
-    folded,
     running_at_start,
     serves,
+    stateless,
     stops_serving,
 )
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.stale_views import FreshViewMonitor
 
 CONTROLLER = "statefulset-controller"
 ZONE, OUT_OF_SERVICE = "topology.kubernetes.io/zone", "node.kubernetes.io/out-of-service"
@@ -45,7 +45,7 @@ def _set_of(context: Context, pod: Obj) -> Obj | None:
 
 
 def _owns(owner: Obj, one: Obj) -> bool:
-    """Tell whether a pod is one of a StatefulSet's: somebody else's pod may have such a name too."""
+    """Return whether a StatefulSet controls an object. A matching name is not enough."""
     ref = controller_of(one)
     return ref is not None and bool(ref["uid"] == owner["metadata"]["uid"])
 
@@ -65,22 +65,22 @@ def _siblings(context: Context, owner: Obj) -> dict[int, Obj]:
     return out
 
 
-class _AsSeen(Sighted):
-    """What the controller does to its pods, judged by what it could see: how things stand, or stood a moment ago."""
+class _AsSeen(FreshViewMonitor):
+    """Base class that checks the controller's pod writes against the current state or that of a moment ago."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._served: dict[str, float] = {}
-        """Pod -> until when it was ready and stayed, unless the controller itself took it down."""
+        """Pod -> when it stopped serving, unless the controller itself deleted it."""
         self._sizes: dict[str, list[tuple[float, int]]] = {}
-        """Uid of a StatefulSet -> how many replicas it asked for before, and until when."""
+        """StatefulSet uid -> (until when, replicas) for its previous sizes."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod, "statefulsets": self._resized}
 
     def _resized(self, entry: Write) -> Iterable[Violation]:
         if entry.prev is not None and entry.prev["spec"].get("replicas", 1) != entry.obj["spec"].get("replicas", 1):
-            recent = [one for one in self._sizes.get(uid(entry.obj), ()) if entry.t - one[0] <= SEEN_S]
+            recent = [one for one in self._sizes.get(uid(entry.obj), ()) if entry.t - one[0] <= MAX_LAG_S]
             self._sizes[uid(entry.obj)] = [*recent, (entry.t, entry.prev["spec"].get("replicas", 1))]
         return ()
 
@@ -88,37 +88,37 @@ class _AsSeen(Sighted):
         by_controller = entry.actor == CONTROLLER
         if stops_serving(entry) and not by_controller:
             self._served[entry.key] = entry.t
-        if self.sighted and by_controller:
+        if self.views_fresh and by_controller:
             owner = _set_of(self.context, entry.obj)
             if owner is not None:
                 yield from self.judge(entry, owner)
 
     def judge(self, entry: Write, owner: Obj) -> Iterable[Violation]:
-        """Judge what the controller has done to a pod of its own."""
+        """Check a write by the controller to a pod of ``owner``."""
         raise NotImplementedError
 
     def served(self, owner: Obj, index: int, t: float) -> bool:
-        """Tell whether a pod was ready a moment ago."""
+        """Return whether a pod was ready a moment ago."""
         key = f"{owner['metadata']['namespace']}/{owner['metadata']['name']}-{index}"
-        return t - self._served.get(key, -SEEN_S - 1.0) <= SEEN_S
+        return t - self._served.get(key, -MAX_LAG_S - 1.0) <= MAX_LAG_S
 
     def sizes(self, owner: Obj, t: float) -> tuple[int, int]:
-        """Return the fewest and the most replicas that the controller may take for what is asked for."""
+        """Return the lowest and highest spec.replicas that the controller may currently see."""
         now = owner["spec"].get("replicas", 1)
-        all_ = [now, *(size for until, size in self._sizes.get(uid(owner), ()) if t - until <= SEEN_S)]
+        all_ = [now, *(size for until, size in self._sizes.get(uid(owner), ()) if t - until <= MAX_LAG_S)]
         return min(all_), max(all_)
 
 
 class _Ordered(_AsSeen):
-    """OrderedReady: from below up, and from above down."""
+    """Checks OrderedReady: pods are created in ascending order and deleted in descending order."""
 
     def judge(self, entry: Write, owner: Obj) -> Iterable[Violation]:
         if owner["spec"].get("podManagementPolicy", "OrderedReady") != "OrderedReady":
             return
-        mine, start = ordinal(entry.obj), get(owner, "spec", "ordinals", "start", default=0)
+        pod_ordinal, start = ordinal(entry.obj), get(owner, "spec", "ordinals", "start", default=0)
         pods = _siblings(self.context, owner)
         if entry.type == "ADDED":
-            for below in range(start, mine):
+            for below in range(start, pod_ordinal):
                 pod = pods.get(below)
                 if (pod is None or not serves(pod)) and not self.served(owner, below, entry.t):
                     state = (
@@ -127,15 +127,15 @@ class _Ordered(_AsSeen):
                     text = f"was created although {owner['metadata']['name']}-{below} {state}"
                     yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="create order")
                     return
-        elif begins_deletion(entry) and mine >= start + owner["spec"].get("replicas", 1):
-            old = labels(entry.obj).get("controller-revision-hash") != _target(self.context, owner)
-            if old and mine < start + self.sizes(owner, entry.t)[1]:
-                return  # taken for an update, by a controller that has not seen the new size
+        elif begins_deletion(entry) and pod_ordinal >= start + owner["spec"].get("replicas", 1):
+            old = labels(entry.obj).get("controller-revision-hash") != _newest_revision(self.context, owner)
+            if old and pod_ordinal < start + self.sizes(owner, entry.t)[1]:
+                return  # deleted for an update, by a controller that has not seen the new size
             wall = self.context.facts.get("epoch_s", 0.0) + entry.t
             above = [
                 index
                 for index, pod in pods.items()
-                if index > mine and wall - parse(pod["metadata"]["creationTimestamp"]) > SEEN_S
+                if index > pod_ordinal and wall - parse(pod["metadata"]["creationTimestamp"]) > MAX_LAG_S
             ]
             if above:
                 text = f"was deleted to scale down although {owner['metadata']['name']}-{above[0]} is still there"
@@ -143,50 +143,53 @@ class _Ordered(_AsSeen):
 
 
 class _Rolling(_AsSeen):
-    """An update takes the largest ordinal first, one at a time, and none below the partition."""
+    """Checks that an update replaces the highest ordinal first, one at a time, and none below the partition."""
 
     def judge(self, entry: Write, owner: Obj) -> Iterable[Violation]:
         if not begins_deletion(entry) or get(entry.prev, "status", "phase") in ("Failed", "Succeeded"):
             return
-        start, mine = get(owner, "spec", "ordinals", "start", default=0), ordinal(entry.obj)
+        start, pod_ordinal = get(owner, "spec", "ordinals", "start", default=0), ordinal(entry.obj)
         end = start + self.sizes(owner, entry.t)[0]
-        if mine >= end:
+        if pod_ordinal >= end:
             return
         partition = get(owner, "spec", "updateStrategy", "rollingUpdate", "partition", default=0)
-        if mine < partition:
+        if pod_ordinal < partition:
             text = f"was replaced by an update although its ordinal is below partition {partition}"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="partition")
-        target, pods = _target(self.context, owner), _siblings(self.context, owner)
-        for index in range(mine + 1, end):
+        target, pods = _newest_revision(self.context, owner), _siblings(self.context, owner)
+        for index in range(pod_ordinal + 1, end):
             pod = pods.get(index)
             old = pod is not None and labels(pod).get("controller-revision-hash") != target
-            away = pod is None or terminating(pod) or _unready(self.context, pod, entry.t)
-            if old or (away and not self.served(owner, index, entry.t)):
-                text = f"was taken down by an update before {owner['metadata']['name']}-{index} had been updated and was ready"
+            unavailable = pod is None or terminating(pod) or _unready(self.context, pod, entry.t)
+            if old or (unavailable and not self.served(owner, index, entry.t)):
+                text = (
+                    f"was taken down by an update before {owner['metadata']['name']}-{index} "
+                    "had been updated and was ready"
+                )
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="update order")
                 return
 
 
-def _target(context: Context, owner: Obj) -> str:
-    """Return the newest revision: the status says it only after the first pod has been taken down."""
-    mine = [one for one in context.view.table("controllerrevisions").values() if _owns(owner, one)]
-    newest = max(mine, key=lambda one: int(one["revision"]), default=None)
+def _newest_revision(context: Context, owner: Obj) -> str:
+    """Return the newest revision. The status shows it only after the first pod has been deleted."""
+    owned = [one for one in context.view.table("controllerrevisions").values() if _owns(owner, one)]
+    newest = max(owned, key=lambda one: int(one["revision"]), default=None)
     return str(newest["metadata"]["name"] if newest is not None else get(owner, "status", "updateRevision"))
 
 
 def _unready(context: Context, pod: Obj, t: float) -> bool:
-    """Tell whether a pod has been not ready for so long that the controller must have seen it."""
+    """Return whether a pod has been not ready for so long that the controller must have seen it."""
     found = condition(pod, "Ready")
     if found is None:
         return True
     since = parse(found["lastTransitionTime"]) - context.facts.get("epoch_s", 0.0)
-    return bool(found["status"] != "True" and t - since > SEEN_S)
+    return bool(found["status"] != "True" and t - since > MAX_LAG_S)
 
 
 class _Identity(BaseMonitor):
-    """Never two processes of one ordinal: judged by what really runs, not by what the API says.
+    """Checks that no ordinal runs twice, based on the actual processes rather than the API objects.
 
-    A user who force-deletes a pod says that its process is gone; so does who sets the out-of-service taint or deletes the node.
+    A user who force-deletes a pod, sets the out-of-service taint or deletes the node declares its process gone.
     """
 
     def __init__(self, context: Context) -> None:
@@ -206,17 +209,17 @@ class _Identity(BaseMonitor):
         if (
             entry.type == "DELETED"
             and entry.key in self._running
-            and (entry.actor == "user" or self._given_up(entry.obj))
+            and (entry.actor == "user" or self._node_declared_dead(entry.obj))
         ):
             self._running[entry.key].pop(entry.obj["metadata"]["uid"], None)
         return ()
 
-    def _given_up(self, pod: Obj) -> bool:
+    def _node_declared_dead(self, pod: Obj) -> bool:
         node = self.context.view.get("nodes", pod["spec"].get("nodeName", ""))
         return node is None or any(taint["key"] == OUT_OF_SERVICE for taint in node["spec"].get("taints") or ())
 
     def _fault(self, mark: Mark) -> Iterable[Violation]:
-        """Without power nothing runs, and nobody is left to say so."""
+        """Forget the pods on nodes that lose power: they stop without a mark."""
         if mark.data["action"] == "injected" and mark.data["name"] in faults_with(Trait.CUTS_POWER):
             target = mark.data["args"]["target"]
             off = {
@@ -242,11 +245,14 @@ class _Identity(BaseMonitor):
         if others:
             pod = self.context.view.get("pods", data["pod"])
             owner = _set_of(self.context, pod) if pod is not None else None
-            text = f"{data['pod'].rpartition('/')[2]} runs on {data['node']} while another pod of the same name still runs on {others[0]}"
+            text = (
+                f"{data['pod'].rpartition('/')[2]} runs on {data['node']} while another pod of the same name still "
+                f"runs on {others[0]}"
+            )
             advice = ""
             if owner is not None and get(owner, "spec", "template", "spec", "terminationGracePeriodSeconds") == 0:
-                text += ": with a grace period of 0 a pod is deleted without asking its node"
-                advice = remedy("deleted without asking")
+                text += ": with a grace period of 0 a pod is deleted without waiting for its node"
+                advice = remedy("zero grace period")
             yield Violation(
                 t=mark.t,
                 object=short_id(owner) if owner is not None else f"Pod/{data['pod']}",
@@ -257,7 +263,10 @@ class _Identity(BaseMonitor):
 
 
 def _claims(context: Context, entry: Write) -> Iterable[Violation]:
-    """A claim is deleted only by a user, with its namespace, or as garbage; and a StatefulSet owns it only if its policy says so."""
+    """Check that only a user, namespace deletion or garbage collection deletes a PVC.
+
+    A StatefulSet or its pod may own a PVC only if the retention policy is Delete.
+    """
     if entry.actor == CONTROLLER and entry.type != "DELETED":
         known = {ref["uid"] for ref in (entry.prev or {"metadata": {}})["metadata"].get("ownerReferences") or ()}
         for ref in entry.obj["metadata"].get("ownerReferences") or ():
@@ -266,7 +275,10 @@ def _claims(context: Context, entry: Write) -> Iterable[Violation]:
             if owner is None or ref["uid"] in known:
                 continue
             if get(owner, "spec", "persistentVolumeClaimRetentionPolicy", field, default="Retain") != "Delete":
-                text = f"was made to go with {ref['kind']} {ref['name']}, although {owner['metadata']['name']} retains its claims"
+                text = (
+                    f"was set to be deleted with {ref['kind']} {ref['name']}, "
+                    f"although {owner['metadata']['name']} retains its PVCs"
+                )
                 yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="claims")
     if entry.prev is None or not begins_deletion(entry) or entry.actor in ("user", "namespace-controller"):
         return
@@ -276,7 +288,7 @@ def _claims(context: Context, entry: Write) -> Iterable[Violation]:
 
 
 def _set_behind(context: Context, claim: Obj, ref: Obj) -> Obj | None:
-    """Return the StatefulSet that an owner of a claim is, or that an owning pod belongs to."""
+    """Return the StatefulSet that owns a PVC, directly or through a pod."""
     space = claim["metadata"]["namespace"]
     if ref["kind"] == "Pod":
         pod = context.view.get("pods", f"{space}/{ref['name']}")
@@ -292,14 +304,14 @@ def _converge(context: Context, t: float) -> Iterable[Violation]:
         if terminating(owner):
             continue
         start, want = get(owner, "spec", "ordinals", "start", default=0), owner["spec"].get("replicas", 1)
-        mine = {ordinal(pod): pod for pod in context.view.table("pods").values() if _owns(owner, pod)}
-        extra = [i for i in sorted(mine) if not start <= i < start + want]
-        # in order: none of these goes before all that stay are ready, which a bad template keeps them from
+        owned = {ordinal(pod): pod for pod in context.view.table("pods").values() if _owns(owner, pod)}
+        extra = [i for i in sorted(owned) if not start <= i < start + want]
+        # OrderedReady removes extra pods only when all others are ready, which a bad template prevents
         waits = owner["spec"].get("podManagementPolicy") != "Parallel" and any(
-            not ready(pod) for i, pod in mine.items() if i not in extra
+            not ready(pod) for i, pod in owned.items() if i not in extra
         )
         if extra and not waits:
-            text = f"pod {owner['metadata']['name']}-{extra[0]} is left although replicas is {want}"
+            text = f"pod {owner['metadata']['name']}-{extra[0]} still exists although replicas is {want}"
             yield Violation(t=t, object=short_id(owner), summary=text, root="extra ordinals")
 
 
@@ -309,7 +321,7 @@ PROPERTIES = (
         "KC025",
         "25",
         "one-per-ordinal",
-        "For each ordinal at most one pod runs at any time, cluster-wide.",
+        "At most one pod per StatefulSet ordinal runs at any time, cluster-wide.",
         "https://kubernetes.io/docs/tasks/run-application/force-delete-stateful-set-pod/",
         _Identity,
         Guarantee.UNTIL_FORCED,
@@ -318,7 +330,8 @@ PROPERTIES = (
         "KC026",
         "26",
         "ordered-ready",
-        "OrderedReady: pod k is created only when all below are ready, deleted only when all above are gone.",
+        "With OrderedReady, a StatefulSet creates a pod only when all lower ordinals are ready, "
+        "and scales it down only when all higher ones are gone.",
         DOCS + "#deployment-and-scaling-guarantees",
         _Ordered,
         Guarantee.AS_SEEN,
@@ -327,9 +340,9 @@ PROPERTIES = (
         "KC027",
         "27",
         "ordinals-converge",
-        "No pod outside the ordinals of spec.replicas is left.",
+        "A StatefulSet eventually removes all pods whose ordinals are beyond spec.replicas.",
         DOCS + "#parallel-pod-management",
-        folded(end=_converge),
+        stateless(end=_converge),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),
@@ -337,7 +350,7 @@ PROPERTIES = (
         "KC028",
         "28",
         "update-order",
-        "A rolling update goes from the largest ordinal down, one at a time, not below the partition.",
+        "A StatefulSet's rolling update replaces one pod at a time, from the highest ordinal down to the partition.",
         DOCS + "#rolling-updates",
         _Rolling,
         Guarantee.AS_SEEN,
@@ -346,8 +359,8 @@ PROPERTIES = (
         "KC029",
         "29",
         "claims-kept",
-        "Claims survive scale-down and deletion unless the retention policy says otherwise.",
+        "A StatefulSet's PVCs survive scale-down and deletion unless its retention policy says otherwise.",
         DOCS + "#persistentvolumeclaim-retention",
-        folded({"persistentvolumeclaims": _claims}),
+        stateless({"persistentvolumeclaims": _claims}),
     ),
 )

@@ -1,4 +1,4 @@
-"""Claims and volumes: one belongs to the other for ever, disks are attached to one node, and what is used is not taken away."""
+"""Properties of PVCs and volumes: permanent binding, attachment to one node, and protection while in use."""
 
 from __future__ import annotations
 
@@ -10,20 +10,20 @@ from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import ended
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import exclusive, needs_attachment
-from kchaos.properties.common import begins_deletion, declare, folded
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.common import begins_deletion, declare, stateless
+from kchaos.properties.stale_views import FreshViewMonitor
 
 ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
 
 
-def kept_disk(context: Context, obj: Obj) -> str:
-    """Return the claim whose disk a dead node keeps from the replacement of a workload's pod; empty if none does.
+def claim_held_by_dead_node(context: Context, obj: Obj) -> str:
+    """Return the PVC whose disk stays attached to a dead node and blocks a replacement pod; empty if there is none.
 
-    The old pod stays Terminating, last reported as running, so the disk counts as used until somebody acts:
+    The old pod stays Terminating, last reported as running, so the disk counts as in use until someone intervenes:
     https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown
     """
     if obj["kind"] == "StatefulSet":
-        return ""  # nothing is made in place of its pod
+        return ""  # its pod gets no replacement
     space = obj["metadata"].get("namespace", "")
     for volume in get(obj, "spec", "template", "spec", "volumes", default=()):
         name = get(volume, "persistentVolumeClaim", "claimName", default="")
@@ -53,42 +53,42 @@ def _volumes(context: Context, entry: Write) -> Iterable[Violation]:
 
 
 def _rebound(context: Context, entry: Write) -> Iterable[Violation]:
-    """A volume that belongs to a claim does not pass to another; it must be released by hand first."""
+    """Check that a bound volume does not pass to another PVC without being released by hand first."""
     before, after = get(entry.prev, "spec", "claimRef", default={}), get(entry.obj, "spec", "claimRef", default={})
     if before.get("uid") and after.get("uid") and before["uid"] != after["uid"]:
-        text = f"passed from claim {before['name']} to {after['name']}"
+        text = f"passed from PVC {before['name']} to {after['name']}"
         yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="rebound")
 
 
-class _Attached(Sighted):
-    """A volume that one node may write is not attached to a second one."""
+class _Attached(FreshViewMonitor):
+    """Checks that a single-node volume is not attached to a second node."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
-        return {"volumeattachments": self._made}
+        return {"volumeattachments": self._attachment}
 
-    def _made(self, entry: Write) -> Iterable[Violation]:
+    def _attachment(self, entry: Write) -> Iterable[Violation]:
         name = get(entry.obj, "spec", "source", "persistentVolumeName", default="")
         volume = self.context.view.get("persistentvolumes", name)
-        if entry.type != "ADDED" or not self.sighted or volume is None:
+        if entry.type != "ADDED" or not self.views_fresh or volume is None:
             return
         if any(mode not in ONE_NODE for mode in volume["spec"].get("accessModes") or ()):
             return
         for other in self.context.view.table("volumeattachments").values():
             there = other["spec"]["nodeName"]
             if get(other, "spec", "source", "persistentVolumeName") == name and there != entry.obj["spec"]["nodeName"]:
-                text = f"is to be attached to {entry.obj['spec']['nodeName']} while it is attached to {there}"
+                text = f"is being attached to {entry.obj['spec']['nodeName']} while it is attached to {there}"
                 yield Violation(t=entry.t, object=short_id(volume), summary=text, root="attached twice")
 
 
 def _in_use(context: Context, entry: Write) -> Iterable[Violation]:
-    """A claim goes after the pods that use it (storage object in use protection)."""
+    """Check that a PVC is not removed while a pod uses it (storage object in use protection)."""
     if entry.type != "DELETED":
         return
     space, _, name = entry.key.partition("/")
     for key, pod in context.view.table("pods").items():
         used = [get(one, "persistentVolumeClaim", "claimName") for one in pod["spec"].get("volumes") or ()]
         if key.startswith(space + "/") and pod["spec"].get("nodeName") and not ended(pod) and name in used:
-            text = f"went while {pod['metadata']['name']} uses it"
+            text = f"was removed while {pod['metadata']['name']} uses it"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="in use")
             return
 
@@ -110,15 +110,15 @@ PROPERTIES = (
         "KC045",
         "45",
         "one-volume-per-claim",
-        "A claim binds one volume and the reverse, for ever.",
+        "A PVC and a PersistentVolume are bound one-to-one, and the binding never changes.",
         K8S + "#binding",
-        folded({"persistentvolumeclaims": _volumes, "persistentvolumes": _rebound}),
+        stateless({"persistentvolumeclaims": _volumes, "persistentvolumes": _rebound}),
     ),
     declare(
         "KC145",
         "45",
         "attached-once",
-        "A volume of access mode ReadWriteOnce is attached to one node at a time.",
+        "A ReadWriteOnce volume is attached to one node at a time.",
         K8S + "#access-modes",
         _Attached,
         Guarantee.AS_SEEN,
@@ -127,8 +127,8 @@ PROPERTIES = (
         "KC245",
         "45",
         "storage-kept",
-        "A claim that a pod uses is not removed; a volume whose policy is Retain is deleted by people only.",
+        "A PVC is not removed while a pod uses it. Only users delete a volume whose reclaim policy is Retain.",
         K8S + "#storage-object-in-use-protection",
-        folded({"persistentvolumeclaims": _in_use, "persistentvolumes": _retained}),
+        stateless({"persistentvolumeclaims": _in_use, "persistentvolumes": _retained}),
     ),
 )

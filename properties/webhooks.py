@@ -1,4 +1,4 @@
-"""Webhooks that fail closed: they come back after a fault, and never keep the pods that answer them from being made."""
+"""Checks that webhooks that fail closed recover after a fault and never block the creation of their own pods."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults, fault_words
 
-TOLD_S = 15.0
-"""A shorter time without new pods is not told."""
+MIN_REPORTED_S = 15.0
+"""A shorter time without new pods is not reported."""
 _FAILED = re.compile(r'failed calling webhook "([^"]+)"')
 _KINDS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 _PLURALS = {
@@ -27,12 +27,12 @@ _PLURALS = {
 
 
 class _FailClosed(UnderFaults):
-    """Follows which workloads get no pods because a webhook does not answer."""
+    """Tracks the workloads that get no pods because a webhook does not respond."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._since: dict[tuple[str, str], float] = {}
-        """(webhook, workload) -> since when no pod of it can be made."""
+        """(Webhook, workload) -> since when its pods can't be created."""
         self._longest: dict[str, tuple[float, float, str]] = {}
         """Webhook -> (seconds, since when, workload)."""
 
@@ -69,43 +69,58 @@ class _FailClosed(UnderFaults):
 
     def finish(self, t: float) -> Iterable[Violation]:
         for hook in dict.fromkeys(name for name, _ in self._since):
-            yield from self._for_ever(hook, t)
+            yield from self._blocked_permanently(hook, t)
         for hook, (length, since, workload) in self._longest.items():
-            if length > TOLD_S and not any(name == hook for name, _ in self._since):
-                text = f"no pod of {_words(workload)} could be made for {length:.0f} s during {fault_words(self.faults)}: webhook {hook} did not answer, and fails closed"
+            if length > MIN_REPORTED_S and not any(name == hook for name, _ in self._since):
+                text = (
+                    f"no pod of {_display_name(workload)} could be created for {length:.0f} s during "
+                    f"{fault_words(self.faults)}: webhook {hook} did not respond and fails closed"
+                )
                 yield Violation(
                     t=since,
-                    object=self._place(hook),
+                    object=self._configuration_id(hook),
                     summary=text,
                     severity=Severity.INFO,
                     root=f"away {hook}",
                     advice=remedy("a webhook of one pod"),
                 )
 
-    def _for_ever(self, hook: str, t: float) -> Iterator[Violation]:
-        """Say that pods can't be made any more: nothing brings a webhook back whose own pods it refuses."""
+    def _blocked_permanently(self, hook: str, t: float) -> Iterator[Violation]:
+        """Report that pods can no longer be created. A webhook that blocks its own pods never recovers."""
         stuck = {
-            workload: since for (name, workload), since in self._since.items() if name == hook and t - since > TOLD_S
+            workload: since
+            for (name, workload), since in self._since.items()
+            if name == hook and t - since > MIN_REPORTED_S
         }
         if not stuck:
             return
-        behind = list(self._behind(hook))
-        own = next((workload for workload in stuck if workload in behind), "")
+        backends = list(self._backends(hook))
+        backend = next((workload for workload in stuck if workload in backends), "")
         after = fault_words(self.faults)
-        if own:
-            others = [_words(one) for one in stuck if one != own]
+        if backend:
+            others = [_display_name(one) for one in stuck if one != backend]
             more = (
                 f"; nor can any of {', '.join(others[:3])}{f' and {len(others) - 3} more' if len(others) > 3 else ''}"
                 if others
                 else ""
             )
-            text = f"after {after} no pod of {_words(own)} can be made any more: webhook {hook}, which it answers, is asked about its own pods and fails closed{more}"
-            advice = remedy("asked about its own pods", space=own.split("/")[1])
+            text = (
+                f"after {after} no pod of {_display_name(backend)} can be created any more: webhook {hook}, "
+                f"which it serves, intercepts its own pods and fails closed{more}"
+            )
+            advice = remedy("webhook deadlock", space=backend.split("/")[1])
         else:
-            text = f"after {after} no pod of {_words(next(iter(stuck)))} can be made any more: webhook {hook} does not answer, and fails closed"
-            advice = remedy("a webhook that stays away")
+            text = (
+                f"after {after} no pod of {_display_name(next(iter(stuck)))} can be created any more: "
+                f"webhook {hook} does not respond and fails closed"
+            )
+            advice = remedy("webhook stays down")
         yield Violation(
-            t=min(stuck.values()), object=self._place(hook), summary=text, root=f"webhook {hook}", advice=advice
+            t=min(stuck.values()),
+            object=self._configuration_id(hook),
+            summary=text,
+            root=f"webhook {hook}",
+            advice=advice,
         )
 
     def _configurations(self, hook: str) -> Iterator[tuple[Obj, Obj]]:
@@ -113,19 +128,19 @@ class _FailClosed(UnderFaults):
             for _, one in sorted(self.context.view.table(kind).items()):
                 yield from ((one, entry) for entry in one.get("webhooks") or () if entry["name"] == hook)
 
-    def _place(self, hook: str) -> str:
+    def _configuration_id(self, hook: str) -> str:
         found = next(self._configurations(hook), None)
         return f"{found[0]['kind']}//{found[0]['metadata']['name']}" if found is not None else f"Webhook//{hook}"
 
-    def _behind(self, hook: str) -> Iterator[str]:
-        """Yield the workloads that answer a webhook: what stood behind its Service before chaos."""
+    def _backends(self, hook: str) -> Iterator[str]:
+        """Yield a webhook's backends: the workloads behind its Service before chaos."""
         backing: dict[str, tuple[str, ...]] = self.context.settings.get("backing", {})
         for _, entry in self._configurations(hook):
             service = get(entry, "clientConfig", "service", default={})
             yield from backing.get(f"{service.get('namespace')}/{service.get('name')}", ())
 
 
-def _words(workload: str) -> str:
+def _display_name(workload: str) -> str:
     return workload.replace("/", " ", 1)
 
 
@@ -134,7 +149,7 @@ PROPERTIES = (
         "KC208",
         "58",
         "webhook-comes-back",
-        "A webhook that fails closed never keeps pods from being made for good, least of all its own.",
+        "A webhook that fails closed never blocks the creation of pods permanently, including its own pods.",
         "https://kubernetes.io/docs/concepts/cluster-administration/admission-webhooks-good-practice/#avoid-deadlocks",
         _FailClosed,
         Guarantee.WITHOUT_FAULTS,

@@ -1,4 +1,4 @@
-"""ReplicaSets, Deployments: counts, owners, the bounds of a rollout."""
+"""Properties of ReplicaSets and Deployments: pod counts, ownership and the bounds of a rollout."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import active, condition, controller_of, ready, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
-from kchaos.properties.common import SEEN_S, Obj, begins_deletion, declare, everywhere, folded
-from kchaos.properties.stale_views import Sighted
+from kchaos.properties.common import MAX_LAG_S, Obj, begins_deletion, declare, everywhere, stateless
+from kchaos.properties.stale_views import FreshViewMonitor
 
 SETS = {"ReplicaSet": "replicasets", "ReplicationController": "replicationcontrollers"}
-PATIENCE_S = 290.0
+EXPECTATIONS_S = 290.0
 """Less than the five minutes after which expectations expire (ExpectationsTimeout)."""
-MAKERS = ("replicaset-controller", "replication-controller")
+CONTROLLERS = ("replicaset-controller", "replication-controller")
 
 
 def owned(context: Context, resource: str, owner: Obj) -> list[Obj]:
@@ -56,10 +56,10 @@ def _replicasets_converge(context: Context, t: float) -> Iterable[Violation]:
                 )
 
 
-class _Surplus(Sighted):
-    """A controller that makes a pod lacks one: its expectations tell it, for five minutes, what its cache does not show yet."""
+class _Surplus(FreshViewMonitor):
+    """Checks that the controller creates no surplus pod. Its expectations cover a stale cache for five minutes."""
 
-    stands = ("events-held", "watch-closed")
+    tolerated_faults = ("events-held", "watch-closed")
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -108,11 +108,11 @@ class _Surplus(Sighted):
         ref = controller_of(entry.obj)
         if (
             entry.type != "ADDED"
-            or not self.sighted
+            or not self.views_fresh
             or ref is None
             or ref["kind"] not in SETS
-            or entry.actor not in MAKERS
-            or entry.t - self._held_s > PATIENCE_S
+            or entry.actor not in CONTROLLERS
+            or entry.t - self._held_s > EXPECTATIONS_S
         ):
             return
         space = entry.obj["metadata"]["namespace"]
@@ -120,17 +120,17 @@ class _Surplus(Sighted):
         if owner is None or uid(owner) != ref["uid"]:
             return
         lowered, before = self._wanted.get(ref["uid"], (0.0, 0))
-        most = max(int(owner["spec"].get("replicas", 1)), before if entry.t - lowered <= SEEN_S else 0)
+        most = max(int(owner["spec"].get("replicas", 1)), before if entry.t - lowered <= MAX_LAG_S else 0)
         have = len(self._pods.get(ref["uid"], ()))
         if have >= most:
-            text = f"a pod was made while {have} were there; spec.replicas is {most}"
+            text = f"a pod was created while {have} existed; spec.replicas is {most}"
             yield Violation(t=entry.t, object=short_id(owner), summary=text, root="surplus")
 
 
 class _Victims(BaseMonitor):
-    """A scale-down takes pods that are not ready before ready ones, as the controller could see them.
+    """Checks that a scale-down deletes unready pods before ready ones, as far as the controller could see.
 
-    Victims of one decision go in any order: only a pod that is still kept a little later counts as kept.
+    The victims of one decision are deleted in any order, so a pod counts as kept only if it still exists a bit later.
     """
 
     def __init__(self, context: Context) -> None:
@@ -153,7 +153,7 @@ class _Victims(BaseMonitor):
             self._unready.pop(entry.key, None)
         else:
             self._unready.setdefault(entry.key, entry.t)
-        if entry.actor not in MAKERS or not begins_deletion(entry):
+        if entry.actor not in CONTROLLERS or not begins_deletion(entry):
             return
         assert entry.prev is not None
         ref = controller_of(entry.prev)
@@ -162,19 +162,19 @@ class _Victims(BaseMonitor):
         for key, since in self._unready.items():
             pod = self.context.view.get("pods", key)
             mine = pod is not None and (controller_of(pod) or {}).get("uid") == ref["uid"]
-            if mine and active(pod) and entry.t - since > SEEN_S:
+            if mine and active(pod) and entry.t - since > MAX_LAG_S:
                 self._suspects.append((entry, key))
 
     def _settle(self, now: float) -> Iterable[Violation]:
-        """Judge what lies so far back that all victims of that decision have gone."""
-        due = [one for one in self._suspects if now - one[0].t > SEEN_S]
-        self._suspects = [one for one in self._suspects if now - one[0].t <= SEEN_S]
+        """Check the deletions that are old enough for all victims of the same decision to be gone."""
+        due = [one for one in self._suspects if now - one[0].t > MAX_LAG_S]
+        self._suspects = [one for one in self._suspects if now - one[0].t <= MAX_LAG_S]
         for taken, kept in due:
             text = f"was deleted to scale down while {kept.partition('/')[2]}, which was not ready, was kept"
             yield Violation(t=taken.t, object=short_id(taken.obj), summary=text, root="victims")
 
     def finish(self, t: float) -> Iterable[Violation]:
-        return self._settle(t + 2 * SEEN_S)
+        return self._settle(t + 2 * MAX_LAG_S)
 
 
 def _rolling_bounds(deployment: Obj) -> tuple[int, int]:
@@ -196,16 +196,16 @@ def _deployment_of(context: Context, replicaset: Obj) -> Obj | None:
 
 
 class _RolloutBounds(BaseMonitor):
-    """Judges each resizing of a ReplicaSet by the deployment controller, on what it could see."""
+    """Checks each resizing of a ReplicaSet by the deployment controller against what it could see."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._fell: dict[str, tuple[float, int]] = {}
-        """When the available pods of a set became fewer, and how many they were before."""
-        self._unseen: dict[int, float] = {}
-        """Until when the controller may not have seen its own ReplicaSets, by the step that keeps them from it."""
+        """ReplicaSet uid -> (when its available pods decreased, their number before)."""
+        self._stale_until: dict[int, float] = {}
+        """Step -> until when its fault may hide ReplicaSet changes from the controller."""
         self._resized: dict[str, float] = {}
-        """When each set was last asked for another number of pods."""
+        """ReplicaSet uid -> when its spec.replicas last changed."""
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
         return {"fault": self._fault}
@@ -218,19 +218,19 @@ class _RolloutBounds(BaseMonitor):
                 and mark.data["args"].get("target") == "replicasets"
             )
             if of_sets or name == "stale-apiserver":
-                self._unseen[step] = math.inf
-        elif step in self._unseen:
-            self._unseen[step] = mark.t + SEEN_S
+                self._stale_until[step] = math.inf
+        elif step in self._stale_until:
+            self._stale_until[step] = mark.t + MAX_LAG_S
         return ()
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"replicasets": self._set}
 
     def _available(self, one: Obj, t: float) -> int:
-        """Return how many pods of a set are available, or were a moment ago: that they fell ill may not be known yet."""
+        """Return a ReplicaSet's available pods, including those whose failure the controller may not have seen."""
         now = int(get(one, "status", "availableReplicas", default=0))
         fell = self._fell.get(uid(one))
-        before = fell[1] if fell is not None and t - fell[0] <= SEEN_S else 0
+        before = fell[1] if fell is not None and t - fell[0] <= MAX_LAG_S else 0
         return max(now, before)
 
     def _set(self, entry: Write) -> Iterable[Violation]:
@@ -256,43 +256,43 @@ class _RolloutBounds(BaseMonitor):
             for one in (old, entry.obj)
         ]
         if any(one not in (None, str(deployment["spec"].get("replicas", 1))) for one in desired):
-            return  # being scaled, or scaled on a size that was changed again meanwhile, by an autoscaler for one
+            return  # it is being scaled, or its size changed again meanwhile, for example by an autoscaler
         before, after = old["spec"].get("replicas", 1), entry.obj["spec"].get("replicas", 1)
         floor, ceiling = _rolling_bounds(deployment)
         sets = [one for one in owned(self.context, "replicasets", deployment) if uid(one) != uid(entry.obj)]
         if after < before:
             up = was + sum(self._available(one, entry.t) for one in sets)
             taken = max(0, was - after)
-            known_ill = (
-                get(old, "status", "availableReplicas", default=0) <= after
-            )  # then it takes those away that are not available
-            if taken and up - taken < floor and not known_ill:
-                text = f"{taken} available pods taken away, {up - taken} left; at least {floor} must stay"
+            # then only unavailable pods are removed
+            only_unavailable = get(old, "status", "availableReplicas", default=0) <= after
+            if taken and up - taken < floor and not only_unavailable:
+                text = f"{taken} available pods removed, {up - taken} left; at least {floor} must stay"
                 yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="floor")
         total = after + sum(one["spec"].get("replicas", 1) for one in sets)
-        seen = all(until < entry.t for until in self._unseen.values())
-        if self.context.facts.get(
-            "noise"
-        ):  # messages are late now and then: what it asked for a moment ago it may not see yet
-            seen = seen and all(entry.t - self._resized.get(uid(one), -math.inf) > SEEN_S for one in sets)
-        if after > before and total > ceiling and seen:  # it asks for what is missing of those that it sees
-            text = f"{total} pods asked for during a rollout; at most {ceiling} may be"
+        up_to_date = all(until < entry.t for until in self._stale_until.values())
+        # messages may be late, so the controller may not see its own recent writes
+        if self.context.facts.get("noise"):
+            up_to_date = up_to_date and all(
+                entry.t - self._resized.get(uid(one), -math.inf) > MAX_LAG_S for one in sets
+            )
+        if after > before and total > ceiling and up_to_date:  # the controller scales up based on the sets it sees
+            text = f"{total} pods requested during a rollout; at most {ceiling} are allowed"
             yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="ceiling")
 
 
 class _Recreate(BaseMonitor):
-    """No new pod while an old one exists that was there when the controller decided that new pods may be made.
+    """Checks that strategy Recreate waits for all old pods that existed when the controller scaled up the new set.
 
-    One that is made later (by a ReplicaSet whose controller was late to see it) was not to be waited for.
+    An old pod created after that, by a ReplicaSet controller with a stale view, does not count.
     """
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._writes = 0
         self._wanted: dict[str, int] = {}
-        """ReplicaSet -> the write since which it asks for pods."""
-        self._made: dict[str, int] = {}
-        """Pod -> the write that made it; pods that were there at the start are older than all."""
+        """ReplicaSet uid -> the number of the write that scaled it up from 0."""
+        self._created: dict[str, int] = {}
+        """Pod uid -> the number of the write that created it. Pods from before the history count as oldest."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"replicasets": self._resized, "pods": self._pod}
@@ -308,7 +308,7 @@ class _Recreate(BaseMonitor):
         if entry.type != "ADDED":
             return
         self._writes += 1
-        self._made[uid(entry.obj)] = self._writes
+        self._created[uid(entry.obj)] = self._writes
         ref = controller_of(entry.obj)
         if ref is None or ref["kind"] != "ReplicaSet":
             return
@@ -320,7 +320,7 @@ class _Recreate(BaseMonitor):
         decided = self._wanted.get(ref["uid"], self._writes)
         for one in owned(self.context, "replicasets", deployment):
             if uid(one) != ref["uid"] and (left := self._left(one, decided)):
-                text = f"a new pod was made while {left[0]} of the old revision still existed (strategy Recreate)"
+                text = f"a new pod was created while {left[0]} of the old revision still existed (strategy Recreate)"
                 yield Violation(t=entry.t, object=short_id(deployment), summary=text, root="recreate")
 
     def _left(self, replicaset: Obj, decided: int) -> list[str]:
@@ -329,7 +329,7 @@ class _Recreate(BaseMonitor):
             for pod in owned(self.context, "pods", replicaset)
             if get(pod, "status", "phase") not in ("Succeeded", "Failed")
         ]
-        return [pod["metadata"]["name"] for pod in pods if self._made.get(uid(pod), 0) < decided]
+        return [pod["metadata"]["name"] for pod in pods if self._created.get(uid(pod), 0) < decided]
 
 
 def _revision(replicaset: Obj) -> int:
@@ -362,14 +362,14 @@ def _history(context: Context, t: float) -> Iterable[Violation]:
             )
 
 
-class _Deadline(Sighted):
-    """A rollout that makes no progress is given up in time: judged at each write of a Deployment, and at the end."""
+class _Deadline(FreshViewMonitor):
+    """Checks progressDeadlineSeconds at each write of a Deployment and at the end."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"deployments": self._written}
 
     def _written(self, entry: Write) -> Iterable[Violation]:
-        return self._late(entry.prev, entry.t) if entry.prev is not None and self.sighted else ()
+        return self._late(entry.prev, entry.t) if entry.prev is not None and self.views_fresh else ()
 
     def finish(self, t: float) -> Iterable[Violation]:
         for deployment in self.context.view.table("deployments").values():
@@ -405,7 +405,7 @@ PROPERTIES = (
         "replicas-converge",
         "A ReplicaSet converges to exactly spec.replicas pods that are not terminating.",
         "https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/",
-        folded(end=_replicasets_converge),
+        stateless(end=_replicasets_converge),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),
@@ -413,7 +413,7 @@ PROPERTIES = (
         "KC117",
         "17",
         "no-surplus",
-        "A ReplicaSet's controller makes no pod beyond spec.replicas.",
+        "The ReplicaSet controller creates no more pods than spec.replicas.",
         "pkg/controller/controller_utils.go, ControllerExpectations",
         _Surplus,
         Guarantee.AS_SEEN,
@@ -424,13 +424,13 @@ PROPERTIES = (
         "one-controller",
         "At most one controller owns an object.",
         "pkg/controller/controller_ref_manager.go",
-        folded(everywhere(_one_controller)),
+        stateless(everywhere(_one_controller)),
     ),
     declare(
         "KC020",
         "20",
         "victims",
-        "A scale-down takes pods that are not ready before ready ones.",
+        "A scale-down deletes pods that are not ready before ready ones.",
         "https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/#scaling-a-replicaset",
         _Victims,
         Guarantee.AS_SEEN,
@@ -439,7 +439,7 @@ PROPERTIES = (
         "KC021",
         "21",
         "rollout-bounds",
-        "A rollout never takes available pods below replicas - maxUnavailable nor asks for more than replicas + maxSurge.",
+        "A rollout keeps at least replicas - maxUnavailable pods available, and requests at most replicas + maxSurge.",
         DEPLOY + "#rolling-update-deployment",
         _RolloutBounds,
         Guarantee.AS_SEEN,
@@ -448,7 +448,7 @@ PROPERTIES = (
         "KC022",
         "22",
         "recreate",
-        "Strategy Recreate makes no new pod before the old ones are gone.",
+        "Strategy Recreate creates no new pod before the old ones are gone.",
         DEPLOY + "#recreate-deployment",
         _Recreate,
         Guarantee.AS_SEEN,
@@ -459,7 +459,7 @@ PROPERTIES = (
         "history-limit",
         "No more than revisionHistoryLimit old ReplicaSets are kept.",
         DEPLOY + "#clean-up-policy",
-        folded(end=_history),
+        stateless(end=_history),
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),

@@ -1,4 +1,4 @@
-"""Why each warning about a healthy application is one: by rule, and by what the finding says."""
+"""Justifications for the warnings that healthy applications get, matched by rule and summary."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from kchaos.check.verdict import Finding
 
 
 class Argument(NamedTuple):
-    """Warnings of a rule whose summary fits; what they are called; and why they are right though the application is healthy."""
+    """A class of warnings: patterns for rule and summary, a name, and why they are right for a healthy application."""
 
     rule: str
     summary: str
@@ -18,39 +18,43 @@ class Argument(NamedTuple):
 
 
 ONE_POD = """
-One replica is away while its node is drained or lost, until it is made anew: that is what one replica means, and many applications
-accept it. It is said, with the seconds, and never an error."""
+A single replica is down from when its node is drained or lost until it is recreated. Many applications accept that.
+It is reported with its duration, and never as an error."""
 NO_PROBE = """
-Where no readinessProbe says when the process answers, Kubernetes takes a pod for ready before it is: whoever starts slowly is away
-meanwhile. It rests on the assumed start time (`start_s`); a probe mends it."""
+Without a readinessProbe, Kubernetes marks a pod Ready before it serves, so a slow start causes an outage. This
+depends on the assumed start time (`start_s`). A probe fixes it."""
 IMAGE = """
-An image that can't be pulled keeps pods away where an old one has to go first: a StatefulSet, strategy Recreate, or a maxUnavailable that
-rounds to one. Whoever pulls by digest from a mirror of their own may accept it."""
+An image that can't be pulled causes an outage when an old pod must stop first: with a StatefulSet, strategy
+Recreate, or a maxUnavailable that rounds to one. You may accept it if you pull by digest from your own mirror."""
 TWO_DRAINS = """
-Two drains at once take two members: people do drain two nodes at once, and a PodDisruptionBudget is what keeps them apart."""
+Two drains at once evict two members. People do drain two nodes at once, and a PodDisruptionBudget makes one wait."""
 SECOND_DRAIN = """
-A second drain waits for ever while the first node is cordoned: the budget is kept, which is its purpose."""
+A second drain waits as long as the first node is cordoned: the PodDisruptionBudget works as intended."""
 DAEMONS = """
-Pods of a DaemonSet are replaced in place, one node after the other; with a bad image each node is without until it is undone, and a rollout
-whose maxUnavailable is large takes many at once. A smaller maxUnavailable slows that down, nothing prevents it."""
+A DaemonSet replaces its pods in place, node by node. With a bad image, each updated node has no pod until the
+rollback, and a large maxUnavailable stops many at once. A smaller one slows this down, but nothing prevents it."""
 KILLED = """
-A liveness probe gives up on whoever needs a minute to start, so a slow day ends in CrashLoopBackOff: a startupProbe mends it."""
+A liveness probe kills a container that needs a minute to start, so a slow start ends in CrashLoopBackOff. A
+startupProbe fixes it."""
 DATA = """
-What a program writes into its pod goes with the pod. Whoever can do without it accepts that in kchaos.yaml."""
+Data written inside a pod is lost with the pod. If you don't need it, accept the finding in kchaos.yaml."""
 ZONAL = """
-A zonal disk can't follow its pod: a lost zone keeps it waiting until the zone is back. A regional disk costs more, and many accept it."""
+A zonal disk can't follow its pod, so the pod waits until its lost zone is back. A regional disk costs more, and many
+accept the risk."""
 SIGTERM = """
-A process that ends at SIGTERM loses the requests of the second or so until its endpoint is taken out everywhere. It rests on the
-assumption that SIGTERM is not handled; a preStop sleep mends it, and `drain_s` in kchaos.yaml says otherwise."""
+A process that exits on SIGTERM loses requests for about a second, until its endpoint is removed everywhere. This
+assumes that SIGTERM is not handled; if it is, set `accepts_after_sigterm_s` in kchaos.yaml. A preStop sleep fixes
+it."""
 FILES = """
-A remark on the files, not on what happens: something that they name is not in them. It may well be in your cluster (`--context`)."""
+A note about the files rather than the run: they refer to something that they don't contain. It may well exist in
+your cluster (`--context`)."""
 
 ARGUMENTS = (
     Argument("KC202", "slow-start", "ready too early", NO_PROBE),
     Argument("KC202", "during image-pull-failure", "image", IMAGE),
     Argument("KC202", "during drain of .* and drain of", "two drains", TWO_DRAINS),
     Argument("KC202", "during (rollback|rollout|image-pull-failure) of DaemonSet", "daemons", DAEMONS),
-    Argument("KC202", "its only pod was away", "one replica", ONE_POD),
+    Argument("KC202", "its only pod was down", "one replica", ONE_POD),
     Argument("KC203", "drain", "a second drain", SECOND_DRAIN),
     Argument("KC210", "", "killed while it starts", KILLED),
     Argument("KC213", "", "data in its pod", DATA),
@@ -58,10 +62,10 @@ ARGUMENTS = (
     Argument("KC205", "requests lost", "the race with SIGTERM", SIGTERM),
     Argument(r"KC3\d\d", "", "of the files", FILES),
 )
-"""The first that fits counts."""
+"""The first match applies."""
 
 
 def argument(finding: Finding) -> Argument | None:
-    """Return why a warning is right; None: nobody has argued it yet."""
+    """Return the justification for a warning, or None if there is none yet."""
     found = (one for one in ARGUMENTS if re.fullmatch(one.rule, finding.id) and re.search(one.summary, finding.summary))
     return next(found, None)

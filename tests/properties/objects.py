@@ -1,4 +1,4 @@
-"""Small API objects for histories told by hand: only what a property may look at."""
+"""Minimal API objects for hand-written histories, with only the fields that properties read."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def condition(kind: str, true: bool | None, since_s: float = 0.0, **more: Any) -
 
 
 def container(name: str = "app", ready: bool = True, restarts: int = 0, state: Obj | None = None) -> Obj:
-    """Return a container status, running unless told."""
+    """Return a container status, running by default."""
     return {"name": name, "ready": ready, "restartCount": restarts, "state": state or {"running": {"startedAt": MADE}}}
 
 
@@ -57,7 +57,7 @@ def pod(
     status: Obj | None = None,
     **meta: Any,
 ) -> Obj:
-    """Return a pod: not yet placed; on a node; or, if ``ready`` is told, running there."""
+    """Return a pod: unscheduled, bound to ``node``, or running there if ``ready`` is given."""
     body: Obj = {
         "containers": [{"name": "app", "image": "app:1"}],
         **({"nodeName": node} if node else {}),
@@ -78,7 +78,7 @@ def pod(
 
 
 def deleted(one: Obj, at_s: float, grace_s: int = 30) -> Obj:
-    """Return an object after its deletion was asked for at ``at_s``."""
+    """Return an object whose deletion was requested at ``at_s``."""
     meta = {"deletionTimestamp": stamp(EPOCH_S + at_s + grace_s), "deletionGracePeriodSeconds": grace_s}
     if one["kind"] != "Pod" and "spec" in one:
         meta["generation"] = one["metadata"]["generation"] + 1
@@ -88,7 +88,7 @@ def deleted(one: Obj, at_s: float, grace_s: int = 30) -> Obj:
 def replica_set(
     name: str = "web-1", replicas: int = 3, owner: Obj | None = None, status: Obj | None = None, **meta: Any
 ) -> Obj:
-    """Return a ReplicaSet, all of whose pods are available unless told."""
+    """Return a ReplicaSet, by default with all pods available."""
     if owner is not None:
         meta["ownerReferences"] = [owner_reference(owner)]
     full = {"replicas": replicas, "availableReplicas": replicas, "observedGeneration": 1}
@@ -98,7 +98,7 @@ def replica_set(
 def deployment(
     name: str = "web", replicas: int = 3, spec: Obj | None = None, status: Obj | None = None, **meta: Any
 ) -> Obj:
-    """Return a Deployment whose rollout is complete unless told."""
+    """Return a Deployment, by default with a complete rollout."""
     full = {"replicas": replicas, "updatedReplicas": replicas, "availableReplicas": replicas, "observedGeneration": 1}
     return obj(
         "apps/v1",

@@ -1,7 +1,7 @@
-"""Planted bugs: small histories that break one rule, each with a healthy twin that differs by the bug alone.
+"""Planted bugs: small histories that break one rule, each with a healthy twin that differs only by the bug.
 
-A case is one function with a switch: ``plant(bad, patch)`` tells the same story twice, once with the bug and once without, so that
-the twin can't drift away from it. The bug must be found by the property it was planted for; in the twin no property may find anything.
+One function, ``plant(bad, patch)``, builds both histories, so that they can't drift apart. The intended property must
+find the bug, and no property may find anything in the twin.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ EPOCH_S = parse(MADE)
 
 
 class History:
-    """Writes and marks told by hand, judged by all properties as they happen. Starts at 100 s."""
+    """Hand-written writes and marks, checked by all properties as they are added. Starts at 100 s."""
 
     def __init__(
         self,
@@ -41,7 +41,7 @@ class History:
         self.rv = 1000
         self.view = View()
         for obj in existing:
-            resource, key = _place(obj)
+            resource, key = _resource_and_key(obj)
             self.view.table(resource)[key] = _versioned(obj, 1)
         self.monitors = Monitors(
             CATALOG.values() if properties is None else properties,
@@ -50,7 +50,7 @@ class History:
 
     def put(self, obj: Obj, by: str = "user") -> Obj:
         """Create an object, or write its new state."""
-        resource, key = _place(obj)
+        resource, key = _resource_and_key(obj)
         prev = self.view.get(resource, key)
         self.rv += 1
         stored = _versioned(obj, self.rv)
@@ -60,33 +60,33 @@ class History:
         return stored
 
     def remove(self, obj: Obj, by: str = "user") -> None:
-        """Let an object go, ``obj`` being its last state."""
-        resource, key = _place(obj)
+        """Remove an object; ``obj`` is its last state."""
+        resource, key = _resource_and_key(obj)
         self.rv += 1
         self.monitors.feed(
             Write(self.t, "DELETED", resource, key, self.rv, by, _versioned(obj, self.rv), self.view.get(resource, key))
         )
 
     def mark(self, what: str, /, **data: Any) -> None:
-        """Tell of anything else."""
+        """Add a mark."""
         self.monitors.feed(Mark(self.t, what, data))
 
     def wait(self, seconds: float) -> None:
-        """Let time go by."""
+        """Advance the time."""
         self.t += seconds
 
-    def end(self, *but: str) -> Found:
-        """Return what was found, ``but`` what a history so short is told anyway."""
-        return [(prop, violation) for prop, violation in self.monitors.finish(self.t) if prop.id not in but]
+    def end(self, *ignored: str) -> Found:
+        """Return the violations, except those of the ``ignored`` properties."""
+        return [(prop, violation) for prop, violation in self.monitors.finish(self.t) if prop.id not in ignored]
 
 
 def about(found: Found, *idents: str) -> Found:
-    """Leave the properties that a story is about, where what it costs the users is not the point."""
+    """Keep only the violations of the given properties."""
     assert set(idents) <= set(CATALOG)
     return [(prop, violation) for prop, violation in found if prop.id in idents]
 
 
-def _place(obj: Obj) -> tuple[str, str]:
+def _resource_and_key(obj: Obj) -> tuple[str, str]:
     resource = by_kind(obj["apiVersion"], obj["kind"])
     assert resource is not None, obj["kind"]
     return resource.plural, key_of(obj)
@@ -97,7 +97,7 @@ def _versioned(obj: Obj, rv: int) -> Obj:
 
 
 class Case(NamedTuple):
-    """One planted bug: the property that must find it, the root under which, and in words what it is."""
+    """One planted bug, with the property that must find it and the expected root and severity."""
 
     id: str
     root: str
@@ -111,11 +111,11 @@ class Case(NamedTuple):
     def check(self, bad: bool, patch: pytest.MonkeyPatch) -> None:
         """Fail if the bug is not found, or if anything is found in the twin."""
         found = self.plant(bad, patch)
-        told = [(prop.id, violation.root, violation.severity, violation.summary) for prop, violation in found]
+        reported = [(prop.id, violation.root, violation.severity, violation.summary) for prop, violation in found]
         if bad:
-            assert (self.id, self.root, self.severity) in [line[:3] for line in told], told
+            assert (self.id, self.root, self.severity) in [line[:3] for line in reported], reported
         else:
-            assert told == []
+            assert reported == []
 
 
 class Cases(list[Case]):

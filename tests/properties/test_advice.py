@@ -1,4 +1,4 @@
-"""What is advised follows from the objects: nobody is told to add what is there."""
+"""Advice depends on the objects, and never suggests adding what is already there."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from kchaos.history.view import View
 from kchaos.models.autoscalers import made_by_keda
 from kchaos.properties.advice import (
     Spread,
-    of_drain,
-    of_lost_requests,
-    of_no_recovery,
-    of_outage,
-    of_placement,
-    of_quorum,
-    of_rollout,
-    of_two,
-    placement,
+    drain_advice,
+    lost_requests_advice,
+    no_recovery_advice,
+    outage_advice,
+    quorum_advice,
+    rollout_advice,
+    scheduling_advice,
+    trim_scheduler_message,
+    two_faults_advice,
 )
-from kchaos.properties.single_pod import of_single
+from kchaos.properties.single_pod import single_pod_cause
 
 ROLLOUT = [{"name": "rollout", "args": {}}]
 NODE = [{"name": "node-power-loss", "args": {}, "planned": False}]
@@ -46,30 +46,30 @@ def context(obj: dict[str, Any]) -> Context:
 
 
 @pytest.mark.parametrize(
-    ("strategy", "container", "words"),
+    ("strategy", "container", "expected"),
     [
         ({"type": "Recreate"}, PROBE, "use RollingUpdate"),
-        ({"rollingUpdate": {"maxUnavailable": "100%"}}, PROBE, "maxUnavailable: 100% lets a rollout take all 3"),
-        ({"rollingUpdate": {"maxUnavailable": 3}}, {}, "maxUnavailable: 3 lets a rollout take all 3"),
+        ({"rollingUpdate": {"maxUnavailable": "100%"}}, PROBE, "maxUnavailable: 100% lets a rollout stop all 3"),
+        ({"rollingUpdate": {"maxUnavailable": 3}}, {}, "maxUnavailable: 3 lets a rollout stop all 3"),
         ({"rollingUpdate": {"maxUnavailable": 1}}, {}, "add a readinessProbe"),
     ],
 )
-def test_a_rollout_that_takes_all(strategy: dict[str, Any], container: dict[str, Any], words: str) -> None:
-    assert words in of_outage(context(deployment(strategy, container)), "Deployment/shop/web", ROLLOUT)
+def test_a_rollout_that_stops_all_pods(strategy: dict[str, Any], container: dict[str, Any], expected: str) -> None:
+    assert expected in outage_advice(context(deployment(strategy, container)), "Deployment/shop/web", ROLLOUT)
 
 
 @pytest.mark.parametrize(
-    ("modes", "words"),
-    [(["ReadWriteOnce"], "share the ReadWriteOnce claim data"), (["ReadWriteMany"], "spread the pods over nodes")],
+    ("modes", "expected"),
+    [(["ReadWriteOnce"], "share the ReadWriteOnce PVC data"), (["ReadWriteMany"], "spread the pods over nodes")],
 )
-def test_a_shared_claim_can_not_be_spread(modes: list[str], words: str) -> None:
+def test_a_shared_claim_can_not_be_spread(modes: list[str], expected: str) -> None:
     claim = {"spec": {"accessModes": modes}}
     found = Context(
         View({"deployments": {"shop/web": deployment(claim="data")}, "persistentvolumeclaims": {"shop/data": claim}}),
         {},
         {},
     )
-    assert words in of_outage(found, "Deployment/shop/web", NODE)
+    assert expected in outage_advice(found, "Deployment/shop/web", NODE)
 
 
 @pytest.mark.parametrize(
@@ -81,31 +81,31 @@ def test_a_shared_claim_can_not_be_spread(modes: list[str], words: str) -> None:
         ({**PROBE, **HOOK}, "", "preStop"),
     ],
 )
-def test_only_what_is_missing_is_asked_for(container: dict[str, Any], wanted: str, unwanted: str) -> None:
-    advice = of_lost_requests(
+def test_only_what_is_missing_is_advised(container: dict[str, Any], wanted: str, unwanted: str) -> None:
+    advice = lost_requests_advice(
         context(deployment({"rollingUpdate": {"maxUnavailable": 0}}, container)), ["Deployment/shop/web"]
     )
     assert wanted in advice and unwanted not in advice
 
 
 @pytest.mark.parametrize(
-    ("message", "words"),
+    ("message", "expected"),
     [
         ("0/3 nodes are available: 3 node(s) didn't have free ports for the requested pod ports.", "hostPort"),
         ("0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules.", "anti-affinity preferred"),
         ("0/3 nodes are available: 3 Insufficient cpu.", "lower its requests"),
         ("0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims.", "StorageClass that exists"),
-        ("0/6 nodes are available: 6 Insufficient nvidia.com/gpu.", "no node has nvidia.com/gpu to give"),
+        ("0/6 nodes are available: 6 Insufficient nvidia.com/gpu.", "no node has nvidia.com/gpu available"),
         ("something else", ""),
     ],
 )
-def test_placement(message: str, words: str) -> None:
-    advice = of_placement(message)
-    assert words in advice if words else advice == ""
+def test_placement(message: str, expected: str) -> None:
+    advice = scheduling_advice(message)
+    assert expected in advice if expected else advice == ""
 
 
 @pytest.mark.parametrize(
-    ("spec", "status", "ready", "words"),
+    ("spec", "status", "ready", "expected"),
     [
         (
             {"minAvailable": 3},
@@ -113,25 +113,27 @@ def test_placement(message: str, words: str) -> None:
             {"web": 3},
             "minAvailable: 3) allows no disruption of 3 pods",
         ),
-        ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 2}, "mend what keeps 1"),
+        ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 2}, "fix the 1 not ready"),
         ({"maxUnavailable": 1}, {"desiredHealthy": 2, "expectedPods": 3}, {"web": 3}, "drain one node at a time"),
         (
             {"maxUnavailable": 1},
             {"desiredHealthy": 5, "expectedPods": 6},
             {"web": 2, "api": 3, "db": 9},
-            "mend what keeps 1",
+            "fix the 1 not ready",
         ),
         ({"minAvailable": 1}, {"desiredHealthy": 1, "expectedPods": 1}, {"web": 1}, "two or more replicas"),
         (
             {"minAvailable": 50},
             {"desiredHealthy": 50, "expectedPods": 2},
             {"web": 2},
-            "asks for 50 pods and there are 2",
+            "requires 50 pods but selects only 2",
         ),
     ],
 )
-def test_a_budget_that_blocks(spec: dict[str, Any], status: dict[str, Any], ready: dict[str, int], words: str) -> None:
-    """All workloads under the budget count, and no others."""
+def test_a_budget_that_blocks(
+    spec: dict[str, Any], status: dict[str, Any], ready: dict[str, int], expected: str
+) -> None:
+    """Exactly the workloads that the PDB selects count."""
 
     def pod(name: str, app: str) -> dict[str, Any]:
         owner = {"kind": "StatefulSet", "name": name, "controller": True, "uid": name}
@@ -148,31 +150,31 @@ def test_a_budget_that_blocks(spec: dict[str, Any], status: dict[str, Any], read
     pods = {f"shop/{name}-1": pod(name, "db" if name == "db" else "web") for name in ("web", "api", "db")}
     facts = {"ready_before": {f"StatefulSet/shop/{name}": count for name, count in ready.items()}}
     found = Context(View({"poddisruptionbudgets": {"shop/a": other, "shop/b": budget}, "pods": pods}), {}, facts)
-    assert words in of_drain(found, pods["shop/web-1"])
+    assert expected in drain_advice(found, pods["shop/web-1"])
 
 
 @pytest.mark.parametrize(
-    ("cause", "words"),
+    ("cause", "expected"),
     [
         ('pods "web" is forbidden: exceeded quota: q', "raise the ResourceQuota"),
         ("Multi-Attach error for volume", "strategy: {type: Recreate}"),
-        ("3 node(s) didn't have free ports", "let one pod go first"),
+        ("3 node(s) didn't have free ports", "stop an old pod first"),
     ],
 )
-def test_a_stuck_rollout(cause: str, words: str) -> None:
-    assert words in of_rollout(cause, deployment())
+def test_a_stuck_rollout(cause: str, expected: str) -> None:
+    assert expected in rollout_advice(cause, deployment())
 
 
-def test_a_bare_pod_is_not_made_again() -> None:
-    assert "let a Deployment or StatefulSet make it" in of_no_recovery("Pod/shop/web")
-    assert of_no_recovery("Deployment/shop/web") == ""
+def test_a_bare_pod_is_not_recreated() -> None:
+    assert "run it as a Deployment or StatefulSet" in no_recovery_advice("Pod/shop/web")
+    assert no_recovery_advice("Deployment/shop/web") == ""
 
 
 @pytest.mark.parametrize(
-    ("value", "words"), [("100%", "maxUnavailable: 100% lets a rollout take all 6"), (1, "readinessProbe")]
+    ("value", "expected"), [("100%", "maxUnavailable: 100% lets a rollout stop all 6"), (1, "readinessProbe")]
 )
-def test_a_daemon_set_that_lets_all_go(value: Any, words: str) -> None:
-    """It has no maxUnavailable of 0 without a surge."""
+def test_a_daemon_set_that_stops_all_pods(value: Any, expected: str) -> None:
+    """A DaemonSet can't have maxUnavailable 0 without a surge."""
     spec = {
         "updateStrategy": {"rollingUpdate": {"maxUnavailable": value}},
         "template": {"spec": {"containers": [{"name": "c"}]}},
@@ -184,28 +186,28 @@ def test_a_daemon_set_that_lets_all_go(value: Any, words: str) -> None:
         "status": {"desiredNumberScheduled": 6},
     }
     found = Context(View({"daemonsets": {"shop/web": daemon}}), {}, {})
-    advice = of_outage(found, "DaemonSet/shop/web", ROLLOUT)
-    assert words in advice and "maxUnavailable: 0" not in advice
+    advice = outage_advice(found, "DaemonSet/shop/web", ROLLOUT)
+    assert expected in advice and "maxUnavailable: 0" not in advice
 
 
 def test_two_faults_at_once() -> None:
-    """A budget is of use between two drains only, and only where there are two pods."""
+    """A PDB helps only against two drains, and only with at least two pods."""
     drains = [{"name": "drain", "args": {}}] * 2
     found, web = context(deployment()), "Deployment/shop/web"
-    assert "let a PodDisruptionBudget" in of_two(found, web, drains, 3) and "let a PodDisruptionBudget" in of_quorum(
-        found, web, drains
-    )
-    assert "Budget" not in of_two(found, web, drains, 1) + of_two(found, web, [*ROLLOUT, *NODE], 3) + of_quorum(
-        found, web, [*ROLLOUT, *NODE]
-    )
+    assert "add a PodDisruptionBudget" in two_faults_advice(
+        found, web, drains, 3
+    ) and "add a PodDisruptionBudget" in quorum_advice(found, web, drains)
+    assert "Budget" not in two_faults_advice(found, web, drains, 1) + two_faults_advice(
+        found, web, [*ROLLOUT, *NODE], 3
+    ) + quorum_advice(found, web, [*ROLLOUT, *NODE])
 
 
 @pytest.mark.parametrize(
-    ("container", "most", "words"),
-    [(PROBE, 2, "write maxUnavailable: 1"), ({}, 1, "add a readinessProbe"), (PROBE, 1, "")],
+    ("container", "most", "expected"),
+    [(PROBE, 2, "set maxUnavailable: 1"), ({}, 1, "add a readinessProbe"), (PROBE, 1, "")],
 )
-def test_nobody_is_told_to_write_the_budget_that_is_there(container: dict[str, Any], most: int, words: str) -> None:
-    """It counts pods that are ready, which without a probe they are before they serve."""
+def test_an_existing_pdb_is_not_advised_again(container: dict[str, Any], most: int, expected: str) -> None:
+    """A PDB counts ready pods, and without a probe pods are ready before they serve."""
     budget = {
         "metadata": {"name": "web", "namespace": "shop"},
         "spec": {},
@@ -218,12 +220,12 @@ def test_nobody_is_told_to_write_the_budget_that_is_there(container: dict[str, A
         {},
         {},
     )
-    advice = of_quorum(found, "Deployment/shop/web", [{"name": "drain", "args": {}}] * 2)
-    assert words in advice if words else not advice
+    advice = quorum_advice(found, "Deployment/shop/web", [{"name": "drain", "args": {}}] * 2)
+    assert expected in advice if expected else not advice
 
 
 @pytest.mark.parametrize(
-    ("fault", "before", "words"),
+    ("fault", "before", "expected"),
     [
         ("zone-power-loss", Spread(3, 1), "topology.kubernetes.io/zone"),
         ("zone-power-loss", Spread(3, 3), ""),
@@ -231,16 +233,16 @@ def test_nobody_is_told_to_write_the_budget_that_is_there(container: dict[str, A
         ("node-power-loss", Spread(3, 3), ""),
     ],
 )
-def test_nobody_is_told_to_spread_what_is_spread(fault: str, before: Spread, words: str) -> None:
+def test_no_spread_advice_for_pods_that_are_spread(fault: str, before: Spread, expected: str) -> None:
     faults = [{"name": fault, "args": {}}]
     for advice in (
-        of_quorum(context(deployment()), "Deployment/shop/web", faults, before),
-        of_outage(context(deployment()), "Deployment/shop/web", faults, before),
+        quorum_advice(context(deployment()), "Deployment/shop/web", faults, before),
+        outage_advice(context(deployment()), "Deployment/shop/web", faults, before),
     ):
-        assert words in advice and bool(words) == bool(advice)
+        assert expected in advice and bool(expected) == bool(advice)
 
 
-def test_an_autoscaler_takes_back_what_is_written_as_replicas() -> None:
+def test_an_autoscaler_gets_a_higher_minimum_instead_of_more_replicas() -> None:
     ref = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
     scaler = {
         "kind": "HorizontalPodAutoscaler",
@@ -254,11 +256,11 @@ def test_an_autoscaler_takes_back_what_is_written_as_replicas() -> None:
         {},
         {},
     )
-    advice = of_single(found, "Deployment/shop/web", NODE, False).advice
+    advice = single_pod_cause(found, "Deployment/shop/web", NODE, False).advice
     assert "minReplicas: 2 in HorizontalPodAutoscaler web" in advice and "run two" not in advice
 
 
-def test_keda_takes_back_what_is_written_as_replicas() -> None:
+def test_keda_gets_a_higher_minimum_instead_of_more_replicas() -> None:
     """Its minimum may not be above its maximum."""
     queue = {
         "kind": "ScaledObject",
@@ -273,13 +275,13 @@ def test_keda_takes_back_what_is_written_as_replicas() -> None:
         {},
         {},
     )
-    advice = of_single(found, "Deployment/shop/web", NODE, False).advice
-    assert "write minReplicaCount: 2 in ScaledObject queue and a higher maximum" in advice and "run two" not in advice
+    advice = single_pod_cause(found, "Deployment/shop/web", NODE, False).advice
+    assert "set minReplicaCount: 2 in ScaledObject queue and a higher maximum" in advice and "run two" not in advice
 
 
-def test_two_pods_of_one_database_are_no_advice() -> None:
+def test_two_pods_of_one_database_are_not_advised() -> None:
     found = context(deployment(container={**PROBE, "image": "postgres:16"}))
-    assert "would be two databases" in of_single(found, "Deployment/shop/web", NODE, False).advice
+    assert "would be two databases" in single_pod_cause(found, "Deployment/shop/web", NODE, False).advice
 
 
 @pytest.mark.parametrize(
@@ -290,31 +292,33 @@ def test_two_pods_of_one_database_are_no_advice() -> None:
             "0/6 nodes are available: pod has unbound immediate PersistentVolumeClaims.",
         ),
         (
-            "0/6 nodes are available: 6 Insufficient cpu. no new claims to deallocate, preemption: 0/6 nodes are available: 2 No preemption"
+            "0/6 nodes are available: 6 Insufficient cpu. no new claims to deallocate, preemption: "
+            "0/6 nodes are available: 2 No preemption"
             " victims found for incoming pod, 4 Preemption is not helpful for scheduling. more",
             "0/6 nodes are available: 6 Insufficient cpu. more",
         ),
         ("0/3 nodes are available: 3 Insufficient cpu.", "0/3 nodes are available: 3 Insufficient cpu."),
     ],
 )
-def test_only_why_no_node_fits_is_told(message: str, left: str) -> None:
-    assert placement(message) == left
+def test_the_scheduler_message_is_trimmed(message: str, left: str) -> None:
+    assert trim_scheduler_message(message) == left
 
 
 def test_two_budgets_for_one_pod() -> None:
-    """The API server evicts nothing then, however much each allows."""
+    """The API server then evicts nothing, whatever each PDB allows."""
     spec = {"selector": {"matchLabels": {"app": "web"}}, "maxUnavailable": 1}
     budgets = {
         f"shop/{name}": {"metadata": {"name": name, "namespace": "shop"}, "spec": spec, "status": {}}
         for name in ("a", "b")
     }
     pod = {"kind": "Pod", "metadata": {"name": "web-1", "namespace": "shop", "labels": {"app": "web"}}}
-    assert "budgets a and b select the same pod" in of_drain(
+    assert "PDBs a and b select the same pod" in drain_advice(
         Context(View({"poddisruptionbudgets": budgets}), {}, {}), pod
     )
 
 
-def test_a_bare_pod_is_let_be_made() -> None:
+def test_a_bare_pod_should_get_a_controller() -> None:
     assert (
-        "let a Deployment or StatefulSet make it" in of_single(Context(View(), {}, {}), "Pod/shop/x", NODE, True).advice
+        "run it as a Deployment or StatefulSet"
+        in single_pod_cause(Context(View(), {}, {}), "Pod/shop/x", NODE, True).advice
     )

@@ -1,4 +1,4 @@
-"""Planted bugs: API calls that are refused, that name nobody, that are never answered again."""
+"""Planted bugs: API calls that are forbidden, unauthorized, or never get a response again."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from kchaos.check.property import Context, Severity
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.history.view import View
-from kchaos.properties.api_calls import Asked, cause, rules_for
+from kchaos.properties.api_calls import ApiCall, cause, rules_for
 from tests.engine.lint.test_manifests import APP
 from tests.properties.objects import obj, pod
 from tests.properties.planted import Case, Cases, Found, History, Obj, about
@@ -34,7 +34,7 @@ subjects: [{kind: ServiceAccount, name: default, namespace: default}]
 
 
 def call(state: str, **data: Any) -> Obj:
-    """Return what a mark tells of a call of pod web-0."""
+    """Return the data of a mark for a call by pod web-0."""
     base = {
         "pod": "shop/web-0",
         "uid": "Pod-web-0",
@@ -51,7 +51,7 @@ def call(state: str, **data: Any) -> Obj:
 
 
 def settings(**more: Any) -> Settings:
-    """Return that the web pods list pods."""
+    """Return settings in which the web pods list pods."""
     return Settings(workloads={"default/web": {"calls": [{"verb": "list", "resource": "pods", "every_s": 5, **more}]}})
 
 
@@ -73,7 +73,7 @@ def silence_after_healing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC207", "calls without answer", Severity.INFO)
 def a_partition(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: a node that does not reach the masters; a node beside it does."""
+    """Through the engine: the pod's node is cut off from the masters. In the twin, another node is."""
     system = system_of(APP + RIGHTS % "list", settings=settings())
     booted = boot(system)
     (where,) = booted.placed
@@ -83,14 +83,14 @@ def a_partition(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC207", "account shop/robot")
 def an_account_that_is_not_there(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A pod that is gone is not held against it: its token ends with it."""
+    """The token of a pod that is gone is not reported."""
     history = History(*([pod("web-0", "node-1", True)] if bad else []))
     history.mark("call", **call("unauthorized"))
     return about(history.end(), "KC207")
 
 
 @CASES.bug("KC207", "missing list pods in namespace shop")
-def what_it_needs_is_not_there(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_required_object_is_missing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history = History(pod("web-0", "node-1", True))
     history.mark("call", **call("missing", needed=bad))
     return about(history.end(), "KC207")
@@ -111,7 +111,7 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
 
 
 ROLE = obj(RBAC, "Role", "r", space="shop")
-ASKED = Asked("update", "", "configmaps", "shop", "leader")
+CALL = ApiCall("update", "", "configmaps", "shop", "leader")
 
 
 def binding(kind: str = "Role", name: str = "r", space: str = "shop", account: str = "shop") -> Obj:
@@ -125,7 +125,7 @@ def binding(kind: str = "Role", name: str = "r", space: str = "shop", account: s
 
 
 @pytest.mark.parametrize(
-    ("rule", "bound", "says"),
+    ("rule", "bound", "expected"),
     [
         (None, None, "no role is bound to it"),
         (
@@ -133,16 +133,16 @@ def binding(kind: str = "Role", name: str = "r", space: str = "shop", account: s
             binding(account="prod"),
             "RoleBinding shop/b binds the service account robot of namespace prod, not of shop",
         ),
-        (None, binding(name="gone"), "RoleBinding shop/b names Role gone, which does not exist"),
-        ({"verbs": ["get"]}, binding(), "Role shop/r allows get of configmaps, not update"),
-        ({"apiGroups": ["apps"]}, binding(), 'Role shop/r names configmaps in the group apps, they are in ""'),
+        (None, binding(name="gone"), "RoleBinding shop/b refers to Role gone, which does not exist"),
+        ({"verbs": ["get"]}, binding(), "Role shop/r allows get on configmaps, not update"),
+        ({"apiGroups": ["apps"]}, binding(), 'Role shop/r lists configmaps in the group apps, but they are in ""'),
         ({"resourceNames": ["other"]}, binding(), "Role shop/r allows it for other only"),
-        ({"resources": ["pods"]}, binding(), "none of its roles names configmaps (Role r)"),
+        ({"resources": ["pods"]}, binding(), "none of its roles lists configmaps (Role r)"),
         ({}, binding(space="kube-system"), "RoleBinding kube-system/b allows it in namespace kube-system only"),
     ],
 )
-def test_the_cause(rule: Obj | None, bound: Obj | None, says: str) -> None:
-    """What is nearest to allowing it."""
+def test_the_cause(rule: Obj | None, bound: Obj | None, expected: str) -> None:
+    """The cause names the rule that comes closest to allowing the call."""
     view = View()
     if rule is not None:
         full = {"verbs": ["update"], "apiGroups": [""], "resources": ["configmaps"], **rule}
@@ -152,19 +152,20 @@ def test_the_cause(rule: Obj | None, bound: Obj | None, says: str) -> None:
                 view.table("roles")[f"{space}/r"] = role
     if bound is not None:
         view.table("rolebindings")[f"{bound['metadata']['namespace']}/b"] = bound
-    assert cause(Context(view), "shop/robot", ASKED).words == says
+    assert cause(Context(view), "shop/robot", CALL).explanation == expected
 
 
 def test_the_smallest_rules() -> None:
-    """Verbs of one object are one rule; a creation can't be narrowed by name; the cluster's are apart."""
+    """Verbs on one object share a rule, create takes no resourceNames, and cluster-wide rules are separate."""
     calls = [
-        ASKED,
-        ASKED._replace(verb="get"),
-        ASKED._replace(verb="create"),
-        Asked("list", "apps", "deployments", "", ""),
+        CALL,
+        CALL._replace(verb="get"),
+        CALL._replace(verb="create"),
+        ApiCall("list", "apps", "deployments", "", ""),
     ]
     assert rules_for(calls) == (
-        'a Role in namespace shop with {apiGroups: [""], resources: [configmaps], resourceNames: [leader], verbs: [update, get]}'
+        'a Role in namespace shop with {apiGroups: [""], resources: [configmaps], resourceNames: [leader], verbs: '
+        "[update, get]}"
         ' and {apiGroups: [""], resources: [configmaps], verbs: [create]};'
         ' a ClusterRole (and a ClusterRoleBinding) with {apiGroups: ["apps"], resources: [deployments], verbs: [list]}'
     )

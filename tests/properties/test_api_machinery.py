@@ -1,4 +1,4 @@
-"""Planted bugs in what the API itself promises."""
+"""Planted bugs in the guarantees of the API itself."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def annotations_of_a_deployment_do_not_count(bad: bool, patch: pytest.MonkeyPatc
 
 @CASES.bug("KC005", "generation")
 def annotations_written_by_a_user_do_not_count(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """The deployment controller notes the revision in a write of the status, and that counts nothing."""
+    """The deployment controller records the revision in a status write, which keeps the generation."""
     web = deployment(replicas=0)
     history = History(web)
     history.put(put(web, {"note": "new"}, "metadata", "annotations"), by="user" if bad else "deployment-controller")

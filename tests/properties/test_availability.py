@@ -1,4 +1,4 @@
-"""Planted bugs of availability: what users notice, and how bad it is said to be."""
+"""Planted bugs of availability: outages and lost requests, with their severities."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ def _members(
     facts: Obj | None = None,
     **settings: Any,
 ) -> Found:
-    """Tell of one workload under faults; all its pods serve when chaos begins."""
+    """Check a history of one workload under faults. All its pods serve when chaos begins."""
     made = owner or (stateful_set(replicas=replicas) if workload == DB else deployment(replicas=replicas))
-    told = {"workloads": {workload.partition("/")[2]: settings}}
-    history = History(made, settings=told, facts={"ready_before": {workload: replicas}, **(facts or {})})
+    configured = {"workloads": {workload.partition("/")[2]: settings}}
+    history = History(made, settings=configured, facts={"ready_before": {workload: replicas}, **(facts or {})})
     history.mark("members", workload=workload, serving=replicas, ready=replicas)
     history.mark("phase", name="chaos")
     begun = history.t
@@ -50,17 +50,17 @@ def _members(
     return about(history.end(), "KC202")
 
 
-# -- nobody serves -----------------------------------------------------------------------------------------------------
+# -- outages -----------------------------------------------------------------------------------------------------------
 
 
 @CASES.bug("KC202", f"outage {WEB} node lost")
-def nobody_of_three_serves(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def no_pod_of_three_serves(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _members((10.0, 0 if bad else 1, 0 if bad else 1), (20.0, 3, 3))
 
 
 @CASES.bug("KC202", f"outage {WEB} rollout")
-def nobody_serves_in_a_rollout(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """One that had not all its pods before is told as such."""
+def no_pod_serves_in_a_rollout(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """For a workload that was not fully up before, only that is reported."""
     return _members((10.0, 0, 0), (20.0, 3, 3), faults=("rollout",), facts={"ready_before": {WEB: 3 if bad else 2}})
 
 
@@ -75,29 +75,29 @@ def two_short_outages_make_a_long_one(bad: bool, patch: pytest.MonkeyPatch) -> F
 
 
 @CASES.bug("KC202", f"no recovery {WEB}")
-def nobody_serves_in_the_end(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def no_pod_serves_in_the_end(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _members((10.0, 0 if bad else 1, 0))
 
 
 @CASES.bug("KC202", f"no recovery {WEB}")
-def nobody_serves_after_a_bad_template(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """That a bad template is stuck is told by rollout-ends."""
+def no_pod_serves_after_a_bad_template(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """rollout-ends reports a stuck rollback."""
     return _members((10.0, 0, 0), faults=("rollback",), facts={"rollback_targets": () if bad else (WEB,)})
 
 
 @CASES.bug("KC202", "more than one fault", Severity.INFO)
-def nobody_serves_under_two_faults(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def no_pod_serves_under_two_faults(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _members((10.0, 0 if bad else 1, 0), (20.0, 3, 3), faults=("node-power-loss", "node-pause"))
 
 
 @CASES.bug("KC202", "ready too early", Severity.WARNING)
-def nobody_answers_though_all_are_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def no_pod_serves_though_all_are_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _members((10.0, 0 if bad else 1, 3), (20.0, 3, 3), faults=("rollout",))
 
 
 @CASES.bug("KC202", "outage DaemonSet/shop/agent node lost", Severity.WARNING)
 def no_daemon_serves(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Each serves its own node: it is no error that one is away, and hardly one that all are."""
+    """Each pod serves only its own node, so even all of them being down is only a warning."""
     agent = obj("apps/v1", "DaemonSet", "agent", {}, {"desiredNumberScheduled": 3})
     up = 0 if bad else 2
     return _members((10.0, up, up), (20.0, 3, 3), workload="DaemonSet/shop/agent", owner=agent)
@@ -114,13 +114,13 @@ def the_only_pod_is_drained(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC202", "held by a dead node", Severity.WARNING)
-def the_only_member_stays_away_until_healing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def the_only_member_stays_down_until_healing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _members((10.0, 0, 0), (70.0, 1, 1), replicas=1, workload=DB, outage_s=0.0 if bad else 60.0)
 
 
 @CASES.bug("KC202", "one pod", Severity.WARNING)
 def the_only_member_comes_back_by_itself(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Nobody has to act: one more pod is what it lacks."""
+    """No manual step is needed, only a second pod."""
     return _members(
         (10.0, 0, 0), (30.0, 1, 1), replicas=1, workload=DB, faults=("out-of-service",), outage_s=0.0 if bad else 30.0
     )
@@ -135,7 +135,7 @@ def the_only_member_crashes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC202", "one pod", Severity.WARNING)
 def the_only_member_has_no_image(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """No node is down: that nothing replaces its pods there is beside the point."""
+    """No node is down, so a dead node is not the cause."""
     return _members(
         (10.0, 0, 0),
         (70.0, 1, 1),
@@ -163,8 +163,8 @@ def a_rollout_takes_the_only_pod_first(bad: bool, patch: pytest.MonkeyPatch) -> 
         ("slow-start", 65.0, True),
     ],
 )
-def test_until_when(fault: str, back_s: float, held: bool) -> None:
-    """What ends with the healing has no end of its own; but a slow start that happens to end then has."""
+def test_outages_that_last_until_healing(fault: str, back_s: float, held: bool) -> None:
+    """An outage that ends at healing is unbounded, unless it is a slow start that happens to end then."""
     for size, workload in ((1, WEB), (3, DB)):
         found = _members((10.0, 0, 0), (back_s, size, size), faults=(fault,), replicas=size, workload=workload)
         assert found and all(("until the fault is healed" in violation.summary) == held for _, violation in found)
@@ -180,12 +180,12 @@ def one_of_three_members_serves(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC202", f"quorum {DB} node lost")
-def a_quorum_is_away_longer_than_accepted(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_quorum_is_down_longer_than_accepted(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _members((10.0, 1, 1), (41.0 if bad else 40.0, 3, 3), workload=DB, outage_s=30.0)
 
 
 @pytest.mark.parametrize(("back_s", "root"), [(20.0, f"quorum {DB} node lost"), (250.0, f"no recovery {DB}")])
-def test_all_members_away_are_one_finding(back_s: float, root: str) -> None:
+def test_all_members_down_are_one_finding(back_s: float, root: str) -> None:
     ((_, found),) = _members((10.0, 1, 1), (12.0, 0, 0), *([(back_s, 3, 3)] if back_s < 200 else []), workload=DB)
     assert found.root == root
     assert found.earlier == ((f"outage {DB} node lost",) if back_s < 200 else ())
@@ -198,8 +198,8 @@ def the_quorum_never_comes_back(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC202", f"quorum {WEB} node lost")
-def fewer_than_the_quorum_that_was_told(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Of a Deployment no quorum is assumed; kchaos.yaml can tell one."""
+def fewer_than_the_configured_quorum(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """A Deployment has no quorum unless kchaos.yaml sets one."""
     return _members((10.0, 1, 1), (20.0, 3, 3), **({"quorum": 2} if bad else {}))
 
 
@@ -216,8 +216,8 @@ def two_faults_break_the_quorum(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC202", "more than one fault", Severity.INFO)
-def a_cut_through_the_cluster_breaks_the_quorum(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """It takes several nodes at once, and when it heals several members that were given up meanwhile."""
+def a_cluster_wide_partition_breaks_the_quorum(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """The partition cuts off several nodes at once, and members evicted meanwhile stop when it heals."""
     up = 1 if bad else 2
     return _members((10.0, up, up), (20.0, 3, 3), workload=DB, faults=("partition-ring",))
 
@@ -229,7 +229,7 @@ def a_quorum_of_members_that_only_count_as_ready(bad: bool, patch: pytest.Monkey
 
 @CASES.bug("KC202", "outage Deployment/default/web node lost")
 def all_pods_on_one_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: nothing keeps the pods apart but a rule that this bug takes away."""
+    """Through the engine: the bug removes the only rule that keeps the pods apart."""
     text = (SITUATIONS / "packed-on-one-node.yaml").read_text(encoding="utf-8") if bad else ""
     text = text or (SITUATIONS / "packed-on-one-node.healthy.yaml").read_text(encoding="utf-8")
     system = system_of(text)
@@ -276,13 +276,13 @@ def requests_refused_in_a_rollout(bad: bool, patch: pytest.MonkeyPatch) -> Found
 
 @CASES.bug("KC205", "requests lost in planned operations", Severity.WARNING)
 def requests_refused_for_long_enough(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Less than half a request is none: 5 a second, a fifth of them lost."""
+    """Less than half a request is not reported. The rate is 5 per second, and a fifth is lost."""
     return _traffic(seconds=0.6 if bad else 0.4)
 
 
 @CASES.bug("KC205", "requests lost in planned operations", Severity.WARNING)
-def requests_refused_by_what_people_do(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """That a crash loses requests is clear."""
+def requests_refused_in_a_planned_operation(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """A crash is expected to lose requests."""
     return _traffic(planned=bad)
 
 
@@ -307,7 +307,7 @@ def requests_refused_after_healing(bad: bool, patch: pytest.MonkeyPatch) -> Foun
 
 
 @CASES.bug("KC205", "requests lost in planned operations", Severity.WARNING)
-def requests_refused_by_what_was_up(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def requests_refused_by_a_workload_that_was_up(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _traffic(up=3 if bad else 0)
 
 

@@ -11,7 +11,7 @@ from tests.properties.planted import Case, Cases
 from tests.support import ROOT
 
 HERE = Path(__file__).parent
-NO_PROPERTIES = {"__init__", "catalog", "common", "disruption", "rights", "sight"}
+NO_PROPERTIES = {"__init__", "catalog", "common", "disruption", "rbac_oracle", "stale_views"}
 """Modules of properties/ that declare none."""
 
 
@@ -21,7 +21,7 @@ def _cases() -> list[Case]:
 
 
 def test_every_property_has_a_planted_bug() -> None:
-    """Whoever adds a property plants a bug for it."""
+    """A new property needs a planted bug."""
     assert {*CATALOG, *ETCD} - {case.id for case in _cases()} == set()
 
 
@@ -35,6 +35,6 @@ def test_every_module_has_its_tests() -> None:
     assert {name for name in modules if not (HERE / f"test_{name}.py").exists()} == set()
 
 
-def test_cases_have_names_of_their_own() -> None:
+def test_cases_have_unique_names() -> None:
     names = [str(case) for case in _cases()]
     assert sorted(names) == sorted(set(names))

@@ -28,7 +28,7 @@ def _collected(dependent: Obj, *owners: Obj) -> Found:
 
 @CASES.bug("KC042", "living owner")
 def a_pod_of_a_living_set_is_collected(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A pod goes later, when its grace is over: it is the request that counts."""
+    """The delete request counts, even though the pod is removed only after its grace period."""
     owner = replica_set("web-1", 1)
     return _collected(pod("web-0", "node-1", True, owner), *([owner] if bad else []))
 
@@ -42,14 +42,14 @@ def collected_though_the_second_owner_lives(bad: bool, patch: pytest.MonkeyPatch
 
 @CASES.bug("KC042", "living owner")
 def collected_though_its_owner_is_the_right_one(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """An owner made anew under the old name is another."""
+    """An owner recreated under the same name is a different object."""
     owner = replica_set("web-1", 1)
     return _collected(pod("web-0", "node-1", True, owner), owner if bad else put(owner, "another", "metadata", "uid"))
 
 
 @CASES.bug("KC042", "living owner")
 def removed_at_once_though_its_owner_lives(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A set that its user deletes in the foreground goes by the collector's hand, and its Deployment may well live."""
+    """The collector removes a ReplicaSet that a user deleted in the foreground, even if its Deployment exists."""
     web = deployment(replicas=0)
     owner = replica_set("web-1", 0, web)
     owner = owner if bad else deleted(owner, 95.0, 0)
@@ -59,8 +59,8 @@ def removed_at_once_though_its_owner_lives(bad: bool, patch: pytest.MonkeyPatch)
 
 
 @CASES.bug("KC042", "living owner")
-def the_collector_takes_owners_for_dead(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: it asks nobody whether an owner is there."""
+def the_collector_assumes_that_owners_are_gone(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """Through the engine: the collector does not check whether an owner exists."""
 
     async def nobody(self: object, key: str, wanted: object) -> None:
         return None
@@ -138,18 +138,18 @@ def a_pod_that_is_not_ready_is_an_endpoint(bad: bool, patch: pytest.MonkeyPatch)
 
 @CASES.bug("KC047", "endpoints")
 def an_endpoint_without_a_pod(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Who publishes addresses that are not ready decides what an endpoint is."""
+    """A Service with publishNotReadyAddresses is not checked."""
     return _service([_endpoint("gone", True)], publishNotReadyAddresses=not bad)
 
 
 # -- endpoints as they are written -------------------------------------------------------------------------------------
 
 
-def _slice_of(ready: bool | None, going: bool = False, since_s: float = 10.0) -> Found:
-    """Write a slice that calls a pod ready, which (None: never) was ready until ``since_s`` seconds ago, or has been going."""
+def _slice_of(ready: bool | None, terminating: bool = False, since_s: float = 10.0) -> Found:
+    """Write a slice that marks a pod ready, ``since_s`` after it became unready or terminating (None: never ready)."""
     web = pod("web-0", "node-1", True if ready is not None else None, labels={"app": "web"})
     history = History(obj("v1", "Service", "web", {"selector": {"app": "web"}, "clusterIP": "10.96.0.1"}), web)
-    if going:
+    if terminating:
         history.put(deleted(web, history.t), by="user")
     elif ready is False:
         history.put(pod("web-0", "node-1", False, labels={"app": "web"}), by="kubelet")
@@ -175,11 +175,11 @@ def a_pod_that_has_long_been_down_is_called_ready(bad: bool, patch: pytest.Monke
 
 
 @CASES.bug("KC147", "endpoint conditions")
-def a_pod_that_has_long_been_going_is_called_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _slice_of(True, going=bad)
+def a_pod_that_has_long_been_terminating_is_called_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    return _slice_of(True, terminating=bad)
 
 
-# -- what must go ------------------------------------------------------------------------------------------------------
+# -- objects that must be removed --------------------------------------------------------------------------------------
 
 
 @CASES.bug("KC142", "left over")
@@ -189,14 +189,14 @@ def a_pod_outlives_its_owner(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC142", "left over")
-def nobody_ends_a_deletion_in_the_foreground(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """What somebody else holds is theirs to let go."""
+def a_foreground_deletion_never_finishes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """A third party's finalizer may hold the object indefinitely."""
     held = replica_set(replicas=0, finalizers=["foregroundDeletion", *(() if bad else ("example.com/mine",))])
     return about(History(deleted(held, 90.0)).end(), "KC142")
 
 
 @CASES.bug("KC143", "namespace stays")
-def a_namespace_never_goes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_namespace_is_never_removed(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     shop = obj("v1", "Namespace", "shop", {}, space="")
     return about(History(deleted(shop, 90.0) if bad else shop).end(), "KC143")
 

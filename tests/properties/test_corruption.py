@@ -1,4 +1,4 @@
-"""Planted bugs of repair: a status that nobody makes right again."""
+"""Planted bugs of repair: a corrupted status that stays wrong."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def the_status_stays_wrong(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC110", "not repaired deployments")
 def its_controller_is_left_alone(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Whose process is down can't repair anything."""
+    """A controller that is down can't repair anything."""
     history = History(deployment(replicas=3))
     history.mark("fault", step=0, name="rollout" if bad else "leader-crash", action="injected", args={}, planned=bad)
     history.mark(
@@ -50,7 +50,7 @@ def its_controller_is_left_alone(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC110", "not repaired deployments")
-def nobody_is_to_repair_what_users_write(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def fields_that_users_write_need_no_repair(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history = History(deployment(replicas=3))
     owner = "its controller" if bad else ""
     history.mark(

@@ -13,15 +13,15 @@ from tests.properties.planted import Case, Cases, Found, History, about
 CASES = Cases()
 
 
-def _agents(*nodes: str, want: int = 2, told: int = 2) -> Found:
-    status = {"desiredNumberScheduled": want, "currentNumberScheduled": told, "numberAvailable": told}
+def _agents(*nodes: str, want: int = 2, reported: int = 2) -> Found:
+    status = {"desiredNumberScheduled": want, "currentNumberScheduled": reported, "numberAvailable": reported}
     agent = obj("apps/v1", "DaemonSet", "agent", {}, status)
     return History(agent, *(pod(f"agent-{i}", where, True, agent) for i, where in enumerate(nodes))).end()
 
 
 @CASES.bug("KC031", "eligible nodes")
 def a_node_without_its_daemon(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _agents("node-1", *([] if bad else ["node-2"]), told=1 if bad else 2)
+    return _agents("node-1", *([] if bad else ["node-2"]), reported=1 if bad else 2)
 
 
 @CASES.bug("KC031", "eligible nodes")
@@ -31,19 +31,19 @@ def a_daemon_that_only_the_status_knows(bad: bool, patch: pytest.MonkeyPatch) ->
 
 @CASES.bug("KC031", "two per node")
 def two_daemons_on_one_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _agents("node-1", "node-2", "node-2" if bad else "node-3", want=2 if bad else 3, told=2 if bad else 3)
+    return _agents("node-1", "node-2", "node-2" if bad else "node-3", want=2 if bad else 3, reported=2 if bad else 3)
 
 
 # -- updates -----------------------------------------------------------------------------------------------------------
 
 
 def _update(
-    down: int, most: int = 1, ill: bool = False, of: str = "new", up_s: float = 0.0, silent: bool = False
+    down: int, most: int = 1, unready: bool = False, of: str = "new", up_s: float = 0.0, silent: bool = False
 ) -> Found:
-    """Take the daemon of node-1 away for an update while ``down`` others have long been not ready.
+    """Delete the pod on node-1 for an update while ``down`` others have long been unready.
 
-    ``ill``: it has just become so itself; ``of``: the revision of those that are down; ``up_s``: it was down itself until so long ago;
-    ``silent``: the node of one that is down bears a taint that keeps daemons from being made there.
+    ``unready``: it has just become unready itself. ``of``: the revision of the others that are down. ``up_s``: it was
+    down until this long ago. ``silent``: the node of one that is down has a taint that makes it ineligible.
     """
     spec = {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": most}}}
     daemon = obj("apps/v1", "DaemonSet", "agent", spec, {"desiredNumberScheduled": 4, "currentNumberScheduled": 4})
@@ -67,7 +67,7 @@ def _update(
         history.put(put(first, [condition("Ready", False)], "status", "conditions"), by="kubelet")
         first = history.put(first, by="kubelet")
         history.wait(up_s)
-    if ill:
+    if unready:
         first = history.put(
             put(first, [condition("Ready", False, since_s=history.t - 1.0)], "status", "conditions"),
             by="node-controller",
@@ -83,18 +83,18 @@ def one_taken_while_another_is_down(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 
 @CASES.bug("KC131", "daemons at once")
 def one_that_is_down_may_go(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Whatever else is: it takes nobody's place (daemon/update.go: rollingUpdate deletes old pods that are unavailable at once)."""
-    return _update(1, ill=not bad)
+    """rollingUpdate deletes unavailable old pods at once, whatever else is down (daemon/update.go)."""
+    return _update(1, unready=not bad)
 
 
 @CASES.bug("KC131", "daemons at once")
 def one_that_was_down_a_moment_ago_may_go(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """For all that the controller knew it still was: so several restarts in a row reach more than one node."""
+    """The controller may still see it as down, so several restarts in a row can affect more than one node."""
     return _update(1, up_s=10.0 if bad else 1.0)
 
 
 @CASES.bug("KC131", "daemons at once")
-def old_ones_that_are_down_are_replaced_beside(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def old_ones_that_are_down_are_replaced_in_addition(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """They are no reason to wait (daemon/update.go: allowedReplacementPods); a new one that is down is."""
     return _update(1, of="new" if bad else "old")
 
@@ -105,8 +105,8 @@ def more_taken_than_may_be_unavailable(bad: bool, patch: pytest.MonkeyPatch) -> 
 
 
 @CASES.bug("KC131", "daemons at once")
-def nodes_where_none_is_made_do_not_count(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Though the status has not said so yet."""
+def ineligible_nodes_do_not_count(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """This holds even before the status shows it."""
     return _update(1, silent=not bad)
 
 

@@ -1,4 +1,4 @@
-"""Planted losses of data: pods of databases that go without a volume, and their twins with one."""
+"""Planted data loss: databases without a volume lose a pod, and their twins have a volume."""
 
 from __future__ import annotations
 
@@ -79,8 +79,8 @@ spec:
 """
 
 
-def _told(text: str, *steps: tuple[str, str]) -> list[Violation]:
-    """Return what is said of data when faults hit the workloads of a text."""
+def _violations(text: str, *steps: tuple[str, str]) -> list[Violation]:
+    """Return the data-loss violations when the faults hit the workloads in ``text``."""
     outcome = one(system_of(text, settings=Settings()), *(step(*each) for each in steps))
     return [violation for prop, violation in outcome.violations if prop.id == "KC213"]
 
@@ -91,11 +91,11 @@ def _text(image: str, kind: str = "Deployment", count: int = 1, name: str = "db"
 
 @pytest.mark.parametrize("fault", ["drain", "node-power-loss", "rollout", "container-kill"])
 def test_each_way_to_lose_a_pod_loses_the_data(fault: str) -> None:
-    """The loss, its place and the volume to add are said; nobody is told to run a second database."""
+    """The finding names the loss, the path and the volume to add, not a second database."""
     target = "Deployment/default/db" if fault in ("rollout", "container-kill") else "node-of(Deployment/default/db)"
-    (found,) = _told(_text("mongo:7"), (fault, target))
+    (found,) = _violations(_text("mongo:7"), (fault, target))
     assert found.severity is Severity.WARNING
-    assert "loses all its data" in found.summary and "/data/db is on no volume" in found.summary
+    assert "loses all its data" in found.summary and "/data/db is not on a volume" in found.summary
     assert (
         "PersistentVolumeClaim db-data" in found.advice
         and "at /data/db in container db" in found.advice
@@ -104,19 +104,19 @@ def test_each_way_to_lose_a_pod_loses_the_data(fault: str) -> None:
 
 
 def test_a_replicated_store_copies_its_data_back_unless_all_go() -> None:
-    """One lost member is a remark; an update replaces all of them."""
+    """Losing one member is info, but an update replaces all of them."""
     text = _text("cassandra:4", "StatefulSet", 3)
-    (some,) = _told(text, ("drain", "node-of(Pod/default/db-0)"))
-    (all_,) = _told(text, ("rollout", "StatefulSet/default/db"))
+    (some,) = _violations(text, ("drain", "node-of(Pod/default/db-0)"))
+    (all_,) = _violations(text, ("rollout", "StatefulSet/default/db"))
     assert (some.severity, all_.severity) == (Severity.INFO, Severity.WARNING)
     assert "copy all data from the others" in some.summary
     assert "volumeClaimTemplates" in all_.advice
 
 
 def test_many_databases_without_volumes_are_one_finding() -> None:
-    """An application for demonstrations is told so once."""
+    """A demo application gets one finding."""
     names = ["users", "carts", "orders", "stock"]
-    found = _told(
+    found = _violations(
         "".join(_text("mysql:8", name=name) for name in names),
         *(("rollout", f"Deployment/default/{name}") for name in names),
     )

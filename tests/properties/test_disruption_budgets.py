@@ -53,12 +53,12 @@ def an_eviction_against_a_budget_of_its_namespace(bad: bool, patch: pytest.Monke
 
 @CASES.bug("KC037", "budget")
 def an_eviction_of_a_pod_that_runs(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """What has not started yet may always be evicted."""
+    """A pod that has not started may always be evicted."""
     web = pod("web-0", "node-1", True if bad else None, labels={"app": "web"})
     history = History(_budget(healthy=0), web)
     target = [condition("DisruptionTarget", True, reason="EvictionByEvictionAPI")]
-    told = [*web["status"].get("conditions", []), *target]
-    evicted = history.put(put(web, told, "status", "conditions"))
+    conditions = [*web["status"].get("conditions", []), *target]
+    evicted = history.put(put(web, conditions, "status", "conditions"))
     history.put(deleted(evicted, history.t))  # it is judged once, when it is granted
     found = about(history.end(), "KC037")
     assert len(found) == bad
@@ -67,7 +67,7 @@ def an_eviction_of_a_pod_that_runs(bad: bool, patch: pytest.MonkeyPatch) -> Foun
 
 @CASES.bug("KC037", "budget")
 def an_eviction_is_taken_for_another_disruption(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Budgets bind evictions, not preemption."""
+    """PDBs limit evictions, not preemption."""
     return _evicted(_budget(), reason="EvictionByEvictionAPI" if bad else "PreemptionByScheduler")
 
 
@@ -96,21 +96,21 @@ def _counts(budget: Obj, *pods: Obj) -> Found:
     return about(history.end(), "KC037")
 
 
-def _web(index: int, going: bool = False) -> Obj:
+def _web(index: int, terminating: bool = False) -> Obj:
     made = pod(f"web-{index}", "node-1", True, labels={"app": "web"})
-    return deleted(made, 0.0) if going else made
+    return deleted(made, 0.0) if terminating else made
 
 
 @CASES.bug("KC037", "granted")
 def a_granted_eviction_counts_as_healthy(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Two pods, one of them about to go: one is healthy."""
+    """Of two pods, one is about to be evicted, so one is healthy."""
     return _counts(_budget(healthy=2 if bad else 1, disrupted=("web-0",)), _web(0), _web(1))
 
 
 @CASES.bug("KC037", "granted")
 def a_third_pod_is_there_to_count(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A pod that is going makes nobody healthy."""
-    return _counts(_budget(healthy=2, disrupted=("web-0",)), _web(0), _web(1), _web(2, going=bad))
+    """A terminating pod is not healthy."""
+    return _counts(_budget(healthy=2, disrupted=("web-0",)), _web(0), _web(1), _web(2, terminating=bad))
 
 
 @CASES.bug("KC037", "budget")
@@ -137,13 +137,13 @@ def _recounted(healthy: int, allowed: int, since_s: float = 0.0) -> Found:
 
 @CASES.bug("KC137", "healthy")
 def a_budget_counts_a_pod_that_is_not_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """That it has just fallen ill the controller may not know."""
+    """The controller may not know yet that the pod just became unready."""
     return _recounted(2, 1, since_s=0.0 if bad else 98.0)
 
 
 @CASES.bug("KC137", "healthy")
 def a_budget_counts_a_pod_that_is_gone(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """That it went a moment ago the controller may not know."""
+    """The controller may not know yet that the pod was just removed."""
     pods = [pod(name, "node-1", True, labels={"app": "web"}) for name in ("web-0", "web-1")]
     history = History(_budget(), *pods)
     history.remove(pods[1])

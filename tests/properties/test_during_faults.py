@@ -1,4 +1,4 @@
-"""What lasts as long as a fault: who is killed while it starts, which updates wait for a dead node, and that the advice ends it."""
+"""Containers killed while starting, updates blocked by a dead node, and the advice that fixes them."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def _slow(kind: str, replicas: int, probes: str, more: str = "") -> list[Violation]:
-    """Return what is told above remarks of a workload whose containers take a minute longer to start."""
+    """Return the warnings and errors for a workload whose containers take a minute longer to start."""
     text = f"""
 apiVersion: apps/v1
 kind: {kind}
@@ -97,7 +97,7 @@ LONG = "startupProbe: {tcpSocket: {port: 80}, periodSeconds: 10, failureThreshol
     ],
 )
 def test_a_liveness_probe_that_kills_slow_starters_is_one_finding(kind: str, replicas: int, more: str) -> None:
-    """Whatever it costs the workload, the probe is the cause; with a startupProbe as advised nothing is killed."""
+    """The probe is the one cause, whatever the effects. With the advised startupProbe nothing is killed."""
     found = _slow(kind, replicas, READY, more)
     assert [(violation.root, violation.severity) for violation in found] == [(KILLED, Severity.WARNING)]
     assert "add a startupProbe to container app: the tcpSocket" in found[0].advice
@@ -112,13 +112,13 @@ def test_a_liveness_probe_that_kills_slow_starters_is_one_finding(kind: str, rep
         ("livenessProbe: {tcpSocket: {port: 80}, initialDelaySeconds: 120}", False),
     ],
 )
-def test_who_waits_for_a_minute_is_not_accused(probes: str, killed: bool) -> None:
+def test_a_probe_that_waits_a_minute_is_not_reported(probes: str, killed: bool) -> None:
     found = _slow("Deployment", 3, f"{READY}, {probes}")
     assert (KILLED in [violation.root for violation in found]) is killed
     assert not killed or "give container app more time" in found[0].advice
 
 
-def test_an_update_of_daemons_passes_a_dead_node_by_as_advised() -> None:
+def test_an_update_of_daemons_skips_a_dead_node_as_advised() -> None:
     """One dead pod uses up maxUnavailable: 1; with 2 the rest is updated."""
     text = """
 apiVersion: apps/v1
@@ -131,11 +131,11 @@ spec:
     metadata: {labels: {app: agent}}
     spec: {containers: [{name: agent, image: "registry.example/agent:2", readinessProbe: {tcpSocket: {port: 9100}}}]}
 """
-    told = []
+    advice_given = []
     for wanted in ("maxUnavailable: 1", "maxUnavailable: 2"):
         system = system_of(text.replace("maxUnavailable: 1", wanted))
         later = Step(do="rollout", args={"target": "DaemonSet/default/agent"}, when=At(20.0))
         outcome = one(system, step("node-power-loss", "node-1"), later, booted=boot(system, 0))
-        told.append([violation.advice for prop, violation in outcome.violations if prop.id == "KC211"])
-    assert "write maxUnavailable: 2 (or 10% on more than 10 nodes)" in told[0][0]
-    assert told[1] == []
+        advice_given.append([violation.advice for prop, violation in outcome.violations if prop.id == "KC211"])
+    assert "set maxUnavailable: 2 (or 10% on more than 10 nodes)" in advice_given[0][0]
+    assert advice_given[1] == []

@@ -21,7 +21,7 @@ DONE = {"phase": "Succeeded"}
 
 
 def job(status: Obj | None = None, **spec: Any) -> Obj:
-    """Return a Job of two pods at once."""
+    """Return a Job with parallelism 2."""
     return obj("batch/v1", "Job", "work", {"parallelism": 2, "completions": 3, "backoffLimit": 1, **spec}, status or {})
 
 
@@ -82,7 +82,7 @@ def a_try_after_the_last(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC033", "gives up")
 def given_up_too_early(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: the first failure is taken for the last."""
+    """Through the engine: the controller gives up at the first failure."""
     if bad:
         real = job_decide.verdict
         patch.setattr(
@@ -108,7 +108,7 @@ def a_minute_twice(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC034", "overlap")
-def forbidden_and_made_all_the_same(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def forbidden_and_created_all_the_same(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     before = run_of("nightly-1", 1, None if bad else {"conditions": [condition("Complete", True)]})
     history = History(obj("batch/v1", "CronJob", "nightly", {"concurrencyPolicy": "Forbid"}), before)
     history.put(run_of("nightly-2", 2), by="cronjob-controller")
@@ -116,8 +116,8 @@ def forbidden_and_made_all_the_same(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 
 
 @CASES.bug("KC034", "overlap")
-def on_an_old_view_it_may_overlap(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """The controller does not know of the run before."""
+def on_a_stale_view_it_may_overlap(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """The controller has not seen the previous run."""
     history = History(obj("batch/v1", "CronJob", "nightly", {"concurrencyPolicy": "Forbid"}), run_of("nightly-1", 1))
     if not bad:
         history.mark(
@@ -161,8 +161,8 @@ def a_pod_that_has_ended_is_not_counted(bad: bool, patch: pytest.MonkeyPatch) ->
     return about(History(job, pod("work-1", "node-1", owner=job, status={"phase": "Succeeded"}, **held)).end(), "KC032")
 
 
-def test_a_pod_made_on_an_older_view_of_an_ended_job_stays_uncounted() -> None:
-    """The controller looks at no pod of a Job that has ended."""
+def test_a_pod_created_on_a_stale_view_of_an_ended_job_stays_uncounted() -> None:
+    """The controller ignores the pods of a finished Job."""
     over = {**condition("Complete", True), "lastTransitionTime": "2026-01-01T00:05:13Z"}
     job = obj("batch/v1", "Job", "work", {"parallelism": 1, "completions": 1}, {"succeeded": 1, "conditions": [over]})
     late = {"finalizers": ["batch.kubernetes.io/job-tracking"], "creationTimestamp": "2026-01-01T00:05:14Z"}

@@ -1,4 +1,4 @@
-"""What only a mistake of kchaos explains is told as that; where the models were altered, or users did it, it stays what it was."""
+"""Bugs in kchaos are reported as such, unless the models were modified or a user's step caused the violation."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from kchaos.check.property import Severity, Violation
 from kchaos.engine.findings import grouping as findings
 from kchaos.engine.pipeline import Answer
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.model_checks import BY_ROOT, OF_KUBERNETES, remarked
+from kchaos.properties.model_checks import MODEL_PROPERTIES, MODEL_ROOTS, remarked
 from kchaos.reports.html import html
 from kchaos.reports.terminal import show
 from kchaos.scenario import Step
@@ -21,46 +21,46 @@ from tests.mutants.nodes import taints_of_lost_nodes_stay
 from tests.support import ask, step
 
 
-def told(ident: str, *steps: Step, root: str = "", advice: str = "", shipped: bool = True) -> tuple[Severity, bool]:
-    """Return how a violation of level error is told of; ``shipped``: by models that nobody has altered."""
+def reported(ident: str, *steps: Step, root: str = "", advice: str = "", shipped: bool = True) -> tuple[Severity, bool]:
+    """Return the severity and ``please_report`` that an error ends up with. ``shipped``: the models are unmodified."""
     violation = Violation(t=1.0, object="Pod/default/db-1", summary="was created", root=root, advice=advice)
     ((_, found),) = remarked([(CATALOG[ident], violation)], steps, lambda: shipped)
     return found.severity, found.please_report
 
 
 def test_a_broken_rule_of_kubernetes_is_a_remark_to_report() -> None:
-    """Of the application only its own claims tell, and what somebody can change."""
-    assert told("KC026") == (Severity.INFO, True)
-    assert told("KC026", step("drain", "node-1"), step("leader-crash", "kube-scheduler")) == (Severity.INFO, True)
-    assert told("KC031", root="two per node") == (Severity.INFO, True)
-    assert told("KC031", root="eligible nodes") == (Severity.ERROR, False)
-    assert told("KC203") == (Severity.ERROR, False)
-    assert told("KC025", advice="write terminationGracePeriodSeconds: 30") == (Severity.ERROR, False)
+    """Only application properties and violations with advice are blamed on the application."""
+    assert reported("KC026") == (Severity.INFO, True)
+    assert reported("KC026", step("drain", "node-1"), step("leader-crash", "kube-scheduler")) == (Severity.INFO, True)
+    assert reported("KC031", root="two per node") == (Severity.INFO, True)
+    assert reported("KC031", root="eligible nodes") == (Severity.ERROR, False)
+    assert reported("KC203") == (Severity.ERROR, False)
+    assert reported("KC025", advice="set terminationGracePeriodSeconds: 30") == (Severity.ERROR, False)
 
 
-def test_altered_models_and_what_users_do_to_objects_are_held_to_it() -> None:
-    assert told("KC026", step("delete", "Pod/default/db-0")) == (Severity.ERROR, False)
-    assert told("KC026", shipped=False) == (Severity.ERROR, False)
+def test_modified_models_and_user_steps_keep_the_error() -> None:
+    assert reported("KC026", step("delete", "Pod/default/db-0")) == (Severity.ERROR, False)
+    assert reported("KC026", shipped=False) == (Severity.ERROR, False)
 
 
-def test_every_claim_that_is_named_exists() -> None:
-    assert set(OF_KUBERNETES) | set(BY_ROOT) <= set(CATALOG)
-    assert not set(OF_KUBERNETES) & set(BY_ROOT)
-    assert not any(ident.startswith("KC2") and ident != "KC245" for ident in OF_KUBERNETES)
+def test_every_listed_property_exists() -> None:
+    assert set(MODEL_PROPERTIES) | set(MODEL_ROOTS) <= set(CATALOG)
+    assert not set(MODEL_PROPERTIES) & set(MODEL_ROOTS)
+    assert not any(ident.startswith("KC2") and ident != "KC245" for ident in MODEL_PROPERTIES)
 
 
-def asked(folder: Path, patch: pytest.MonkeyPatch) -> Answer:
-    """Ask the command's question of a sound application on models that break a rule."""
+def run_with_model_bug(folder: Path, patch: pytest.MonkeyPatch) -> Answer:
+    """Run a campaign on a healthy application, with models that break a rule."""
     taints_of_lost_nodes_stay(patch)
     file = folder / "app.yaml"
     file.write_text(WEB.text, encoding="utf-8")
     return ask([file], faults="network-partition", budget="6")
 
 
-def test_it_decides_nothing_and_has_a_section_of_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The verdict is that of the application, with the file that shows the mistake beside it."""
-    monkeypatch.setattr(findings, "unaltered", lambda: True)  # as if it had been shipped so
-    answer = asked(tmp_path, monkeypatch)
+def test_a_model_bug_keeps_the_verdict_and_has_its_own_section(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The verdict is about the application only, and the bug comes with its replay file."""
+    monkeypatch.setattr(findings, "unaltered", lambda: True)  # as if the bug had been released
+    answer = run_with_model_bug(tmp_path, monkeypatch)
     ours = [one for one in answer.result.findings if one.please_report]
     assert [one.id for one in ours] == ["KC040"]
     assert answer.result.verdict == "pass"
@@ -73,7 +73,7 @@ def test_it_decides_nothing_and_has_a_section_of_its_own(tmp_path: Path, monkeyp
 
 
 def test_on_altered_models_it_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A planted bug is there to be found."""
-    answer = asked(tmp_path, monkeypatch)
+    """A planted bug must fail the run."""
+    answer = run_with_model_bug(tmp_path, monkeypatch)
     assert answer.result.verdict == "fail"
     assert [one.id for one in answer.result.findings if one.fails(Severity.ERROR)] == ["KC040"]

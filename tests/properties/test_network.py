@@ -1,4 +1,4 @@
-"""Planted bugs of the node network: addresses, ways, leases, names, NetworkPolicies."""
+"""Planted bugs of the network: addresses, routes, leases, DNS and NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def requests_to_a_pod_that_is_gone(bad: bool, patch: pytest.MonkeyPatch) -> Foun
 
 @CASES.bug("KC048", "unready endpoint")
 def rules_that_stay_stale_after_a_fault(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """While kube-proxy is stopped nothing is promised, nor until its back-off (60 s at most) is over; long after it is."""
+    """Stale rules are allowed while kube-proxy is stopped and during its back-off (at most 60 s), but not later."""
     history = _sent_to("web-0", "web-1")
     history.mark("fault", step=0, name="proxy-stopped", action="injected", args={"target": "node-1"}, planned=False)
     history.put(pod("web-1", "node-1", False))
@@ -240,7 +240,7 @@ def _policy(spec: Obj) -> Obj:
     return obj("networking.k8s.io/v1", "NetworkPolicy", "deny", spec)
 
 
-def _asked(spec: Obj, forbidden: bool, app: str = "web", port: int = 80) -> Found:
+def _connect(spec: Obj, forbidden: bool, app: str = "web", port: int = 80) -> Found:
     server = pod("db-0", "node-1", True, labels={"app": "db"})
     client = pod("web-0", "node-2", True, labels={"app": app})
     history = History(server, client, _policy(spec))
@@ -267,27 +267,27 @@ WEB: Obj = {
 
 @CASES.bug("KC054", "let through")
 def default_deny_that_lets_through(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _asked(DENY, forbidden=not bad)
+    return _connect(DENY, forbidden=not bad)
 
 
 @CASES.bug("KC054", "let through")
 def a_port_beyond_the_range(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _asked(WEB, forbidden=False, port=91 if bad else 90)
+    return _connect(WEB, forbidden=False, port=91 if bad else 90)
 
 
 @CASES.bug("KC054", "let through")
 def another_pod_than_the_selected(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _asked(WEB, forbidden=False, app="batch" if bad else "web")
+    return _connect(WEB, forbidden=False, app="batch" if bad else "web")
 
 
 @CASES.bug("KC054", "kept out")
 def an_allowed_pod_is_kept_out(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _asked(WEB, forbidden=bad)
+    return _connect(WEB, forbidden=bad)
 
 
 @CASES.bug("KC054", "kept out")
 def a_pod_that_no_policy_selects_is_kept_out(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _asked({"podSelector": {"matchLabels": {"app": "other"}}, "policyTypes": ["Ingress"]}, forbidden=bad)
+    return _connect({"podSelector": {"matchLabels": {"app": "other"}}, "policyTypes": ["Ingress"]}, forbidden=bad)
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)

@@ -1,4 +1,4 @@
-"""Planted bugs of what watches over nodes."""
+"""Planted bugs of the node lifecycle controller."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ def a_node_stays_not_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC040", "node recovery")
-def a_node_keeps_the_taint_of_its_silence(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Other taints are their owners' business."""
+def a_node_keeps_its_unreachable_taint(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """Other taints may stay."""
     key = "node.kubernetes.io/unreachable" if bad else "example.com/gpu"
     return History(node(taints=[{"key": key, "effect": "NoSchedule"}])).end()
 
@@ -54,7 +54,7 @@ def nobody_notices_that_a_zone_is_silent(bad: bool, patch: pytest.MonkeyPatch) -
 
 @CASES.bug("KC140", "silent node")
 def nobody_notices_until_it_is_back(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """While components of the control plane are disturbed nothing is claimed."""
+    """Nothing is checked while a fault affects the control plane."""
     history = History(node())
     _fault(history, "node-pause", "node-1")
     if not bad:
@@ -93,8 +93,8 @@ def evicted_while_it_may_stay(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC041", "evicted too early")
-def evicted_from_a_sound_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """That a taint has just gone the controller may not know."""
+def evicted_from_a_healthy_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """The controller may not know yet that the taint was just removed."""
     web = pod("web-0", "node-1", True, spec=STAYS)
     history = History(_tainted(), web)
     history.put(node(), by=BY)

@@ -1,4 +1,4 @@
-"""Findings say the true cause: a probe that gives up too soon, pods of higher priority that have the room."""
+"""Findings name the real cause: a probe that gives up too soon, or higher-priority pods that use the capacity."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ def app(name: str = "web", replicas: int = 3, cpu: str = "1", probe: str = "", m
 
 
 def found(text: str, ident: str, nodes: int = 3, **assumed: Any) -> list[Violation]:
-    """Return what a run without faults says under a rule."""
+    """Return the violations of one property in a run without faults."""
     outcome = one(system_of(text, nodes=nodes, settings=Settings(defaults=assumed)))
     return [violation for prop, violation in outcome.violations if prop.id == ident]
 
 
 @pytest.mark.parametrize(
-    ("probe", "words", "advice"),
+    ("probe", "expected", "advice"),
     [
         (
             LIVENESS,
@@ -54,10 +54,10 @@ def found(text: str, ident: str, nodes: int = 3, **assumed: Any) -> list[Violati
         ),
     ],
 )
-def test_a_probe_that_gives_up_before_the_container_is_up(probe: str, words: str, advice: str) -> None:
-    """The pods that wait for the same are told together."""
+def test_a_probe_that_gives_up_before_the_container_is_up(probe: str, expected: str, advice: str) -> None:
+    """Pods with the same reason are reported together."""
     (violation,) = found(app(probe=probe), "KC206", start_s=90)
-    assert violation.summary.count(words) == 1
+    assert violation.summary.count(expected) == 1
     assert advice in violation.advice and "start_s" in violation.advice
 
 
@@ -76,13 +76,13 @@ def test_a_container_without_enough_memory() -> None:
     assert "memory limit" in violation.advice and "probe" not in violation.summary
 
 
-def test_pods_of_higher_priority_have_the_room() -> None:
-    """Named with their priority; no word of it if all are equal, or if it would not fit either."""
+def test_pods_of_higher_priority_use_the_capacity() -> None:
+    """They are named with their priority, unless all priorities are equal or the pod would not fit anyway."""
     big = app("big", 6, "4", more="priorityClassName: high")
     text = next(iter(found(CLASS + big + "---" + app("small", 2), "KC201"))).summary
     assert (
         "Insufficient cpu" in text
-        and "higher priority have the room: Deployment default/big (100000); its own priority is 0" in text
+        and "higher priority use the capacity: Deployment default/big (100000); its own priority is 0" in text
     )
     equal = found(CLASS + app("big", 6, "4") + "---" + app("small", 8), "KC201")
     assert equal and not any("priority" in one.summary.replace("No preemption", "") for one in equal)

@@ -35,60 +35,62 @@ def _bound(spec: Obj, *others: Obj, on: Obj) -> Found:
     return about(history.end("KC206"), "KC038")
 
 
-def _asks(cpu: str) -> Obj:
+def _requests(cpu: str) -> Obj:
     return {"containers": [{"name": "app", "resources": {"requests": {"cpu": cpu}}}]}
 
 
 @CASES.bug("KC038", "over-commit")
 def more_cpu_than_there_is(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    return _bound(_asks("501m" if bad else "500m"), pod("big", "node-1", spec=_asks("1500m")), on=node())
+    return _bound(_requests("501m" if bad else "500m"), pod("big", "node-1", spec=_requests("1500m")), on=node())
 
 
 @CASES.bug("KC038", "over-commit")
 def more_pods_than_there_may_be(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """One that has ended takes no place."""
+    """A finished pod does not count."""
     first = pod("first", "node-1", status={"phase": "Running" if bad else "Succeeded"})
-    return _bound(_asks("0"), first, on=node(allocatable={"cpu": "2", "pods": "1"}))
+    return _bound(_requests("0"), first, on=node(allocatable={"cpu": "2", "pods": "1"}))
 
 
 @CASES.bug("KC038", "over-commit")
 def too_much_bound_by_the_scheduler(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Whoever names a node by hand is not asked whether there is room."""
+    """A pod whose nodeName a user sets bypasses the scheduler."""
     history = History(node(allocatable={"cpu": "2", "example.com/other": "1"}))
-    history.put(pod("web-0", "node-1", spec=_asks("3")), by="kube-scheduler" if bad else "user")
+    history.put(pod("web-0", "node-1", spec=_requests("3")), by="kube-scheduler" if bad else "user")
     return about(history.end("KC206"), "KC038")
 
 
 @CASES.bug("KC038", "over-commit")
 def one_too_many_where_others_ask_for_nothing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A node that is too full already may still take what asks for nothing of it."""
+    """An overcommitted node may still take a pod that requests none of that resource."""
     full = node(allocatable={"cpu": "1"})
-    return _bound(_asks("1m" if bad else "0"), pod("big", "node-1", spec=_asks("2")), on=full)
+    return _bound(_requests("1m" if bad else "0"), pod("big", "node-1", spec=_requests("2")), on=full)
 
 
 @CASES.bug("KC038", "over-commit")
 def a_pod_counted_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Later writes of a pod that is bound add nothing."""
-    history = History(node(), pod("big", "node-1", spec=_asks("1")))
-    history.put(pod("big", "node-1", ready=True, spec=_asks("1")), by="kubelet")
-    history.put(pod("web-0", "node-1", spec=_asks("1001m" if bad else "1")), by="kube-scheduler")
+    history = History(node(), pod("big", "node-1", spec=_requests("1")))
+    history.put(pod("big", "node-1", ready=True, spec=_requests("1")), by="kubelet")
+    history.put(pod("web-0", "node-1", spec=_requests("1001m" if bad else "1")), by="kube-scheduler")
     return about(history.end("KC206"), "KC038")
 
 
 @CASES.bug("KC038", "over-commit")
 def room_of_a_pod_that_has_ended(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    history = History(node(), pod("big", "node-1", spec=_asks("2")))
-    history.put(pod("big", "node-1", spec=_asks("2"), status={"phase": "Running" if bad else "Failed"}), by="kubelet")
-    history.put(pod("web-0", "node-1", spec=_asks("2")), by="kube-scheduler")
+    history = History(node(), pod("big", "node-1", spec=_requests("2")))
+    history.put(
+        pod("big", "node-1", spec=_requests("2"), status={"phase": "Running" if bad else "Failed"}), by="kubelet"
+    )
+    history.put(pod("web-0", "node-1", spec=_requests("2")), by="kube-scheduler")
     return about(history.end("KC206"), "KC038")
 
 
 @CASES.bug("KC038", "over-commit")
 def room_that_is_not_free_yet(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    history = History(node(), pod("big", "node-1", spec=_asks("2")))
+    history = History(node(), pod("big", "node-1", spec=_requests("2")))
     if not bad:
-        history.remove(pod("big", "node-1", spec=_asks("2")), by="kubelet")
-    history.put(pod("web-0", "node-1", spec=_asks("2")), by="kube-scheduler")
+        history.remove(pod("big", "node-1", spec=_requests("2")), by="kubelet")
+    history.put(pod("web-0", "node-1", spec=_requests("2")), by="kube-scheduler")
     return about(history.end("KC206"), "KC038")
 
 
@@ -103,38 +105,38 @@ def bound_against_a_taint(bad: bool, patch: pytest.MonkeyPatch) -> Found:
             {"key": "example.com/other", "value": "yes"},
         ]
     }
-    return _bound({**_asks("1"), **tolerated}, on=node(taints=[TAINT]))
+    return _bound({**_requests("1"), **tolerated}, on=node(taints=[TAINT]))
 
 
 @CASES.bug("KC038", "taint")
 def bound_against_a_hard_taint(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """PreferNoSchedule is a wish; and of what the node controller sets the scheduler may not know yet."""
+    """PreferNoSchedule is only a preference, and the scheduler may not have seen the node controller's taints yet."""
     soft = [{**TAINT, "effect": "PreferNoSchedule"}, {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]
-    return _bound(_asks("1"), on=node(taints=[*soft, TAINT] if bad else soft))
+    return _bound(_requests("1"), on=node(taints=[*soft, TAINT] if bad else soft))
 
 
 @CASES.bug("KC038", "taint")
 def another_taint_is_tolerated(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     tolerated = {"tolerations": [{"operator": "Exists", "key": "example.com/other" if bad else "example.com/gpu"}]}
-    return _bound({**_asks("1"), **tolerated}, on=node(taints=[TAINT]))
+    return _bound({**_requests("1"), **tolerated}, on=node(taints=[TAINT]))
 
 
 @CASES.bug("KC038", "taint")
 def another_effect_is_tolerated(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     tolerated = {"tolerations": [{"operator": "Exists", "effect": "NoExecute" if bad else "NoSchedule"}]}
-    return _bound({**_asks("1"), **tolerated}, on=node(taints=[TAINT]))
+    return _bound({**_requests("1"), **tolerated}, on=node(taints=[TAINT]))
 
 
 @CASES.bug("KC038", "over-commit")
 def the_scheduler_does_not_count(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: what two nodes hold must go to one of them."""
+    """Through the engine: the pods of two nodes must move to one."""
     if bad:
         patch.setattr(nodetable, "refused_resources", lambda shape, node: None)
     system = system_of(WIDE, nodes=2, zones=1)
     return about(one(system, step("drain", "node-1")).violations, "KC038")
 
 
-# -- what a pod asks of its node ---------------------------------------------------------------------------------------
+# -- scheduling constraints --------------------------------------------------------------------------------------------
 
 
 def _settled(spec: Obj, *others: Obj, marks: Obj | None = None) -> Found:
@@ -143,7 +145,7 @@ def _settled(spec: Obj, *others: Obj, marks: Obj | None = None) -> Found:
         node("node-1"), {"topology.kubernetes.io/zone": "zone-a", "disk": "fast", **(marks or {})}, "metadata", "labels"
     )
     slow = put(node("node-2"), {"topology.kubernetes.io/zone": "zone-b"}, "metadata", "labels")
-    web = pod("web-0", spec={**_asks("1"), **spec}, labels={"app": "web"})
+    web = pod("web-0", spec={**_requests("1"), **spec}, labels={"app": "web"})
     history = History(fast, slow, web, *others)
     history.put(put(web, "node-1", "spec", "nodeName"), by="kube-scheduler")
     return about(history.end(), "KC138", "KC039")
@@ -196,8 +198,8 @@ def bound_away_from_its_volume(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC138", "cordon")
 def bound_to_a_node_that_has_long_been_cordoned(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Of a cordon that is just set the scheduler may not know."""
-    web = pod("web-0", spec=_asks("1"))
+    """The scheduler may not have seen a recent cordon."""
+    web = pod("web-0", spec=_requests("1"))
     history = History(node(), web)
     history.put(put(node(), True, "spec", "unschedulable"))
     history.wait(10.0 if bad else 1.0)
@@ -218,7 +220,7 @@ def an_equal_is_preempted(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC039", "preemption")
 def preempted_for_one_that_has_a_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """That it got one a moment ago the scheduler did not know when it chose."""
+    """When it chose the victim, the scheduler may not have known that the pod had just been bound."""
     low, urgent = pod("low", "node-1", True, spec={"priority": 10}), pod("urgent", spec={"priority": 11})
     history = History(node(), low, urgent)
     history.put(put(urgent, "node-1", "spec", "nodeName"), by="kube-scheduler")

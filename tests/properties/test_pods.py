@@ -1,4 +1,4 @@
-"""Planted bugs in pods and in what runs in them."""
+"""Planted bugs of pods and their containers."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def _drained() -> Found:
 
 
 def _safety(found: Found) -> Found:
-    """Leave out what a small application may be told about its availability."""
+    """Drop the availability findings that any small application gets."""
     return [(prop, violation) for prop, violation in found if not prop.id.startswith("KC2")]
 
 
@@ -86,13 +86,13 @@ def _runs_again(started_before: bool, elsewhere: bool) -> Found:
 
 @CASES.bug("KC112", "two nodes")
 def one_pod_on_two_nodes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Started again where it was, after a power loss, it is still one."""
+    """A restart on the same node, as after a power loss, is fine."""
     return _runs_again(started_before=False, elsewhere=bad)
 
 
 @CASES.bug("KC112", "two nodes")
 def a_pod_that_ran_from_the_start_on_a_second_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Examples begin with pods that run: no mark tells of their start."""
+    """Examples begin with running pods, which have no start mark."""
     return _runs_again(started_before=True, elsewhere=bad)
 
 
@@ -108,7 +108,7 @@ def a_pod_starts_elsewhere_before_it_stopped(bad: bool, patch: pytest.MonkeyPatc
 
 
 def _stop(*events: tuple[float, str]) -> Found:
-    """Tell how one container with 30 s of grace was stopped."""
+    """Check a history in which one container with a 30 s grace period is stopped."""
     history = History()
     start = history.t
     for at, event in events:
@@ -163,11 +163,11 @@ def the_hook_counts_as_grace(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC013", "grace")
 def the_kubelet_skips_grace(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: the kubelet kills at once what was asked to stop with a grace of 40 s."""
+    """Through the engine: the kubelet kills a container at once despite a 40 s grace period."""
 
-    def impatient(self: ContainerRuntime, machine: PodMachine, c: Container, begin: float, grace: float) -> float:
-        self._sigterm(machine, c, c.epoch, grace, False)
-        self._stopped(machine, c, c.epoch, 137, grace)
+    def impatient(self: ContainerRuntime, pod_state: PodMachine, c: Container, begin: float, grace: float) -> float:
+        self._sigterm(pod_state, c, c.epoch, grace, False)
+        self._stopped(pod_state, c, c.epoch, 137, grace)
         return begin
 
     if bad:
@@ -301,7 +301,7 @@ def a_wait_that_does_not_double(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC114", "back-off")
 def a_start_too_soon_after_a_short_run(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Ten minutes of running make good for earlier ends."""
+    """Ten minutes of running reset the back-off."""
     return _crashes(0.1, 0.1, ran_s=590.0 if bad else 610.0)
 
 

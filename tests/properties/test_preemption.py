@@ -1,4 +1,4 @@
-"""Who is preempted and finds no room again is told once, whatever follows from it."""
+"""A preempted workload that can't be rescheduled is reported once, whatever the consequences."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def test_one_cause_is_one_finding() -> None:
-    """An outage of somebody else, and what is worse than the cause, stay."""
+    """Outages of other workloads are kept, as are violations more severe than the cause."""
 
     def found(rule: str, name: str, severity: Severity) -> Found:
         return [(CATALOG[rule], Violation(t=0.0, object=name, summary="", severity=severity))]

@@ -1,4 +1,4 @@
-"""Planted bugs in what must come to an end: placing pods, drains, rollouts, recovery."""
+"""Planted bugs of liveness: scheduling, drains, rollouts and recovery."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _faults(history: History, *faults: str, planned: bool = False) -> None:
         )
 
 
-# -- places for pods ---------------------------------------------------------------------------------------------------
+# -- scheduling --------------------------------------------------------------------------------------------------------
 
 
 def _waiting(
@@ -57,19 +57,19 @@ def _waiting(
 
 
 @CASES.bug("KC201", f"placement {WEB}")
-def a_pod_that_finds_no_node(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_pod_that_cannot_be_scheduled(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _waiting(placed=not bad, message="0/3 nodes are available: 3 Insufficient cpu.")
 
 
 @CASES.bug("KC201", "zonal volume", Severity.WARNING)
-def a_replacement_that_its_volume_keeps_away(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_replacement_that_its_volume_blocks(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     why = "0/3 nodes are available: 3 node(s) had volume node affinity conflict."
     return _waiting(placed=not bad, faults=("zone-power-loss",), message=why)
 
 
 @CASES.bug("KC201", f"no place {WEB}", Severity.INFO)
-def a_replacement_that_a_rule_keeps_away(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Two faults at once are more than is claimed."""
+def a_replacement_that_a_rule_blocks(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """Nothing is expected under two faults at once."""
     faults = ("node-power-loss",) if bad else ("node-power-loss", "node-pause")
     return _waiting(
         placed=False, replicas=2, faults=faults, message="3 node(s) didn't match pod topology spread constraints."
@@ -78,13 +78,13 @@ def a_replacement_that_a_rule_keeps_away(bad: bool, patch: pytest.MonkeyPatch) -
 
 @CASES.bug("KC201", f"forgotten {WEB}")
 def a_replacement_that_the_scheduler_has_forgotten(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """After healing it is neither bound nor said to find no place; that it finds none has been said of the other one."""
+    """After healing the pod is neither bound nor marked unschedulable. In the twin it is marked."""
     web = deployment(replicas=1)
     owner = replica_set("web-1", 1, web)
     lost = pod("web-1-a", "", owner=owner)
-    said = put(lost, [condition("PodScheduled", False, message="3 Insufficient cpu.")], "status", "conditions")
+    unschedulable = put(lost, [condition("PodScheduled", False, message="3 Insufficient cpu.")], "status", "conditions")
     forgotten = put(lost, [], "status", "conditions")
-    history = History(web, owner, forgotten if bad else said, node("node-2"))
+    history = History(web, owner, forgotten if bad else unschedulable, node("node-2"))
     _faults(history, "request-refused", "rollout")
     history.mark("phase", name="heal")
     return history.end()
@@ -115,7 +115,7 @@ def a_pod_that_is_never_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC206", f"comes up {WEB}")
 def pods_that_are_refused(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Where there is no pod, none can be found that is not ready."""
+    """Missing pods are reported even though no existing pod is unready."""
     web = deployment(replicas=2)
     owner = replica_set("web-1", 2, web)
     made = [pod(f"web-1-{index}", "node-1", True, owner) for index in range(1 if bad else 2)]
@@ -123,13 +123,22 @@ def pods_that_are_refused(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 def test_why_pods_are_refused() -> None:
-    """What the owner's controller reports is told without its beginning, with what to do."""
+    """The controller's message is reported without its prefix, and with advice."""
     web = deployment(replicas=2)
     owner = replica_set("web-1", 2, web)
     history = History(web, owner)
-    says = 'Error creating: pods "web-1-x" is forbidden: exceeded quota: q, requested: pods=1, used: pods=0, limited: pods=0'
+    refusal = (
+        'Error creating: pods "web-1-x" is forbidden: exceeded quota: q, requested: pods=1, used: pods=0, limited: '
+        "pods=0"
+    )
     history.mark(
-        "event", type="Warning", reason="FailedCreate", kind="ReplicaSet", namespace="shop", name="web-1", message=says
+        "event",
+        type="Warning",
+        reason="FailedCreate",
+        kind="ReplicaSet",
+        namespace="shop",
+        name="web-1",
+        message=refusal,
     )
     found = [violation for _, violation in about(history.end(), "KC206")]
     assert [(one.object, one.summary.partition(": ")[2][:22]) for one in found] == [(WEB, "exceeded quota: q, req")]
@@ -138,7 +147,7 @@ def test_why_pods_are_refused() -> None:
 
 @CASES.bug("KC206", "comes up Pod/shop/once")
 def a_pod_that_hangs(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """One that has done its work is not ready either, and all is well."""
+    """A pod that succeeded is not ready either, which is fine."""
     return History(pod("once", "node-1", status={"phase": "Pending" if bad else "Succeeded"})).end()
 
 
@@ -186,8 +195,8 @@ def a_drain_that_another_fault_blocks(bad: bool, patch: pytest.MonkeyPatch) -> F
 
 
 @CASES.bug("KC203", f"drain {WEB}")
-def a_drained_pod_that_never_goes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """No budget refused it, but it is there long after its grace; one whose grace is long may take its time."""
+def a_drained_pod_that_is_never_removed(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """No PDB blocks it, but it still exists long after its grace period. A long grace period is fine."""
     return _drain("given up", "drain", stuck_s=90.0 if bad else 20.0, blocked=False)
 
 
@@ -227,7 +236,7 @@ def a_rollout_to_pods_that_are_not_available(bad: bool, patch: pytest.MonkeyPatc
 
 @CASES.bug("KC204", f"rollback {WEB}")
 def a_rollback_that_stops_half_way(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """What was not up before is told as such, not as a rollout that never ends."""
+    """A workload that was not up before is reported for that, not for a stuck rollout."""
     return _rolled("rollback", WEB, _half(1, 1), before=2 if bad else 1)
 
 
@@ -245,14 +254,14 @@ def a_member_stuck_after_a_bad_template(bad: bool, patch: pytest.MonkeyPatch) ->
 
 @CASES.bug("KC204", "stuck after a bad template", Severity.INFO)
 def a_restart_behind_a_bad_template(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Whatever is rolled out after it waits for the broken pod too: that is no other finding."""
+    """Later rollouts also wait for the broken pod, and belong to the same finding."""
     db = stateful_set(replicas=1, status={"updatedReplicas": 0 if bad else 1, "availableReplicas": 1})
     return _rolled("rollout", "StatefulSet/shop/db", db, earlier=("rollback",))
 
 
 @CASES.bug("KC204", "rollout StatefulSet/shop/db")
 def a_member_that_is_not_updated(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """With OnDelete, only those that people delete are."""
+    """With OnDelete, only the pods that users delete are updated."""
     spec = {"updateStrategy": {"type": "RollingUpdate" if bad else "OnDelete"}}
     db = stateful_set(replicas=1, spec=spec, status={"updatedReplicas": 0, "availableReplicas": 1})
     return _rolled("rollout", "StatefulSet/shop/db", db)
@@ -260,7 +269,7 @@ def a_member_that_is_not_updated(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC204", "rollout DaemonSet/shop/agent")
 def a_daemon_that_nobody_deletes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """OnDelete means the same there."""
+    """OnDelete works the same way for DaemonSets."""
     spec = {"updateStrategy": {"type": "RollingUpdate" if bad else "OnDelete"}}
     status = {"desiredNumberScheduled": 1, "updatedNumberScheduled": 0, "numberAvailable": 1}
     agent = obj("apps/v1", "DaemonSet", "agent", spec=spec, status=status)
@@ -272,7 +281,7 @@ def a_daemon_that_nobody_deletes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC069", f"recovery {WEB}")
 def a_pod_less_than_before(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A pod that is going serves for a while, but is not what was."""
+    """A terminating pod still serves for a while, but does not count as recovered."""
     web = deployment(replicas=2)
     owner = replica_set("web-1", 2, web)
     last = pod("web-1-b", "node-1", True, owner)
@@ -293,7 +302,7 @@ def work_that_is_not_taken_up_again(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 
 @CASES.bug("KC069", "recovery Job/shop/work")
 def work_for_one_pod_more(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Of three pods that worked side by side one has done its part."""
+    """One of three parallel pods has finished its part."""
     job = obj("batch/v1", "Job", "work", {"completions": 3, "parallelism": 3}, {"succeeded": 0 if bad else 1})
     pods = [pod(f"work-{index}", "node-1", True, job) for index in range(2)]
     history = History(job, *pods, facts={"ready_before": {"Job/shop/work": 3}})
@@ -312,9 +321,9 @@ def fewer_than_its_users_want(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC069", "recovery Deployment/default/web")
 def a_container_is_not_started_again(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: the kubelet forgets what crashed."""
+    """Through the engine: the kubelet does not restart crashed containers."""
     if bad:
-        patch.setattr(ContainerRuntime, "_restart", lambda self, machine, container, epoch: None)
+        patch.setattr(ContainerRuntime, "_restart", lambda self, pod_state, container, epoch: None)
     return about(one(system_of(APP), step("container-kill", "Deployment/default/web")).violations, "KC069")
 
 

@@ -11,10 +11,10 @@ CASES = Cases()
 
 
 def _group(*lost: str, quorum: int | None = None) -> Found:
-    """Tell of three members, of which some cease to serve."""
+    """Check a history of three members, some of which stop serving."""
     names = ["a", "b", "c"]
-    told = {"together": {"shop/a": {"of": [f"shop/{name}" for name in names], "quorum": quorum}}}
-    history = History(*(deployment(name=name, replicas=1) for name in names), settings=told)
+    configured = {"together": {"shop/a": {"of": [f"shop/{name}" for name in names], "quorum": quorum}}}
+    history = History(*(deployment(name=name, replicas=1) for name in names), settings=configured)
     for name in names:
         history.mark("members", workload=f"Deployment/shop/{name}", serving=1, ready=1)
     history.mark("phase", name="chaos")

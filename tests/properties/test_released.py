@@ -1,4 +1,4 @@
-"""Whoever alters the models, by a program or in their files, is noticed; who only uses them is not."""
+"""Patching the models or editing their files is detected; merely using them is not."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.races.planted import RACES
 
 
 def test_every_planted_bug_is_noticed() -> None:
-    """Functions, methods and constants that stand in the place of others, until they are put back."""
+    """Replaced functions, methods and constants are detected until they are restored."""
     unseen = []
     for one in (*MUTANTS, *RACES):
         with pytest.MonkeyPatch.context() as patch:
@@ -40,7 +40,7 @@ def test_files_are_compared_whatever_their_line_ends(tmp_path: Path) -> None:
     (models / "node").mkdir(parents=True)
     (models / "a.py").write_bytes(b"x = 1\n")
     (models / "node" / "b.py").write_bytes(b"y = 1\n")
-    assert edited(file, models) == []  # nothing is known of them
+    assert edited(file, models) == []  # no digests yet
     file.write_text(json.dumps(digests(models)), encoding="utf-8")
     (models / "a.py").write_bytes(b"x = 1\r\n")
     assert edited(file, models) == []

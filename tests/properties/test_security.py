@@ -87,7 +87,7 @@ def a_role_beyond_its_author(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC056", "escalation")
 def a_role_widened(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A name is taken away: what was one object are all of the kind."""
+    """Removing resourceNames widens a rule from one object to all of its kind."""
     named = role(rule("get", "secrets", resourceNames=["one"]))
     history = History(WRITER, AS_WRITER, named, binding(name="named"))
     one = rule("get", "secrets", **({} if bad else {"resourceNames": ["one"]}))
@@ -129,7 +129,7 @@ def a_read_without_a_grant(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC057", "not granted")
 def a_read_by_a_group(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A user who is called like the group is not in it."""
+    """A binding to a group applies only to its members."""
     history = History(role(rule("list")), binding(user="blue" if bad else "red", kind="Group"))
     audit(history, "list", "pods")
     return history.end()

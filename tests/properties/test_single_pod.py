@@ -1,4 +1,4 @@
-"""Why the only pod of a workload is away: one cause whatever fault shows it, another where another change helps."""
+"""Single-pod outages share a cause across faults, unless they need different changes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.check.property import Context
 from kchaos.history.view import View
-from kchaos.properties.single_pod import Cause, of_single
+from kchaos.properties.single_pod import Cause, single_pod_cause
 from tests.properties.test_advice import PROBE, deployment
 
 CLAIMS = {"shop/data": {"spec": {"accessModes": ["ReadWriteOnce"]}}}
@@ -17,13 +17,13 @@ CLAIMS = {"shop/data": {"spec": {"accessModes": ["ReadWriteOnce"]}}}
 def why(one: dict[str, Any], fault: str, held: bool = False) -> Cause:
     one["spec"]["replicas"] = 1
     context = Context(View({"deployments": {"shop/web": one}, "persistentvolumeclaims": CLAIMS}), {}, {})
-    return of_single(
+    return single_pod_cause(
         context, "Deployment/shop/web", [{"name": fault, "args": {}, "planned": fault in ("drain", "rollout")}], held
     )
 
 
 @pytest.mark.parametrize(
-    ("strategy", "container", "claim", "fault", "words", "root"),
+    ("strategy", "container", "claim", "fault", "expected", "root"),
     [
         ({"type": "Recreate"}, PROBE, "", "rollout", "use RollingUpdate", "a rollout takes all pods"),
         (
@@ -31,7 +31,7 @@ def why(one: dict[str, Any], fault: str, held: bool = False) -> Cause:
             PROBE,
             "",
             "rollout",
-            "lets a rollout take its only pod before",
+            "lets a rollout stop its only pod before",
             "a rollout takes all pods",
         ),
         (
@@ -39,28 +39,30 @@ def why(one: dict[str, Any], fault: str, held: bool = False) -> Cause:
             PROBE,
             "",
             "rollout",
-            "maxSurge: 0 lets a rollout take its only pod before",
+            "maxSurge: 0 lets a rollout stop its only pod before",
             "a rollout takes all pods",
         ),
-        ({"type": "Recreate"}, PROBE, "data", "rollout", "ReadWriteOnce claim data", "one pod with a disk"),
+        ({"type": "Recreate"}, PROBE, "data", "rollout", "ReadWriteOnce PVC data", "one pod with a disk"),
         ({"type": "Recreate"}, PROBE, "", "node-power-loss", "two or more replicas", "one pod"),
         ({}, {"livenessProbe": {}}, "", "slow-start", "add a readinessProbe", "ready too early"),
         ({}, PROBE, "", "slow-start", "two or more replicas", "one pod"),
-        ({}, {}, "data", "slow-start", "ReadWriteOnce claim data", "one pod with a disk"),
-        ({}, PROBE, "data", "node-power-loss", "ReadWriteOnce claim data", "one pod with a disk"),
+        ({}, {}, "data", "slow-start", "ReadWriteOnce PVC data", "one pod with a disk"),
+        ({}, PROBE, "data", "node-power-loss", "ReadWriteOnce PVC data", "one pod with a disk"),
         ({}, {"image": "postgres:16"}, "data", "drain", "would be two databases", "one database"),
     ],
 )
 def test_a_cause_for_each_change(
-    strategy: dict[str, Any], container: dict[str, Any], claim: str, fault: str, words: str, root: str
+    strategy: dict[str, Any], container: dict[str, Any], claim: str, fault: str, expected: str, root: str
 ) -> None:
-    """The strategy is to blame only where a rollout could have kept the pod: not where its volume can't be on two nodes."""
+    """The strategy is to blame only where a rollout could have kept the pod: not where its volume can't be on two
+    nodes.
+    """
     found = why(deployment(strategy, container, claim), fault)
-    assert words in found.advice and found.root == root
+    assert expected in found.advice and found.root == root
 
 
 def test_one_cause_whatever_the_fault() -> None:
-    """Earlier versions told planned faults from others."""
+    """Earlier versions distinguished planned faults from others."""
     found = [why(deployment({}, PROBE), fault) for fault in ("drain", "node-power-loss", "pod-kill")]
     assert len({(one.root, one.advice) for one in found}) == 1
     assert [one.earlier for one in found] == [
@@ -85,17 +87,17 @@ NODES = {
 
 @pytest.mark.parametrize("why", ["hostPort", "hostNetwork", "anti-affinity"])
 @pytest.mark.parametrize(
-    ("selector", "replicas", "words"),
+    ("selector", "replicas", "expected"),
     [
         ({"kubernetes.io/hostname": "a"}, 1, "allows only one node"),
-        ({}, 1, "write maxUnavailable: 0 and maxSurge: 1"),
-        ({}, 2, "at once: write maxUnavailable: 1"),
+        ({}, 1, "set maxUnavailable: 0 and maxSurge: 1"),
+        ({}, 2, "at once: set maxUnavailable: 1"),
     ],
 )
-def test_pods_that_keep_apart_need_a_node_more_to_surge(
-    why: str, selector: dict[str, str], replicas: int, words: str
+def test_pods_that_keep_apart_need_a_spare_node_to_surge(
+    why: str, selector: dict[str, str], replicas: int, expected: str
 ) -> None:
-    """Where there is none, an update that waits for the new pod before it takes the old one never ends."""
+    """Without a spare node, an update that waits for the new pod before it stops the old one never finishes."""
     one = deployment(
         {"rollingUpdate": {"maxUnavailable": "100%"}},
         {**PROBE, "ports": [{"hostPort": 80} if why == "hostPort" else {"containerPort": 80}]},
@@ -113,32 +115,32 @@ def test_pods_that_keep_apart_need_a_node_more_to_surge(
     one["spec"]["replicas"] = replicas
     context = Context(View({"deployments": {"shop/web": one}, "nodes": NODES}), {}, {})
     rollout = [{"name": "rollout", "args": {}, "planned": True}]
-    assert words in of_single(context, "Deployment/shop/web", rollout, held=False).advice
+    assert expected in single_pod_cause(context, "Deployment/shop/web", rollout, held=False).advice
 
 
-def test_who_must_go_first_is_not_told_to_roll() -> None:
-    """Recreate is right for a pod that has the ports of the only node it may use; that is told once, whatever takes it."""
+def test_a_pod_that_cannot_surge_may_use_recreate() -> None:
+    """Recreate is right for a pod with host ports that is pinned to one node. Every fault gives the same finding."""
     one = deployment({"type": "Recreate"}, {**PROBE, "ports": [{"containerPort": 80}]})
     one["spec"]["template"]["spec"] |= {"nodeSelector": {"kubernetes.io/hostname": "a"}, "hostNetwork": True}
     one["spec"]["replicas"] = 1
     context = Context(View({"deployments": {"shop/web": one}, "nodes": NODES}), {}, {})
     found = [
-        of_single(context, "Deployment/shop/web", [{"name": name, "planned": True}], held=False)
+        single_pod_cause(context, "Deployment/shop/web", [{"name": name, "planned": True}], held=False)
         for name in ("rollout", "drain", "pod-kill")
     ]
     assert {one.root for one in found} == {"kept in one place"} and len({one.advice for one in found}) == 1
 
 
-def test_what_a_person_must_start_says_so() -> None:
-    """Whatever takes the pod; also where a dead node holds it."""
+def test_a_manual_start_is_named_as_the_cause() -> None:
+    """This holds for every fault, including a dead node."""
     one = deployment({}, PROBE)
     context = Context(View({"deployments": {"shop/web": one}}), {}, {})
     for fault in ("drain", "node-power-loss"):
-        found = of_single(
+        found = single_pod_cause(
             context, "Deployment/shop/web", [{"name": fault, "args": {}, "planned": False}], held=True, by_hand=True
         )
         assert (
             found.root == "started by hand"
-            and "waits for a person" in found.says
-            and "somebody on call" in found.advice
+            and "waits for a person" in found.detail
+            and "someone on call" in found.advice
         )

@@ -45,7 +45,7 @@ def _member(owner: Obj, index: int, ready: bool = True, revision: str = "new", s
 def _moved(
     first: bool, stopped: bool, fault: tuple[str, str] = ("", ""), deleted_by: str = "", taint: bool = False
 ) -> Found:
-    """db-0 runs on node-1 (``first``: since before the history), something happens to it, and a new db-0 starts on node-2."""
+    """db-0 runs on node-1 (``first``: from the start), something happens to it, and a new db-0 starts on node-2."""
     db = stateful_set(replicas=1)
     old = {**_member(db, 0), "spec": {"nodeName": "node-1", "containers": []}}
     taints = [{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}] if taint else []
@@ -71,7 +71,7 @@ def a_member_starts_before_the_old_one_stopped(bad: bool, patch: pytest.MonkeyPa
 
 @CASES.bug("KC025", "two of one ordinal")
 def a_member_that_ran_from_the_start_is_doubled(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Examples begin with pods that run: no mark tells of their start."""
+    """Examples begin with running pods, which have no start mark."""
     return _moved(first=True, stopped=not bad)
 
 
@@ -88,7 +88,7 @@ def a_member_doubled_while_another_zone_is_lost(bad: bool, patch: pytest.MonkeyP
 
 @CASES.bug("KC025", "two of one ordinal")
 def a_controller_force_deletes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Only people may say that a process is gone that nobody can ask."""
+    """Only users may declare that an unreachable process is gone."""
     return _moved(first=True, stopped=False, deleted_by=BY if bad else "user")
 
 
@@ -98,7 +98,7 @@ def pods_collected_from_a_node_that_is_in_service(bad: bool, patch: pytest.Monke
 
 
 @CASES.bug("KC025", "two of one ordinal")
-def a_node_that_does_not_answer_is_taken_for_dead(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def an_unreachable_node_is_assumed_dead(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Through the engine: pods are collected from a node that is merely cut off."""
     if bad:
         patch.setattr(podgc, "OUT_OF_SERVICE", "node.kubernetes.io/unreachable")
@@ -109,7 +109,7 @@ def a_node_that_does_not_answer_is_taken_for_dead(bad: bool, patch: pytest.Monke
 
 @pytest.mark.parametrize("grace", [0, 30])
 def test_who_is_to_blame_for_two_of_one_ordinal(grace: int) -> None:
-    """The finding is of the StatefulSet, which stands in a file; a grace of 0 deletes without asking the node."""
+    """The finding names the StatefulSet, which is in a file. A grace period of 0 does not wait for the node."""
     db = stateful_set(replicas=1, spec={"template": {"spec": {"terminationGracePeriodSeconds": grace}}})
     history = History(
         db, node("node-1"), node("node-2"), {**_member(db, 0), "spec": {"nodeName": "node-1", "containers": []}}
@@ -125,7 +125,7 @@ def test_who_is_to_blame_for_two_of_one_ordinal(grace: int) -> None:
 
 
 @CASES.bug("KC026", "create order")
-def a_member_made_before_those_below_are_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_member_created_before_those_below_are_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     db = stateful_set(replicas=2)
     history = History(db, _member(db, 0, ready=not bad))
     history.put(pod("db-1", owner=db), by=BY)
@@ -133,7 +133,7 @@ def a_member_made_before_those_below_are_ready(bad: bool, patch: pytest.MonkeyPa
 
 
 @CASES.bug("KC026", "create order")
-def a_member_made_before_those_below_exist(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_member_created_before_those_below_exist(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """With podManagementPolicy Parallel, none waits for another."""
     db = stateful_set(replicas=2, spec={} if bad else {"podManagementPolicy": "Parallel"})
     history = History(db)
@@ -142,7 +142,7 @@ def a_member_made_before_those_below_exist(bad: bool, patch: pytest.MonkeyPatch)
 
 
 @CASES.bug("KC026", "create order")
-def a_member_made_while_one_below_is_going(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_member_created_while_one_below_is_terminating(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Ordinals begin where spec.ordinals.start says."""
     db = stateful_set(replicas=2, spec={"ordinals": {"start": 0 if bad else 1}})
     history = History(db, deleted(_member(db, 0), 95.0), _member(db, 1))
@@ -151,8 +151,8 @@ def a_member_made_while_one_below_is_going(bad: bool, patch: pytest.MonkeyPatch)
 
 
 @CASES.bug("KC026", "create order")
-def a_member_made_after_one_below_fell_ill(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Of what happened a moment ago the controller may not know, however late a node reports it."""
+def a_member_created_after_one_below_became_unready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """The controller may not know of a change that was just written, however old its timestamp."""
     db = stateful_set(replicas=2)
     history = History(db, _member(db, 0))
     history.put(_member(db, 0, ready=False, since_s=50.0), by="kubelet")
@@ -163,7 +163,7 @@ def a_member_made_after_one_below_fell_ill(bad: bool, patch: pytest.MonkeyPatch)
 
 @CASES.bug("KC026", "delete order")
 def one_below_taken_after_scaling_down(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """By the size of a moment ago it is one to update."""
+    """With the size of a moment ago, the deletion is part of an update."""
     db = stateful_set(replicas=3)
     history = History(db, _member(db, 0), _member(db, 1, revision="old"), _member(db, 2))
     history.put(stateful_set(replicas=1))
@@ -182,7 +182,7 @@ def scaled_down_from_below(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC026", "delete order")
 def scaled_down_two_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """The one above must be gone, not just going; a stranger's pod of such a name does not count."""
+    """The higher pod must be gone, not just terminating. An unrelated pod of that name does not count."""
     db = stateful_set(replicas=1)
     above = deleted(_member(db, 2), 95.0)
     history = History(
@@ -193,13 +193,13 @@ def scaled_down_two_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 def _decided(patch: pytest.MonkeyPatch, change: Callable[[Decision, list[Obj]], Decision]) -> None:
-    """Let the controller do something else than it decides."""
+    """Patch the controller so that ``change`` alters its decisions."""
     real = statefulsets.decide
     patch.setattr(statefulsets, "decide", lambda owner, pods, *args: change(real(owner, pods, *args), pods))
 
 
 @CASES.bug("KC026", "create order")
-def all_members_are_made_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def all_members_are_created_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Through the engine: the last member is made without waiting for the one before."""
 
     def eager(decision: Decision, pods: list[Obj]) -> Decision:
@@ -256,7 +256,7 @@ def updated_from_below(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC028", "update order")
-def updated_while_the_one_above_is_away(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def updated_while_the_one_above_is_missing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     db = stateful_set()
     return _update(
         _member(db, 0, revision="old"),
@@ -269,7 +269,7 @@ def updated_while_the_one_above_is_away(bad: bool, patch: pytest.MonkeyPatch) ->
 
 @CASES.bug("KC028", "update order")
 def updated_while_the_one_above_is_not_ready(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """One that fell ill just now is not yet known to the controller."""
+    """The controller may not know yet that a pod just became unready."""
     db = stateful_set()
     above = _member(db, 2, ready=False, since_s=50.0 if bad else 99.0)
     return _update(_member(db, 0, revision="old"), _member(db, 1, revision="old"), above, db=db, take=1)
@@ -285,7 +285,7 @@ def two_updated_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC028", "update order")
 def updated_before_the_one_above(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """The first pod goes before the status names the new revision: the newest ControllerRevision tells it."""
+    """The first pod is deleted before the status names the new revision, so the newest ControllerRevision counts."""
     db = stateful_set(status={"updateRevision": "old"})
     made = [
         {**obj("apps/v1", "ControllerRevision", name, ownerReferences=[owner_reference(db)]), "revision": number}

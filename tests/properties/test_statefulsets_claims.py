@@ -1,4 +1,4 @@
-"""Planted bugs of what StatefulSets do with their claims."""
+"""Planted bugs in how StatefulSets handle their PVCs."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _claim(**meta: object) -> Obj:
 
 @CASES.bug("KC029", "claims")
 def a_claim_deleted_with_its_member(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """It is the request that counts: the claim goes later, when the protection controller takes its finalizer away."""
+    """The delete request counts, even though the PVC stays until the protection controller removes its finalizer."""
     history = History(stateful_set(replicas=0), _claim())
     gone = history.put(deleted(_claim(), history.t, 0), by=BY if bad else "user")
     gone = history.put(put(gone, [], "metadata", "finalizers"), by="pvc-protection-controller")
@@ -47,12 +47,12 @@ def a_claim_that_nobody_owns_is_collected(bad: bool, patch: pytest.MonkeyPatch) 
 
 
 @CASES.bug("KC029", "claims")
-def a_claim_is_made_to_go_with_its_set(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_claim_gets_owned_by_its_set(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _owned("whenDeleted", "Retain" if bad else "Delete", owner_reference)
 
 
 @CASES.bug("KC029", "claims")
-def a_claim_is_made_to_go_with_its_pod(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_claim_gets_owned_by_its_pod(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return _owned(
         "whenScaled", "Retain" if bad else "Delete", lambda db: owner_reference(pod("db-0", "node-0", True, db))
     )

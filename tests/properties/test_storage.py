@@ -50,7 +50,7 @@ def _disk(policy: str = "Delete", mode: str = "ReadWriteOnce") -> Obj:
 
 @CASES.bug("KC145", "attached twice")
 def a_disk_on_two_nodes(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Some volumes may be."""
+    """A ReadWriteMany volume may be attached twice."""
 
     def attachment(name: str) -> Obj:
         spec = {"nodeName": name, "source": {"persistentVolumeName": "disk"}}

@@ -1,4 +1,4 @@
-"""Planted bugs: webhooks that fail closed and keep pods from being made; what kchaos.yaml says of webhooks counts."""
+"""Planted bugs of webhooks that fail closed and block pod creation, and the webhook settings of kchaos.yaml."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ CASES = Cases()
 GUARDED = (SITUATIONS / "webhook-deadlock.yaml").read_text(encoding="utf-8")
 HEALTHY = (SITUATIONS / "webhook-deadlock.healthy.yaml").read_text(encoding="utf-8")
 NAME = "pods.guard.example.com"
-FAILED = f'Error creating: Internal error occurred: failed calling webhook "{NAME}": failed to call webhook: connection refused'
+FAILED = (
+    f'Error creating: Internal error occurred: failed calling webhook "{NAME}": failed to call webhook: '
+    f"connection refused"
+)
 URL = GUARDED.replace("service: {name: guard, namespace: guard, path: /pods}", "url: 'https://guard.example.com/'")
 
 
@@ -41,7 +44,7 @@ def a_webhook_that_refuses_its_own_pods(bad: bool, patch: pytest.MonkeyPatch) ->
 
 
 @CASES.bug("KC208", f"webhook {NAME}")
-def what_answers_it_does_not_come_back(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def its_backend_does_not_recover(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     owner = replica_set()
     history = History(owner)
     history.mark(
@@ -87,9 +90,9 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
     case.check(bad, monkeypatch)
 
 
-def cluster_of(text: str, **said: Any) -> Cluster:
-    """Return a cluster that goes on from a booted system, with what kchaos.yaml says of the webhook."""
-    system: System = system_of(text, settings=Settings(webhooks={NAME: said} if said else {}))
+def cluster_of(text: str, **configured: Any) -> Cluster:
+    """Return a booted cluster with the given kchaos.yaml settings for the webhook."""
+    system: System = system_of(text, settings=Settings(webhooks={NAME: configured} if configured else {}))
     booted: Boot = boot(system)
     cluster = Cluster(system.topology, assumptions=system.assumptions, webhooks=system.webhooks, image=booted.image)
     cluster.run_for(5.0)
@@ -97,7 +100,7 @@ def cluster_of(text: str, **said: Any) -> Cluster:
 
 
 def create(cluster: Cluster) -> Any:
-    """Create a pod at once; return it, or why not."""
+    """Create a pod at once; return it, or the error message."""
     body = {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -111,7 +114,7 @@ def create(cluster: Cluster) -> Any:
 
 
 @pytest.mark.parametrize(
-    ("said", "says"),
+    ("configured", "expected"),
     [
         ({"answers": "deny"}, f'admission webhook "{NAME}" denied the request'),
         ({"answers": "timeout"}, "context deadline exceeded"),
@@ -119,32 +122,32 @@ def create(cluster: Cluster) -> Any:
         ({"down_with": "Deployment/default/none"}, "connection refused"),
     ],
 )
-def test_what_is_said_counts(said: Any, says: str) -> None:
-    """Also of one at a URL, which nothing in the files answers."""
+def test_webhook_settings_apply(configured: Any, expected: str) -> None:
+    """They also apply to a webhook at a URL, which has no backend in the files."""
     text = URL.replace("operations: [CREATE]", "operations: [CREATE], scope: Namespaced") + "\n---\n" + APP
-    assert says in create(cluster_of(text, **said))
+    assert expected in create(cluster_of(text, **configured))
 
 
 def test_a_patch_is_applied() -> None:
-    """By a mutating webhook."""
+    """A mutating webhook applies its configured patch."""
     text = URL.replace("ValidatingWebhook", "MutatingWebhook")
     patch = [{"op": "add", "path": "/metadata/labels", "value": {"seen": "yes"}}]
     assert create(cluster_of(text, patch=patch))["metadata"]["labels"] == {"seen": "yes"}
 
 
 def test_down_with_a_workload() -> None:
-    """It answers while the workload serves."""
+    """The webhook responds only while the workload serves."""
     cluster = cluster_of(URL, down_with="Deployment/guard/guard")
     assert create(cluster)["metadata"]["name"] == "p"
     for kubelet in cluster.kubelets.values():
-        for machine in kubelet.machines.values():
-            kubelet.runtime.kill(machine)
+        for state in kubelet.machines.values():
+            kubelet.runtime.kill(state)
     cluster.execute(Request("delete", "pods", "default", "p", options={"grace_period_seconds": 0}, identity=USER))
     assert "connection refused" in create(cluster)
 
 
 def test_latency_delays_the_answer() -> None:
-    """A user waits for it."""
+    """A user's request waits for the webhook."""
     cluster = cluster_of(URL, latency_s=3)
     answers: list[float] = []
     begun = cluster.world.loop.time()
@@ -161,7 +164,7 @@ def test_latency_delays_the_answer() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "settings", "says"),
+    ("text", "settings", "expected"),
     [
         (URL, Settings(), "may refuse or change workloads, and fails closed"),
         (
@@ -171,18 +174,18 @@ def test_latency_delays_the_answer() -> None:
         ),
     ],
 )
-def test_unknown_where_nothing_is_known(text: str, settings: Settings, says: str) -> None:
-    """With what to write; known once kchaos.yaml says it."""
+def test_an_undescribed_webhook_gives_unknown(text: str, settings: Settings, expected: str) -> None:
+    """The verdict is unknown until kchaos.yaml describes the webhook."""
     result = result_of(text, "none", settings=settings)
-    assert result.verdict == "unknown" and says in result.reasons[0]
+    assert result.verdict == "unknown" and expected in result.reasons[0]
     assert [one for one in result.not_modelled if NAME in one]
-    said = result_of(text, "none", settings=Settings(webhooks={NAME: {}}))
-    assert said.verdict == "pass" and not [one for one in said.not_modelled if NAME in one]
+    configured = result_of(text, "none", settings=Settings(webhooks={NAME: {}}))
+    assert configured.verdict == "pass" and not [one for one in configured.not_modelled if NAME in one]
     assert result_of(text, "none", settings=Settings(webhooks={"guard": {}})).verdict == "pass"
 
 
 @pytest.mark.parametrize(
-    ("name", "own", "says", "hint"),
+    ("name", "hook", "expected", "hint"),
     [
         (
             "pods.guard.example.org",
@@ -194,13 +197,15 @@ def test_unknown_where_nothing_is_known(text: str, settings: Settings, says: str
             NAME,
             {"patch": [{"op": "remove", "path": "/x"}]},
             "a validating webhook changes nothing",
-            "take the patch out",
+            "remove the patch",
         ),
-        (NAME, {"down_with": "Deployment/guard/gaurd"}, "it is never answered", "did you mean Deployment/guard/guard?"),
+        (NAME, {"down_with": "Deployment/guard/gaurd"}, "it never responds", "did you mean Deployment/guard/guard?"),
     ],
 )
-def test_what_does_not_fit_the_input(name: str, own: Any, says: str, hint: str) -> None:
-    """A warning."""
-    found = [f for f in result_of(GUARDED, "none", settings=Settings(webhooks={name: own})).findings if f.id == "KC315"]
+def test_settings_that_do_not_fit_the_input(name: str, hook: Any, expected: str, hint: str) -> None:
+    """Each mismatch is a warning."""
+    found = [
+        f for f in result_of(GUARDED, "none", settings=Settings(webhooks={name: hook})).findings if f.id == "KC315"
+    ]
     assert [f.severity for f in found] == [Severity.WARNING]
-    assert says in found[0].summary and hint in found[0].advice
+    assert expected in found[0].summary and hint in found[0].advice

@@ -40,7 +40,7 @@ def one_pod_too_few(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC017", "replicas")
 def one_pod_too_many(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Those that have ended or are going don't count."""
+    """Finished and terminating pods don't count."""
     owner = replica_set(replicas=1)
     going = [
         deleted(pod("web-1", "node-1", True, owner), 90.0),
@@ -52,7 +52,7 @@ def one_pod_too_many(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC017", "replicas")
 def a_replication_controller_without_pods(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """One that was refused its pods says so in its status, and is not held against it."""
+    """A controller whose status reports that its pods were rejected is not blamed."""
     refused = {"conditions": [] if bad else [{"type": "ReplicaFailure", "status": "True"}]}
     return about(History(obj("v1", "ReplicationController", "web", {"replicas": 1}, refused)).end(), "KC017")
 
@@ -76,7 +76,7 @@ def two_controllers_of_one_pod(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 def _scaled_down(kept_since_s: float, victims: tuple[str, ...], unready: str = "web-1") -> Found:
-    """Tell of a set of three that shrinks: web-1 is not ready since a while; pods go one by one."""
+    """Check a history in which a set of three scales down pod by pod, while web-1 has been unready for a while."""
     owner = replica_set(replicas=3 - len(victims))
     pods = {name: pod(name, "node-1", name != unready, owner) for name in ("web-0", "web-1", "web-2")}
     history = History(owner, *(one for one in pods.values() if one["metadata"]["name"] != unready))
@@ -98,7 +98,7 @@ def a_ready_pod_goes_before_one_that_is_not(bad: bool, patch: pytest.MonkeyPatch
 
 @CASES.bug("KC020", "victims")
 def a_ready_pod_goes_though_another_is_known_to_be_down(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """One that fell ill just now is not yet known to the controller."""
+    """The controller may not know yet that a pod just became unready."""
     return _scaled_down(30.0 if bad else 0.5, ("web-0",))
 
 
@@ -123,8 +123,8 @@ def the_ranking_is_upside_down(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC117", "surplus")
-def a_pod_is_made_that_is_not_missing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """One that is lacking may be made; and of a set that has just been made smaller the controller may not know."""
+def a_pod_is_created_that_is_not_missing(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """Creating a missing pod is fine, and the controller may not have seen a recent scale-down."""
     owner = replica_set(replicas=2)
     history = History(owner, *(pod(f"web-{i}", "node-1", True, owner) for i in range(2 if bad else 1)))
     history.put(pod("web-3", owner=owner), by="replicaset-controller")
@@ -132,7 +132,7 @@ def a_pod_is_made_that_is_not_missing(bad: bool, patch: pytest.MonkeyPatch) -> F
 
 
 @CASES.bug("KC117", "surplus")
-def a_pod_is_made_long_after_its_set_shrank(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_pod_is_created_long_after_its_set_shrank(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     owner = replica_set(replicas=3)
     history = History(owner, *(pod(f"web-{i}", "node-1", True, owner) for i in range(2)))
     history.put(replica_set(replicas=2))
@@ -143,7 +143,7 @@ def a_pod_is_made_long_after_its_set_shrank(bad: bool, patch: pytest.MonkeyPatch
 
 @CASES.bug("KC117", "surplus")
 def expectations_are_forgotten_while_events_are_held(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Through the engine: what was asked for is not seen for a while."""
+    """Through the engine: the controller does not see the pods it created for a while."""
     if bad:
         patch.setattr(Expectations, "satisfied", lambda self, key: True)
     held = Step(do="events-held", args={"target": "pods"}, when=At(0.0), for_s=20.0)

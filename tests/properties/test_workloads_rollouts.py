@@ -67,17 +67,17 @@ def an_available_pod_too_many_taken(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 
 @CASES.bug("KC021", "floor")
 def available_pods_taken_with_those_that_were_down(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Old pods that are down may go at any time."""
+    """Old pods that are down may be removed at any time."""
     history, old, _ = _sets(old=3, new=1, new_up=0)
-    ill = history.put(put(old, 2, "status", "availableReplicas"), by="replicaset-controller")
+    degraded = history.put(put(old, 2, "status", "availableReplicas"), by="replicaset-controller")
     history.wait(60.0)
-    _resize(history, ill, 1 if bad else 2)
+    _resize(history, degraded, 1 if bad else 2)
     return about(history.end(), "KC021")
 
 
 @CASES.bug("KC021", "floor")
-def a_pod_that_just_fell_ill_is_the_one_to_go(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A pod that was killed as a rollout begins is taken away at once, and the available one stays."""
+def a_pod_that_just_became_unready_is_the_one_to_go(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """A pod that was killed as a rollout begins is removed at once, and the available one stays."""
     history, old, _ = _sets(old=2, new=0, new_up=0)
     if not bad:
         old = history.put(put(old, 1, "status", "availableReplicas"), by="replicaset-controller")
@@ -88,7 +88,7 @@ def a_pod_that_just_fell_ill_is_the_one_to_go(bad: bool, patch: pytest.MonkeyPat
 
 @CASES.bug("KC021", "floor")
 def taken_though_another_is_known_to_be_down(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """A new pod that fell ill just now still counts: the controller does not know yet."""
+    """A new pod that just became unready still counts: the controller does not know yet."""
     history, old, new = _sets(old=2, new=1, new_up=1)
     history.put(put(new, 0, "status", "availableReplicas"), by="replicaset-controller")
     history.wait(60.0 if bad else 0.5)
@@ -98,7 +98,7 @@ def taken_though_another_is_known_to_be_down(bad: bool, patch: pytest.MonkeyPatc
 
 @CASES.bug("KC021", "floor")
 def a_pod_of_a_set_that_was_just_emptied_still_counts(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Its status is what the controller adds up, whatever was asked of the set: for a moment it says one pod too many, as the real one's."""
+    """Like the real controller, the model adds up the statuses, which briefly show one pod too many."""
     history, old, new = _sets(old=2, new=1, new_up=1)
     _resize(history, new, 0)
     history.put(put(put(new, 0, "spec", "replicas"), 0, "status", "availableReplicas"), by="replicaset-controller")
@@ -116,7 +116,7 @@ def more_than_the_surge(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 @CASES.bug("KC021", "ceiling")
 def more_than_the_surge_while_messages_are_late(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """With schedule noise the controller may not see for some seconds what it asked for itself."""
+    """With schedule noise the controller may not see its own writes for some seconds."""
     history, old, new = _sets(old=3, new=0, new_up=0, noise=True)
     _resize(history, old, 4)
     history.wait(60.0 if bad else 0.5)
@@ -126,7 +126,7 @@ def more_than_the_surge_while_messages_are_late(bad: bool, patch: pytest.MonkeyP
 
 @CASES.bug("KC021", "ceiling")
 def more_than_the_surge_by_the_controller(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """What a user does to a ReplicaSet by hand is the user's own affair."""
+    """A user's manual change to a ReplicaSet is not checked."""
     history, _, new = _sets(old=3, new=0, new_up=0)
     grown = put(put(new, 2, "spec", "replicas"), 2, "metadata", "generation")
     history.put(grown, by=BY if bad else "user")
@@ -143,7 +143,7 @@ def pods_taken_though_nobody_scaled(bad: bool, patch: pytest.MonkeyPatch) -> Fou
 
 
 @CASES.bug("KC021", "ceiling")
-def a_new_set_is_made_too_large(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_new_set_is_created_too_large(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history, _, _ = _sets(old=3, new=0, new_up=0)
     web = history.view.get("deployments", "shop/web")
     history.put(replica_set("web-3", 3 if bad else 1, web, status={"replicas": 0}), by=BY)
@@ -170,7 +170,7 @@ def the_rollout_counts_no_floor(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 
 
 @CASES.bug("KC022", "recreate")
-def a_new_pod_while_an_old_one_is_going(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+def a_new_pod_while_an_old_one_is_terminating(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """A pod that is still terminating exists; one that has ended does not count."""
     web = deployment(replicas=1, spec={"strategy": {"type": "Recreate"}})
     old, new = replica_set("web-1", 0, web), replica_set("web-2", 1, web)
@@ -181,8 +181,8 @@ def a_new_pod_while_an_old_one_is_going(bad: bool, patch: pytest.MonkeyPatch) ->
 
 
 @CASES.bug("KC022", "recreate")
-def an_old_pod_that_is_made_after_the_decision(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """Its ReplicaSet was seen late: when the new one was made, there was nothing to wait for."""
+def an_old_pod_that_is_created_after_the_decision(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    """The old ReplicaSet was seen late, so there was no pod to wait for when the new one was created."""
     web = deployment(replicas=1, spec={"strategy": {"type": "Recreate"}})
     old = replica_set("web-1", 1, web)
     history = History(web, old)
@@ -261,7 +261,7 @@ def no_progress_past_the_deadline(bad: bool, patch: pytest.MonkeyPatch) -> Found
 
 @CASES.bug("KC024", "deadline")
 def no_progress_past_the_deadline_until_it_is_undone(bad: bool, patch: pytest.MonkeyPatch) -> Found:
-    """What is judged is how things stood until somebody changed them."""
+    """The state just before a write is checked too."""
     late = {
         "type": "Progressing",
         "status": "True",
