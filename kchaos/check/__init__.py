@@ -1,1 +1,4 @@
-"""Properties, their monitors, verdicts and findings."""
+"""The types for properties, monitors, verdicts and findings. The properties are in `kchaos.properties`.
+
+It may import `history`, `nemesis` and the layers below them, but not the models.
+"""

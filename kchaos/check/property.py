@@ -1,7 +1,7 @@
-"""Properties: named claims with a source, folded over a run entry by entry.
+"""Properties: named statements with a source, checked against a run entry by entry.
 
-A property is data plus a factory of monitors. A monitor lists what it wants to see (kinds of objects, sorts of marks); entries are
-dispatched by that, so a property costs nothing for what does not concern it.
+A property is data plus a factory of monitors. A monitor lists the resources and marks that it needs and receives only
+those, so other entries cost it nothing.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from kchaos.history.view import View
 
 
 class Severity(StrEnum):
-    """How bad a finding is; see ``docs/finding.md``."""
+    """How serious a finding is."""
 
     ERROR = "error"
     WARNING = "warning"
@@ -30,7 +30,7 @@ class Severity(StrEnum):
 
 
 class Guarantee(StrEnum):
-    """When the real system promises the claim."""
+    """The conditions under which the real system guarantees a property."""
 
     ALWAYS = "always"
     WITHOUT_FAULTS = "without faults"
@@ -39,7 +39,7 @@ class Guarantee(StrEnum):
 
 
 class Violation(msgspec.Struct, frozen=True, kw_only=True):
-    """One breach of a claim, at ``t`` seconds: by which object, in words, with figures."""
+    """One violation of a property, at ``t`` seconds."""
 
     t: float
     object: str
@@ -47,20 +47,20 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     summary: str
     severity: Severity = Severity.ERROR
     root: str = ""
-    """What the finding is grouped by: violations of one property with the same root are one finding."""
+    """The root cause. Violations of one property with the same root are one finding."""
     earlier: tuple[str, ...] = ()
-    """Roots that earlier versions gave it: stored results, corpora and accepted findings know it by them."""
+    """Roots from older versions, still used by stored results, corpora and accepted findings."""
     advice: str = ""
     figures: dict[str, Any] = {}
     please_report: bool = False
-    """Nobody who runs kchaos can change it: its models break a rule that they are made to keep."""
+    """Whether this is a bug in the models of kchaos, which users cannot fix."""
 
 
 class Context:
-    """What a monitor may know beyond the entry at hand.
+    """The information available to a monitor besides the current entry.
 
-    ``view`` holds all objects as of *before* the entry that a handler is given; ``settings`` are the user's expectations; ``facts``
-    are figures of the scenario (constants, topology); ``shared`` is what monitors of one run keep in common, by its type.
+    ``view`` holds all objects as they were *before* that entry. ``settings`` are the user's expectations, ``facts``
+    describe the scenario (constants, topology), and ``shared`` is state that the monitors of one run share, by type.
     """
 
     def __init__(
@@ -79,14 +79,14 @@ class Monitor(Protocol):
         """Return the handler of each resource of interest."""
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        """Return the handler of each sort of mark of interest."""
+        """Return the handler of each type of mark of interest."""
 
     def finish(self, t: float) -> Iterable[Violation]:
-        """Return what only the end of the run shows."""
+        """Return the violations that can only be detected at the end of the run."""
 
 
 class BaseMonitor:
-    """A monitor that looks at nothing; override what matters."""
+    """A monitor that checks nothing. Subclasses override the methods that they need."""
 
     def __init__(self, context: Context) -> None:
         self.context = context
@@ -105,9 +105,10 @@ class BaseMonitor:
 
 
 class Property(msgspec.Struct, frozen=True, kw_only=True):
-    """A named claim. ``number`` is its place in the specification list, ``id`` is stable across versions.
+    """A named statement that must hold.
 
-    ``file`` and ``line``: where a user has declared it; empty for those of kchaos.
+    ``id`` is stable across versions, and ``number`` is its position in the specification list. ``file`` and ``line``
+    are set only for user-defined properties.
     """
 
     id: str
@@ -140,7 +141,7 @@ class Monitors:
                 self._marks.setdefault(what, []).append((one, on_mark))
 
     def feed(self, entry: Entry) -> None:
-        """Show one entry to the monitors that want it; a corruption of the store is seen by the view alone."""
+        """Pass an entry to the monitors that need it. A corruption of the store only updates the view."""
         if isinstance(entry, Write) and entry.actor == CORRUPTION:
             pass
         elif isinstance(entry, Write):
@@ -154,11 +155,11 @@ class Monitors:
         self._view.apply(entry)
 
     def exercised(self) -> tuple[str, ...]:
-        """Return the ids of the properties that say that they were put to the test."""
+        """Return the ids of the properties whose monitors report that they checked something."""
         return tuple(prop.id for prop, monitor in self._all if getattr(monitor, "exercised", False))
 
     def finish(self, t: float) -> list[tuple[Property, Violation]]:
-        """Return all violations, those that only the end shows included, in the order found."""
+        """Run the final checks and return all violations in the order found."""
         for prop, monitor in self._all:
             for violation in monitor.finish(t):
                 self.violations.append((prop, violation))

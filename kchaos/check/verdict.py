@@ -1,4 +1,4 @@
-"""Verdicts and findings: what a campaign concludes, composed by the worst; unknown is never shown green."""
+"""Verdicts and findings. The worst verdict wins, and unknown never counts as a pass."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from kchaos.errors import ExitCode
 
 
 class Verdict(StrEnum):
-    """Three values."""
+    """The overall outcome of a run."""
 
     PASS = "pass"
     FAIL = "fail"
@@ -27,7 +27,7 @@ class Verdict(StrEnum):
 
 
 def compose(verdicts: Iterable[Verdict]) -> Verdict:
-    """Return the worst: fail over unknown over pass; pass of nothing is unknown."""
+    """Return the worst verdict: fail, then unknown, then pass. No verdicts at all give unknown."""
     found = list(verdicts)
     if Verdict.FAIL in found:
         return Verdict.FAIL
@@ -37,42 +37,57 @@ def compose(verdicts: Iterable[Verdict]) -> Verdict:
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
-    """A failed property: where, how bad, under which fault, with its story and replay file.
-
-    ``affected`` lists all objects of the same root cause, ``examples`` how many runs showed it.
-    """
+    """All violations of one property that have the same root cause."""
 
     id: str
+    """Rule id, such as ``KC202``."""
     property: str
+    """Name of the property or rule."""
     severity: Severity
+    """``error``, ``warning`` or ``info``."""
     summary: str
+    """What went wrong."""
     object: str
+    """The object at fault, as ``Kind/namespace/name``."""
     fingerprint: str
+    """Identifies the finding across runs, even if lines, seeds and figures change."""
     earlier: tuple[str, ...] = ()
-    """Fingerprints by which results of earlier versions know it, where these told apart what has one cause."""
+    """Fingerprints from older versions, which reported this finding as several."""
     file: str = ""
+    """File that declares the object, or the property if it is user-defined."""
     line: int = 0
+    """Line in that file."""
     fault: str = ""
+    """The faults of the example that shows the finding best."""
     t: float = 0.0
+    """Time of the violation on the simulation's clock, in seconds."""
     affected: tuple[str, ...] = ()
+    """All objects with the same root cause."""
     faults: tuple[str, ...] = ()
+    """The faults of every example that showed it."""
     examples: int = 1
+    """Number of examples that showed it; 0 for a finding about the input."""
     advice: str = ""
+    """What to change."""
     figures: dict[str, Any] = {}
+    """Measurements, such as ``outage_s`` and ``lost_requests``."""
     story: tuple[str, ...] = ()
+    """How it happened, as numbered sentences."""
     replay: str = ""
+    """Scenario file for ``kchaos replay``; empty if there is none."""
     accepted: str = ""
+    """Why kchaos.yaml accepts the finding; empty if it does not."""
     known: bool = False
-    """In the baseline: it decides nothing."""
+    """Whether it is in the baseline, and so does not affect the verdict."""
     please_report: bool = False
-    """The models of kchaos break a rule that they are made to keep. Nothing is said against the application, and it decides nothing."""
+    """Whether it is a bug in kchaos rather than in the application. If so, it does not affect the verdict."""
 
-    def among(self, prints: Collection[str]) -> bool:
-        """Tell whether an earlier result that has these fingerprints has the finding: as one, or in all its parts."""
-        return self.fingerprint in prints or (bool(self.earlier) and all(one in prints for one in self.earlier))
+    def among(self, known: Collection[str]) -> bool:
+        """Return whether the fingerprints include this finding's own, or all of its earlier ones."""
+        return self.fingerprint in known or (bool(self.earlier) and all(one in known for one in self.earlier))
 
     def fails(self, fail_on: Severity) -> bool:
-        """Tell whether it makes the verdict *fail*: as bad as ``fail_on``, and neither accepted, known nor ours to mend."""
+        """Return whether it fails the run: at least ``fail_on``, and not accepted, known or a bug in kchaos."""
         return self.severity.rank <= fail_on.rank and not self.accepted and not self.known and not self.please_report
 
 
@@ -82,5 +97,5 @@ def prints(property_id: str, violation: Violation) -> tuple[str, ...]:
 
 
 def fingerprint(property_id: str, root: str) -> str:
-    """Return what stays the same when line numbers, seeds and figures change: 16 hex digits over property and root cause."""
+    """Return 16 hex digits that identify a property and root cause, whatever the lines, seeds and figures."""
     return hashlib.sha256(f"{property_id}|{root}".encode()).hexdigest()[:16]

@@ -1,8 +1,9 @@
-"""What a campaign has exercised: faults that bit, pairs of them, and transitions between the decisions of each controller.
+"""Tracks a campaign's coverage: faults that had an effect, pairs of them, and controller transitions.
 
-A *decision* is a write of a component other than users and kubelets, by what it does: ``replicaset-controller create pods``. A *transition* is
-two of them in a row by one component. A scenario that shows a transition nobody has seen is worth varying; a fault that never bit is
-worth trying. (The idea is that of coverage-guided fuzzing; for event histories see Mallory, CCS 2023.)
+A *decision* is a type of write by a component other than a user or kubelet, such as ``replicaset-controller create
+pods``. A *transition* is two consecutive decisions of one component. Scenarios with a new transition are worth
+mutating, and faults without any effect so far are worth trying. This is coverage-guided fuzzing; for event histories
+see Mallory, CCS 2023.
 """
 
 from __future__ import annotations
@@ -13,13 +14,13 @@ from typing import Any, NamedTuple
 
 from kchaos.history.record import Run, Write
 
-UNDECIDED = ("user", "kubelet", "")
-"""Who writes without deciding: people, and kubelets that tell what is."""
+IGNORED_ACTORS = ("user", "kubelet", "")
+"""Actors whose writes are not decisions: users, and kubelets, which only report."""
 VERBS = {"ADDED": "create", "DELETED": "delete"}
 
 
 def decision(write: Write) -> str:
-    """Return what a write does, in words: verb, kind, and for a change whether of the desired state, the status or the metadata."""
+    """Describe a write by verb and resource. Updates of spec, status and metadata are distinguished."""
     verb = VERBS.get(write.type)
     if verb is not None:
         return f"{verb} {write.resource}"
@@ -36,11 +37,11 @@ def decision(write: Write) -> str:
 
 
 def transitions(run: Run) -> tuple[str, ...]:
-    """Return the transitions of a run, each once, sorted: ``replicaset-controller: create pods > update replicasets/status``."""
+    """Return a run's distinct transitions, sorted, each as ``ACTOR: create pods > update replicasets/status``."""
     last: dict[str, str] = {}
     found: dict[str, None] = {}
     for entry in run.entries:
-        if not isinstance(entry, Write) or entry.actor in UNDECIDED:
+        if not isinstance(entry, Write) or entry.actor in IGNORED_ACTORS:
             continue
         now = decision(entry)
         found[f"{entry.actor}: {last.get(entry.actor, 'start')} > {now}"] = None
@@ -58,7 +59,7 @@ def by_component(seen: Iterable[str]) -> dict[str, int]:
 
 
 class Summary(NamedTuple):
-    """Coverage in figures, for reports. ``never``: faults that have targets here and never bit."""
+    """Coverage figures for reports. ``never`` lists the faults that have targets but never had an effect."""
 
     faults: tuple[int, int]
     pairs: tuple[int, int]
@@ -70,7 +71,7 @@ class Summary(NamedTuple):
 
 
 class Coverage:
-    """Gathers what examples exercised. ``possible``: the faults that have a target in this system."""
+    """Collects the coverage of examples. ``possible`` lists the faults that have a target in this system."""
 
     def __init__(self, possible: Iterable[str]) -> None:
         self.bit: dict[str, int] = dict.fromkeys(possible, 0)
@@ -78,7 +79,7 @@ class Coverage:
         self._transitions: dict[str, None] = {}
 
     def add(self, report: Sequence[Mapping[str, Any]], seen: Iterable[str]) -> bool:
-        """Count one example: what its steps came to and its transitions. Tell whether it showed a transition for the first time."""
+        """Add an example's step outcomes and transitions. Return whether any transition is new."""
         names = sorted({line["name"]: None for line in report if line["status"] == "bit"})
         for name in names:
             self.bit[name] = self.bit.get(name, 0) + 1
@@ -88,7 +89,7 @@ class Coverage:
         return len(self._transitions) > before
 
     def summary(self) -> Summary:
-        """Return what has been exercised, and what never."""
+        """Return the coverage so far."""
         kinds = len(self.bit)
         seen = tuple(sorted(self._transitions))
         never = tuple(name for name, times in self.bit.items() if not times)

@@ -1,7 +1,7 @@
-"""What a run comes to, by role: its end state, and what its controllers destroyed on the way.
+"""Compares runs by their end state and by the objects that controllers deleted.
 
-A role is what an object is for, without what is generated: the pods of one ReplicaSet are one role, a StatefulSet's pods are each their
-own. So that two runs can be compared in which names, uids and times differ.
+Objects are matched by *role*, because generated names, uids and times differ between runs. All pods of a ReplicaSet
+share one role; each pod of a StatefulSet has its own.
 """
 
 from __future__ import annotations
@@ -35,13 +35,16 @@ COMPARED = (
     "poddisruptionbudgets",
     "nodes",
 )
-FIELDS = 3
-"""That are told of an object which differs."""
+MAX_FIELDS = 3
+"""Most differing fields reported per object."""
 OWNERS = ("replicasets", "replicationcontrollers", "jobs", "statefulsets")
-"""Who say which pods there are to be."""
+"""Resources that specify which pods should exist."""
 CATCH_UP_S = 1.0
-"""A server that was stale tells of each kind by itself: for a moment its clients see new pods of an old ReplicaSet, in real clusters too. That
-is no consistent view, and what is deleted for it is not counted."""
+"""Deletions this soon after a stale API server recovers are not counted.
+
+The server catches up on each resource separately, as real ones do. For a moment its clients have an inconsistent view,
+such as new pods with an old ReplicaSet.
+"""
 NOT_CONTROLLERS = ("user", "kubelet", "")
 
 
@@ -57,7 +60,7 @@ def role_of(resource: str, key: str, obj: Obj) -> str:
 
 
 State = Mapping[str, Sequence[str]]
-"""By role, what its objects are, as canonical JSON."""
+"""The objects of each role, as canonical JSON."""
 
 
 def end_state(run: Run) -> State:
@@ -78,25 +81,26 @@ def end_state(run: Run) -> State:
 
 
 def different(wanted: State, got: State) -> tuple[str, ...]:
-    """Return the roles in which two end states differ, and in what: ``deployments default/web (status.readyReplicas 2 instead of 3)``."""
+    """Describe each role that differs, such as ``deployments default/web (status.readyReplicas 2 instead of 3)``."""
     roles = sorted(role for role in {**wanted, **got} if wanted.get(role) != got.get(role))
     return tuple(f"{role} ({_difference(wanted.get(role, ()), got.get(role, ()))})" for role in roles)
 
 
 def _difference(wanted: Sequence[str], got: Sequence[str]) -> str:
-    """Say how many there are, if not as many; else the fields that differ at the first object that is not the same."""
+    """Describe the difference in count, or else the fields of the first object that differs."""
     if len(wanted) != len(got):
         return f"{len(got)} instead of {len(wanted)}"
     odd = [min((Counter(one) - Counter(other)).elements()) for one, other in ((wanted, got), (got, wanted))]
     before, after = (dict(leaves(msgspec.json.decode(one))) for one in odd)
     fields = [name for name in {**before, **after} if before.get(name) != after.get(name)]
-    told = [
-        f"{name} {_words(after.get(name))} instead of {_words(before.get(name))}".strip() for name in fields[:FIELDS]
+    texts = [
+        f"{name} {_format_value(after.get(name))} instead of {_format_value(before.get(name))}".strip()
+        for name in fields[:MAX_FIELDS]
     ]
-    return ", ".join(told) + (f" and {len(fields) - FIELDS} more" if len(fields) > FIELDS else "")
+    return ", ".join(texts) + (f" and {len(fields) - MAX_FIELDS} more" if len(fields) > MAX_FIELDS else "")
 
 
-def _words(value: Any) -> str:
+def _format_value(value: Any) -> str:
     return "none" if value is None else encode(value).decode().strip('"')
 
 
@@ -110,10 +114,7 @@ def _shape(resource: str, obj: Obj) -> Any:
         return {"taints": obj["spec"].get("taints"), "unschedulable": obj["spec"].get("unschedulable", False)}
     if resource in ("persistentvolumes", "persistentvolumeclaims"):
         return get(obj, "status", "phase")
-    history = (
-        "collisionCount",
-        "observedGeneration",
-    )  # generations count writes: in how many steps an end was reached does not matter
+    history = ("collisionCount", "observedGeneration")  # these depend on the path to the end state
     known = obj.get("status") or {}
     status = {name: value for name, value in known.items() if isinstance(value, int) and name not in history}
     observed = (
@@ -125,10 +126,11 @@ def _shape(resource: str, obj: Obj) -> Any:
 
 
 def destructions(run: Run) -> dict[str, int]:
-    """Return how often controllers deleted of each role what was still wanted, as a fresh view would have shown them.
+    """Count, by role, the objects that controllers deleted although a fresh view shows that they were needed.
 
-    Of a ReplicaSet's or Job's pods that is what leaves fewer than its spec asks for, of a StatefulSet's those that have its newest
-    template; of anything else every deletion, which an undisturbed run may well have, too: two runs are to be compared.
+    For a ReplicaSet or Job, a deletion counts if it leaves fewer pods than the spec requests. For a StatefulSet, it
+    counts if the pod has the newest template. All other deletions count, and an undisturbed run may have some too, so
+    always compare two runs.
     """
     level: dict[str, int] = {}
     owners: dict[str, Obj] = {}
@@ -157,15 +159,15 @@ def destructions(run: Run) -> dict[str, int]:
             if (
                 entry.t >= mixed_until
                 and entry.actor not in NOT_CONTROLLERS
-                and _wanted(entry.obj, owners, level.get(role, 0))
+                and _still_needed(entry.obj, owners, level.get(role, 0))
             ):
                 out[role] = out.get(role, 0) + 1
             level[role] = level.get(role, 0) - 1
     return out
 
 
-def _wanted(obj: Obj, owners: dict[str, Obj], level: int) -> bool:
-    """Tell whether an object is one that its owner asks for now; ``level``: how many of its role there are."""
+def _still_needed(obj: Obj, owners: dict[str, Obj], level: int) -> bool:
+    """Return whether an object's owner still needs it. ``level`` is the number of objects in its role."""
     ref = controller_of(obj)
     space = obj["metadata"].get("namespace", "")
     owner = owners.get(f"{ref['kind']} {space}/{ref['name']}") if ref is not None else None
@@ -181,5 +183,5 @@ def _wanted(obj: Obj, owners: dict[str, Obj], level: int) -> bool:
 
 
 def destroyed(wanted: dict[str, int], got: dict[str, int]) -> tuple[str, ...]:
-    """Return the roles of which more was destroyed than in the undisturbed run."""
+    """Return the roles with more deletions than in the undisturbed run."""
     return tuple(sorted(role for role, count in got.items() if count > wanted.get(role, 0)))

@@ -1,4 +1,4 @@
-"""What a campaign runs, example by example: level 1, pairs and drawn scenarios, and those that failed before; on which system."""
+"""Defines, labels and runs a single example of a campaign."""
 
 from __future__ import annotations
 
@@ -33,19 +33,19 @@ class Sort(StrEnum):
 
 
 class Case(NamedTuple):
-    """One example to come. ``scenario``: steps, noise and seed, without topology and inputs; ``masters``: on how many."""
+    """A planned example: a scenario without topology and inputs, and the number of masters to run it on."""
 
     sort: Sort
     scenario: Scenario
     masters: int
 
     def drawn(self) -> Drawn:
-        """Return it as what can be varied."""
+        """Return the case as a random scenario that can be mutated."""
         return Drawn(self.scenario, self.masters)
 
 
 class Example(NamedTuple):
-    """One run of the campaign, without its history: what was violated, what the steps came to, figures, what it exercised."""
+    """A finished example without its history: violations, step outcomes, figures and coverage."""
 
     number: int
     case: Case
@@ -56,9 +56,9 @@ class Example(NamedTuple):
     virtual_s: float
     transitions: tuple[str, ...] = ()
     words: tuple[Word, ...] = ()
-    """The sorts of events that a single step brought about."""
+    """The types of event that occurred, for examples of level 1."""
     exercised: tuple[str, ...] = ()
-    """Which properties of users it put to the test."""
+    """Ids of the user-defined properties that were checked."""
 
     @property
     def steps(self) -> tuple[Step, ...]:
@@ -67,24 +67,24 @@ class Example(NamedTuple):
 
     @property
     def label(self) -> str:
-        """Return in words what was done."""
+        """Return a short description of the steps."""
         return label_of(self.steps)
 
 
 OF, THEN, NO_FAULT = " of ", " then ", "no fault"
-"""What labels are made of."""
+"""Parts of a label. Labels in stored results are parsed by them, so they must not change."""
 
 
 def label_of(steps: Sequence[Step]) -> str:
-    """Return in words what is done: all of two steps, the first two of more."""
-    told = [f"{step.do}{OF}{step.args.get('target')}" for step in steps[:2]]
+    """Describe the first two steps, and count the rest."""
+    parts = [f"{step.do}{OF}{step.args.get('target')}" for step in steps[:2]]
     if len(steps) > 2:
-        told[-1] += f" and {len(steps) - 2} more"
-    return THEN.join(told) or NO_FAULT
+        parts[-1] += f" and {len(steps) - 2} more"
+    return THEN.join(parts) or NO_FAULT
 
 
 def call_of(step: Step) -> str:
-    """Return a step in words: ``at 3 s: scale of Deployment/default/web (replicas 1), for 5 s``."""
+    """Describe a step, such as ``at 3 s: scale of Deployment/default/web (replicas 1), for 5 s``."""
     when = (
         f"at {step.when.s:g} s"
         if isinstance(step.when, At)
@@ -96,7 +96,7 @@ def call_of(step: Step) -> str:
 
 
 class Variants:
-    """The system under test on one or three masters and under several seeds, each booted once, when it is first needed."""
+    """The system under test with different seeds and numbers of masters. Each variant boots once, on first use."""
 
     def __init__(self, system: System, booted: Boot, seed: int) -> None:
         self._base = system
@@ -112,7 +112,7 @@ class Variants:
         return found
 
     def of(self, case: Case) -> tuple[System, Boot]:
-        """Return what a case runs on."""
+        """Return the booted system for a case."""
         system = self.system(case.masters)
         key = Variant(case.scenario.seed, case.masters)
         if key not in self._booted:
@@ -132,7 +132,7 @@ def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outco
     system, booted = variants.of(case)
     try:
         outcome = run(system, booted, case.scenario)
-    except Exception as error:  # ours: with the steps it can be seen again
+    except Exception as error:  # a bug in kchaos: add the steps that reproduce it
         steps = encode(msgspec.to_builtins(case.scenario)).decode()
         error.add_note(f"in example {number} ({case.sort}, {case.masters} masters): {steps}")
         raise

@@ -1,4 +1,4 @@
-"""Jobs: what became of them while the cluster came up, and the scenarios in which they are made anew and faults meet their pods."""
+"""Scenarios for Jobs, which finish during the boot and must be recreated so that faults can hit their pods."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from kchaos.scenario import At, Nth, Step
 
 
 def tried(system: System, booted: Boot) -> list[str]:
-    """Return the Jobs and CronJobs that can be made anew: those that completed while the cluster came up, or left nothing behind."""
+    """Return the Jobs and CronJobs that can be recreated: they completed during the boot, or left nothing behind."""
     refused = [object_id(r.obj) for r in booted.refused]
     jobs = booted.image.store.tables.get("jobs", {})
     out = []
@@ -28,7 +28,7 @@ def tried(system: System, booted: Boot) -> list[str]:
 
 
 def job_scenarios(system: System, booted: Boot, faults: Sequence[str]) -> Iterator[tuple[Step, ...]]:
-    """Yield for each Job that can be made anew: its run without a fault, and with each fault while its first pod runs."""
+    """Yield scenarios that recreate each Job: without a fault, and with each fault while its first pod runs."""
     zones, given = len(system.topology.zones), runs(list(system.objects))
     kinds, hit_jobs = catalog(), faults_with(Trait.TAKES_NODE | Trait.KILLS_POD | Trait.BLOCKS_NEW_PODS)
     for target in tried(system, booted):
@@ -41,11 +41,11 @@ def job_scenarios(system: System, booted: Boot, faults: Sequence[str]) -> Iterat
                 yield Step(do=name, args={"target": job}), Step(do=RUN, args={"target": target}, when=At(1.0))
             else:
                 where = f"node-of({job})" if name in faults_with(Trait.TAKES_NODE) else job
-                yield run, Step(do=name, args={"target": where}, when=Nth(_runs(job, given[target])))
+                yield run, Step(do=name, args={"target": where}, when=Nth(_running_event(job, given[target])))
 
 
-def _runs(job: str, given: Obj) -> dict[str, str]:
-    """Return the event that the kubelet reports a pod of a Job to run."""
+def _running_event(job: str, given: Obj) -> dict[str, str]:
+    """Return the event pattern for a kubelet reporting a pod of the Job as Running."""
     spec = get(given, "spec", "jobTemplate", "spec", default=given["spec"])
     ending = "-*-?????" if spec.get("completionMode") == "Indexed" else "-?????"
     return {
@@ -59,7 +59,7 @@ def _runs(job: str, given: Obj) -> dict[str, str]:
 
 
 def met(examples: Iterable[Example]) -> list[str]:
-    """Return the Jobs and CronJobs that were made anew and met a fault in any of these examples."""
+    """Return the Jobs and CronJobs that were recreated under a fault in any of these examples."""
     return list(
         dict.fromkeys(
             step.args["target"] for one in examples if len(one.steps) > 1 for step in one.steps if step.do == RUN

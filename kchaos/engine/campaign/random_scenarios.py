@@ -1,8 +1,9 @@
-"""Drawn scenarios: up to a dozen faults and operations at drawn times and events, for the questions that nobody thought of.
+"""Generates random scenarios of up to a dozen faults and operations, to find what the sweep does not cover.
 
-Hypothesis draws (kchaos/nemesis/strategies.py). *Swarm omission*: each scenario draws first which few kinds it is made of, for many kinds at once
-hide each other's effects (Groce et al., "Swarm testing", ISSTA 2012). About half of the faults fire at an event of those that
-the scenario's kinds brought about when each was alone (triggers.py). Kinds that never bit are drawn more often, and a scenario that showed something new is varied.
+Hypothesis generates them (kchaos/nemesis/strategies.py). Each scenario uses only a few kinds of fault, because many
+kinds at once hide each other's effects (Groce et al., "Swarm testing", ISSTA 2012). About half of the faults fire at an
+event that one of these kinds caused when it ran alone (trigger_sweep.py). Kinds without any effect so far are chosen
+more often, and scenarios that added coverage are mutated.
 """
 
 from __future__ import annotations
@@ -21,44 +22,44 @@ from kchaos.scenario import At, Scenario, Step
 MOST_STEPS = 12
 MOST_KINDS = 5
 SPAN_S = 120.0
-"""Steps at drawn times begin within this span."""
-LASTING_S = (2.0, 10.0, 45.0, 120.0, 400.0)
-"""For how long a fault lasts, if not to the end: less than a lease, a grace period, a toleration …"""
+"""Timed steps start within this span."""
+DURATIONS_S = (2.0, 10.0, 45.0, 120.0, 400.0)
+"""Durations of faults that end early, chosen around the length of a lease, a grace period and a toleration."""
 NOISE = (0.01, 0.05)
 RARE, NEVER = 2, 5
-"""How much more often kinds are drawn that bit less than three times, or never."""
+"""Weights of kinds that had an effect fewer than three times, or never."""
 
 
 class Variant(NamedTuple):
-    """What a scenario runs on: the seed of the boot, and how many masters."""
+    """The boot seed and number of masters that a scenario runs with."""
 
     seed: int
     masters: int
 
 
 class Drawn(NamedTuple):
-    """One drawn scenario: steps, noise and seed without inputs; on how many masters."""
+    """A random scenario without inputs, and the number of masters to run it on."""
 
     scenario: Scenario
     masters: int
 
 
 class Space(NamedTuple):
-    """What is drawn from. ``targets``: those of each fault that are relevant here; ``words``: the events that each fault alone brings about."""
+    """The choices for random scenarios: each fault's ``targets``, and the events that it causes alone."""
 
     targets: Mapping[str, Sequence[str]]
     words: Mapping[str, Sequence[Word]]
     variants: Sequence[Variant]
     operations: Sequence[str]
-    """Which of the faults are operations of users."""
+    """The faults that are user operations."""
     arguments: Mapping[str, Sequence[Argument]] = {}
-    """What each fault takes beside its target."""
+    """Each fault's arguments other than its target."""
 
 
-class _Sharp(NamedTuple):
+class _TargetedFault(NamedTuple):
     """A fault that can matter at an event."""
 
-    word: Word
+    event_type: Word
     name: str
     args: dict[str, Any]
     for_s: float | None
@@ -67,13 +68,13 @@ class _Sharp(NamedTuple):
 def draw_scenarios(
     space: Space, count: int, seed: str, *, bit: Mapping[str, int] | None = None, pool: Sequence[Drawn] = ()
 ) -> list[Drawn]:
-    """Return ``count`` scenarios. ``bit``: how often each kind has bitten so far; ``pool``: scenarios worth varying."""
+    """Return ``count`` scenarios. ``bit`` counts each kind's effects so far; ``pool`` holds scenarios to mutate."""
     usable = [name for name, targets in space.targets.items() if targets]
     if not usable:
         return []
     weighted = [name for name in usable for _ in range(_weight((bit or {}).get(name, 0)))]
     fresh = _scenarios(space, st.lists(st.sampled_from(weighted), min_size=1, max_size=MOST_KINDS, unique=True))
-    strategy = st.one_of(fresh, _varied(space, pool, usable)) if pool else fresh
+    strategy = st.one_of(fresh, _mutated(space, pool, usable)) if pool else fresh
     return list(draw(strategy, count, seed))
 
 
@@ -81,28 +82,32 @@ def _weight(times: int) -> int:
     return NEVER if times == 0 else RARE if times < 3 else 1
 
 
-def _words(space: Space, kinds: Sequence[str]) -> list[Word]:
-    """Return the events that these kinds alone brought about, each as often as it came at most."""
+def _event_types(space: Space, kinds: Sequence[str]) -> list[Word]:
+    """Return the types of event that these kinds caused alone, each with its highest count."""
     found: dict[tuple[tuple[str, str], ...], Word] = {}
-    for word in (word for kind in kinds for word in space.words.get(kind, ())):
-        key = tuple(word.event.items())
-        if key not in found or found[key].times < word.times:
-            found[key] = word
+    for event_type in (event_type for kind in kinds for event_type in space.words.get(kind, ())):
+        key = tuple(event_type.event.items())
+        if key not in found or found[key].times < event_type.times:
+            found[key] = event_type
     return list(found.values())
 
 
 def _steps(space: Space, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
-    """Return a strategy for one step of some kinds: at a time, at any event that they bring about, or at one where it can matter most."""
-    words = _words(space, kinds)
+    """Return a strategy for one step: at a time, at any event of these kinds, or at an event where it matters."""
+    words = _event_types(space, kinds)
     times = st.integers(0, int(SPAN_S * 10)).map(lambda tenths: At(tenths / 10))
-    lasting = st.one_of(st.none(), st.sampled_from(LASTING_S))
-    events = st.sampled_from(words).flatmap(lambda word: st.integers(1, word.times).map(word.nth)) if words else times
+    lasting = st.one_of(st.none(), st.sampled_from(DURATIONS_S))
+    events = (
+        st.sampled_from(words).flatmap(lambda event_type: st.integers(1, event_type.times).map(event_type.nth))
+        if words
+        else times
+    )
 
     def of(name: str) -> st.SearchStrategy[Step]:
         args = st.builds(
             lambda target, more: {"target": target, **more},
             st.sampled_from(list(space.targets[name])),
-            _more(space, name),
+            _arguments(space, name),
         )
         return st.builds(
             Step,
@@ -113,12 +118,14 @@ def _steps(space: Space, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
         )
 
     usual = st.sampled_from(list(kinds)).flatmap(of)
-    sharp = [_Sharp(word, *one) for word in words for one in faults_at(word) if one[0] in kinds]
-    return st.one_of(usual, st.sampled_from(sharp).flatmap(_at_event)) if sharp else usual
+    targeted = [
+        _TargetedFault(event_type, *one) for event_type in words for one in faults_at(event_type) if one[0] in kinds
+    ]
+    return st.one_of(usual, st.sampled_from(targeted).flatmap(_at_event)) if targeted else usual
 
 
-def _more(space: Space, name: str) -> st.SearchStrategy[dict[str, Any]]:
-    """Return a strategy for arguments beside the target: the defaults half of the time, else some other values."""
+def _arguments(space: Space, name: str) -> st.SearchStrategy[dict[str, Any]]:
+    """Return a strategy for the arguments other than the target. Half of the time it uses the defaults."""
     known = {one.name: _value(one) for one in space.arguments.get(name, ()) if not one.target}
     return st.one_of(st.just({}), st.fixed_dictionaries({}, optional=known)) if known else st.just({})
 
@@ -132,9 +139,9 @@ def _value(argument: Argument) -> st.SearchStrategy[Any]:
     )
 
 
-def _at_event(sharp: _Sharp) -> st.SearchStrategy[Step]:
-    return st.integers(1, sharp.word.times).map(
-        lambda n: Step(do=sharp.name, args=sharp.args, when=sharp.word.nth(n), for_s=sharp.for_s)
+def _at_event(targeted: _TargetedFault) -> st.SearchStrategy[Step]:
+    return st.integers(1, targeted.event_type.times).map(
+        lambda n: Step(do=targeted.name, args=targeted.args, when=targeted.event_type.nth(n), for_s=targeted.for_s)
     )
 
 
@@ -152,15 +159,15 @@ def _scenarios(
     kinds = pick(swarm)
     operations = [name for name in space.operations if space.targets.get(name)]
     first: list[Step] = []
-    if operations and pick(st.integers(0, 3)):  # without an operation, little happens that a fault could disturb
+    if operations and pick(st.integers(0, 3)):  # without an operation, faults have little to disturb
         operation = pick(st.sampled_from(operations))
         kinds = list(dict.fromkeys([operation, *kinds]))
         first = [pick(_steps(space._replace(words={}), [operation]))]
     steps = pick(st.lists(_steps(space, kinds), min_size=0 if first else 1, max_size=MOST_STEPS - len(first)))
-    return _made(pick, space, [*first, *steps], pick(_noise()))
+    return _with_variant(pick, space, [*first, *steps], pick(_noise()))
 
 
-def _made(
+def _with_variant(
     pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, steps: Sequence[Step], noise: dict[str, Any]
 ) -> Drawn:
     variant = pick(st.sampled_from(list(space.variants)))
@@ -168,20 +175,22 @@ def _made(
 
 
 @st.composite
-def _varied(
+def _mutated(
     pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, pool: Sequence[Drawn], kinds: Sequence[str]
 ) -> Drawn:
-    """Vary a scenario that showed something new: a step more, a step less, or one step at another moment."""
+    """Mutate a scenario from the pool: add a step, remove one, or move one to another event."""
     drawn: Drawn = pick(st.sampled_from(list(pool)))
     steps = list(drawn.scenario.steps)
     place = pick(st.integers(0, len(steps) - 1))
     how = pick(st.sampled_from(("more", "less", "other moment")))
     if how == "less" and len(steps) > 1:
         del steps[place]
-    elif how == "other moment" and (words := _words(space, [step.do for step in steps])):
-        word: Word = pick(st.sampled_from(words))
-        steps[place] = msgspec.structs.replace(steps[place], when=word.nth(pick(st.integers(1, word.times))))
+    elif how == "other moment" and (words := _event_types(space, [step.do for step in steps])):
+        event_type: Word = pick(st.sampled_from(words))
+        steps[place] = msgspec.structs.replace(
+            steps[place], when=event_type.nth(pick(st.integers(1, event_type.times)))
+        )
     elif len(steps) < MOST_STEPS:
         steps.insert(place, pick(_steps(space, kinds)))
     noise = pick(st.one_of(st.just(drawn.scenario.noise), _noise()))
-    return _made(pick, space, steps, noise)
+    return _with_variant(pick, space, steps, noise)

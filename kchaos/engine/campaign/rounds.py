@@ -1,7 +1,7 @@
-"""A campaign: what failed before, the sweep's level 1, then pairs and drawn scenarios in turn; on one process or several, gathered in order.
+"""Runs a campaign: earlier failures, level 1 of the sweep, then alternating rounds of pairs and random scenarios.
 
-What is found depends on the seed and on how many examples ran, never on how many processes ran them nor on how fast they were: scenarios are
-drawn in rounds, and each round knows what all rounds before it have exercised.
+The findings depend on the seed and the number of examples, never on the number or speed of the processes. Results are
+collected in order, and each round is generated from the coverage of all earlier rounds.
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ DEFAULT_PAIRS = 40
 DEFAULT_DRAWN = 20
 DEFAULT_TRIGGERED = 400
 ROUND = 20
-"""Pairs or drawn scenarios that are run before the others have their turn."""
+"""Pairs or random scenarios per round."""
 ENDLESS = 10**9
 KEEP_S = 30.0
-"""After how long what is known is kept for the first time; then after twice as long each time, for reports take a while to write."""
+"""Seconds until the first partial result is saved. The interval then doubles, because reports are slow to write."""
 POOL = 12
-"""Scenarios that showed something new and are varied; the newest stay."""
+"""How many of the latest scenarios that added coverage are kept for mutation."""
 
 
 class BudgetOption(NamedTuple):
-    """How many examples (None: level 1 and some pairs), and for how many seconds of real time at most.
+    """A limit in examples or in seconds of real time. The default is level 1, some pairs and random scenarios.
 
-    ``level1``: all of level 1 runs, however few examples are asked for.
+    With ``level1``, all of level 1 runs even if it exceeds ``examples``.
     """
 
     examples: int | None = None
@@ -67,7 +67,7 @@ class BudgetOption(NamedTuple):
         )
 
     def spent(self, examples: int, seconds: float) -> bool:
-        """Tell whether so many examples in so much time use it up."""
+        """Return whether this many examples or seconds use up the budget."""
         return (self.examples is not None and examples >= self.examples) or (
             self.seconds is not None and seconds >= self.seconds
         )
@@ -84,24 +84,24 @@ class Done(NamedTuple):
     """Interrupted by SIGTERM rather than Ctrl-C."""
     coverage: Summary = Summary((0, 0), (0, 0), 0, {}, ())
     triggers: tuple[int, int] = (0, 0)
-    """Of the trigger sweep: how many ran, and how many there are."""
+    """Scenarios of the trigger sweep, as (run, total)."""
 
     @property
     def complete(self) -> bool:
-        """Tell whether all of level 1 ran, or of a shard's part of it."""
+        """Return whether all of level 1 ran, or all of this shard's part of it."""
         return self.level1[0] == self.level1[1]
 
     def count(self, sort: Sort) -> int:
-        """Return how many examples of a sort ran."""
+        """Return how many examples of one type ran."""
         return sum(one.case.sort is sort for one in self.examples)
 
     def digest(self) -> str:
-        """Return the digest over all examples' digests, in order; what failed before is left out: it depends on a folder."""
+        """Hash the digests of all examples in order, except replayed failures, which depend on the corpus folder."""
         return digest([one.digest for one in self.examples if one.case.sort is not Sort.CORPUS])
 
 
-class _Plan:
-    """Which cases come next: rounds, each planned when all before it have run."""
+class _Planner:
+    """Plans each round once all earlier rounds have run."""
 
     def __init__(
         self,
@@ -119,19 +119,19 @@ class _Plan:
         self.corpus = corpus
         self._space = space
         self._pool: list[Drawn] = []
-        self._alone: list[tuple[tuple[Step, ...], Sequence[Word]]] = []
-        """What single steps of level 1 brought about."""
+        self._level1_events: list[tuple[tuple[Step, ...], Sequence[Word]]] = []
+        """The steps of each example of level 1, and the events that they caused."""
         self.triggers = 0
         """How many scenarios the trigger sweep has, once level 1 has run."""
         self._budget = budget
-        self._words: dict[str, dict[tuple[tuple[str, str], ...], int]] = {}
+        self._event_counts: dict[str, dict[tuple[tuple[str, str], ...], int]] = {}
         self.coverage = Coverage(space.targets if space is not None else ())
         self._stream = shard.stream(seed)
         self._first = shard.number == 1
         self.level1, self.pairs, self.drawn = _planned(plan, budget, space, shard)
 
     def rounds(self) -> Iterator[list[Case]]:
-        """Yield what to run, round by round; :meth:`learn` is told of each example in between."""
+        """Yield the cases of each round. Pass every finished example to :meth:`learn` before the next round."""
         if self.corpus:
             yield list(self.corpus)
         yield [self._case(Sort.LEVEL1, steps) for steps in self.level1]
@@ -153,7 +153,7 @@ class _Plan:
                 drawn += ahead
 
     def _triggered(self) -> Iterator[list[Case]]:
-        found = trigger_sweep(self._alone, self._sweep.at_events)
+        found = trigger_sweep(self._level1_events, self._sweep.at_events)
         self.triggers = len(found)
         left = DEFAULT_TRIGGERED if self._budget.seconds is None else len(found)
         if self._budget.examples is not None:
@@ -166,31 +166,30 @@ class _Plan:
     def _draw(self, count: int, number: int) -> list[Drawn]:
         assert self._space is not None
         words = {
-            name: [Word(dict(event), times) for event, times in known.items()] for name, known in self._words.items()
+            name: [Word(dict(event), times) for event, times in known.items()]
+            for name, known in self._event_counts.items()
         }
         space = self._space._replace(words=words)
-        skip = (
-            0 if self._first else 1
-        )  # Hypothesis begins with the simplest of all, whatever the seed: the first shard has it
-        return draw_scenarios(space, count + skip, f"{self._stream}/{number}", bit=self.coverage.bit, pool=self._pool)[
-            skip:
-        ]
+        # Hypothesis starts with the simplest example for every seed, so only the first shard runs it.
+        skip = 0 if self._first else 1
+        found = draw_scenarios(space, count + skip, f"{self._stream}/{number}", bit=self.coverage.bit, pool=self._pool)
+        return found[skip:]
 
     def learn(self, one: Example) -> None:
-        """Know what an example exercised."""
+        """Record an example's coverage and events."""
         new = self.coverage.add(one.report, one.transitions)
         if one.words and one.steps:
-            self._alone.append((one.steps, one.words))
-        for word in one.words if one.steps else ():
-            known = self._words.setdefault(one.steps[0].do, {})
-            key = tuple(word.event.items())
-            known[key] = max(word.times, known.get(key, 0))
+            self._level1_events.append((one.steps, one.words))
+        for event_type in one.words if one.steps else ():
+            known = self._event_counts.setdefault(one.steps[0].do, {})
+            key = tuple(event_type.event.items())
+            known[key] = max(event_type.times, known.get(key, 0))
         if new and one.case.sort is Sort.DRAWN:
             self._pool = [*self._pool, one.case.drawn()][-POOL:]
 
 
 def _shares(plan: Sweep, budget: BudgetOption, space: Space | None) -> tuple[int, int]:
-    """Return how many pairs and how many drawn scenarios are planned."""
+    """Return how many pairs and how many random scenarios are planned."""
     if plan.triggers:
         return 0, 0
     pairs, draws = len(plan.pairs), space is not None and bool(space.targets)
@@ -199,21 +198,22 @@ def _shares(plan: Sweep, budget: BudgetOption, space: Space | None) -> tuple[int
     if budget.examples is None:
         return min(DEFAULT_PAIRS, pairs), DEFAULT_DRAWN if draws else 0
     left = max(0, budget.examples - len(plan.level1))
-    first = min(pairs, left - left // 2 if draws else left)  # in turn, pairs first; what one has not, the other gets
+    # Half each, pairs first. If one side cannot use its half, the other gets the rest.
+    first = min(pairs, left - left // 2 if draws else left)
     return first, left - first if draws else 0
 
 
 def _planned(
     plan: Sweep, budget: BudgetOption, space: Space | None, shard: Shard
 ) -> tuple[Sequence[tuple[Step, ...]], Sequence[int], int]:
-    """Return a shard's part of what one process would run: of level 1, of the pairs (their numbers), and how many drawn scenarios."""
+    """Return a shard's part of the plan: scenarios of level 1, indexes of pairs, and the number of random ones."""
     level1 = plan.level1 if budget.examples is None or budget.level1 else plan.level1[: budget.examples]
     pairs, drawn = _shares(plan, budget, space)
     return shard.part(level1), shard.part(range(pairs)), len(shard.part(range(drawn)))
 
 
 def planned(plan: Sweep, budget: BudgetOption, space: Space | None, shard: Shard = Shard()) -> int:  # noqa: B008  # immutable
-    """Return how many examples are planned; with a budget of seconds level 1 only, as nobody knows the rest."""
+    """Return how many examples are planned. With a time budget, only level 1 is known in advance."""
     level1, pairs, drawn = _planned(plan, budget, space, shard)
     if budget.seconds is not None:
         return len(level1)
@@ -236,15 +236,15 @@ def campaign(
     shard: Shard = Shard(),  # noqa: B008  # immutable
     keep: Callable[[Done], None] | None = None,
 ) -> Done:
-    """Run what failed before, level 1, then pairs and (with a ``space``) drawn scenarios, within the budget.
+    """Run the corpus, level 1, then pairs and (with a ``space``) random scenarios, within the budget.
 
-    An interruption (Ctrl-C, SIGTERM) keeps what is known. ``corpus`` does not count in the budget.
-    ``keep`` is given what ran so far now and then: this process may be killed.
-    A ``shard`` runs its part of all that. ``jobs``: how many processes, or ``AUTO``: as many as pay.
+    Ctrl-C or SIGTERM returns what has run so far. ``corpus`` does not count towards the budget. ``keep`` periodically
+    receives the progress, in case the process is killed. A ``shard`` runs only its part. ``jobs`` is the number of
+    processes, or ``AUTO``.
     """
     budget = budget or BudgetOption()
     until = time.monotonic() + budget.seconds if budget.seconds is not None else None
-    planner = _Plan(plan, seed, system.topology.masters, budget, shard.part(corpus), space, shard)
+    planner = _Planner(plan, seed, system.topology.masters, budget, shard.part(corpus), space, shard)
     found: list[Example] = []
     total = planned(plan, budget, space, shard) + len(planner.corpus)
 
@@ -277,7 +277,7 @@ def campaign(
     return done(False)
 
 
-def _run(planner: _Plan, runs: Runner) -> Iterator[Example]:
+def _run(planner: _Planner, runs: Runner) -> Iterator[Example]:
     number = 0
     for cases in planner.rounds():
         yield from runs.answers((number + i, case) for i, case in enumerate(cases))

@@ -1,4 +1,7 @@
-"""Who runs the examples of a campaign: this process, others, or first this one and then others, once that pays. The answers are the same."""
+"""Runs a campaign's examples in this process, in worker processes, or first here and then in workers.
+
+The results are the same either way.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +18,13 @@ from kchaos.engine.support.cpu_count import processors
 from kchaos.engine.support.workers import WorkerGone, Workers
 
 AUTO = 0
-"""Instead of a number of processes: as many as there are processors for, once the work that is left is worth their start."""
+"""A value for ``jobs``: use up to one process per CPU, once enough work is left to justify starting them."""
 WORTH_S = 4.0
-"""Seconds of work left from which on other processes are started: each takes one or two of its own to load and to boot the cluster."""
+"""Seconds of remaining work that justify workers. Each needs one or two seconds to load and boot the cluster."""
 TRIED = 5
-"""Examples after which it is known how long one takes."""
+"""Examples to time before estimating the remaining work."""
 EACH = 10
-"""Examples that each process should have at least."""
+"""Minimum number of examples per process."""
 
 Work = tuple[int, Case]
 
@@ -30,10 +33,10 @@ class Runner(Protocol):
     """Runs examples and yields them in the order of the plan."""
 
     def answers(self, work: Iterator[Work]) -> Iterator[Example]:
-        """Run them."""
+        """Run the cases and yield their results in order."""
 
     def close(self) -> None:
-        """End what was started."""
+        """Stop any worker processes."""
 
 
 class Alone:
@@ -43,100 +46,100 @@ class Alone:
         self._variants = Variants(system, booted, seed)
 
     def answers(self, work: Iterator[Work]) -> Iterator[Example]:
-        """Run them."""
+        """Run the cases and yield their results in order."""
         for number, case in work:
             yield example(self._variants, number, case)[0]
 
     def close(self) -> None:
-        """Nothing to end."""
+        """Do nothing, because there are no workers."""
 
 
 def _prepare(first: tuple[System, int]) -> Callable[[Work], Example]:
-    """Boot in a worker process; return what runs one example there."""
+    """Boot in a worker process and return the function that runs one example there."""
     system, seed = first
-    alone = Alone(system, boot(system, seed), seed)
-    return lambda question: next(iter(alone.answers(iter([question]))))
+    local = Alone(system, boot(system, seed), seed)
+    return lambda work: next(iter(local.answers(iter([work]))))
 
 
 class Together:
-    """Runs examples on ``jobs`` processes; where none can be started, or one is ended by the system, this one does what is left."""
+    """Runs examples in ``jobs`` workers. If they cannot start or one dies, this process runs the rest."""
 
-    def __init__(self, alone: Alone, system: System, seed: int, jobs: int) -> None:
-        self._alone = alone
+    def __init__(self, local: Alone, system: System, seed: int, jobs: int) -> None:
+        self._local = local
         self._workers: Workers | None = None
-        with suppress(
-            OSError, WorkerGone
-        ):  # no more processes are allowed here, or no memory is left for them: this one does it all
+        with suppress(OSError, WorkerGone):  # out of processes or memory: run everything here
             self._workers = Workers(jobs, _prepare, (system, seed))
 
     def answers(self, work: Iterator[Work]) -> Generator[Example]:
-        """Run them."""
-        asked: deque[Work] = deque()
+        """Run the cases and yield their results in order."""
+        pending: deque[Work] = deque()
 
-        def noted() -> Iterator[Work]:
+        def tracked() -> Iterator[Work]:
             for one in work:
-                asked.append(one)
+                pending.append(one)
                 yield one
 
         if self._workers is not None:
             try:
-                for found in self._workers.answers(noted()):
-                    asked.popleft()
+                for found in self._workers.answers(tracked()):
+                    pending.popleft()
                     yield found
             except WorkerGone:
                 self.close()
-        yield from self._alone.answers(iter(asked))
-        yield from self._alone.answers(work)
+        yield from self._local.answers(iter(pending))
+        yield from self._local.answers(work)
 
     def close(self) -> None:
-        """End the processes."""
+        """Stop the worker processes."""
         if self._workers is not None:
             self._workers.kill()
             self._workers = None
 
 
 class Growing:
-    """Begins in this process, so that small runs pay for no other; starts more when ``left`` (examples, seconds) says that it pays."""
+    """Starts in this process and adds workers once enough work is ``left`` (examples, seconds)."""
 
     def __init__(self, system: System, booted: Boot, seed: int, left: Callable[[], tuple[float, float]]) -> None:
-        self._alone = Alone(system, booted, seed)
-        self._together: Together | None = None
-        self._start: Callable[[int], Together] = partial(Together, self._alone, system, seed)
+        self._local = Alone(system, booted, seed)
+        self._parallel: Together | None = None
+        self._start: Callable[[int], Together] = partial(Together, self._local, system, seed)
         self._left = left
-        self._most = processors()
+        self._max_workers = processors()
         self._ran, self._took_s = 0, 0.0
 
     def answers(self, work: Iterator[Work]) -> Iterator[Example]:
-        """Run them."""
-        for one in work if self._together is None else ():
+        """Run the cases and yield their results in order."""
+        for one in work if self._parallel is None else ():
             began = time.monotonic()
-            yield from self._alone.answers(iter([one]))
+            yield from self._local.answers(iter([one]))
             self._took_s += time.monotonic() - began
             self._ran += 1
-            if (jobs := self._worth()) > 1:
-                self._together = self._start(jobs)
+            if (jobs := self._useful_workers()) > 1:
+                self._parallel = self._start(jobs)
                 break
-        if self._together is not None:
-            yield from self._together.answers(work)
+        if self._parallel is not None:
+            yield from self._parallel.answers(work)
 
-    def _worth(self) -> int:
-        """Return how many processes the work that is left is worth."""
-        if self._most <= 1 or self._ran < TRIED:
+    def _useful_workers(self) -> int:
+        """Return how many processes the remaining work justifies."""
+        if self._max_workers <= 1 or self._ran < TRIED:
             return 1
         examples, seconds = self._left()
         return (
-            min(self._most, int(examples / EACH)) if min(seconds, examples * self._took_s / self._ran) >= WORTH_S else 1
+            min(self._max_workers, int(examples / EACH))
+            if min(seconds, examples * self._took_s / self._ran) >= WORTH_S
+            else 1
         )
 
     def close(self) -> None:
-        """End what was started."""
-        if self._together is not None:
-            self._together.close()
+        """Stop any worker processes."""
+        if self._parallel is not None:
+            self._parallel.close()
 
 
 def runner(system: System, booted: Boot, seed: int, jobs: int, left: Callable[[], tuple[float, float]]) -> Runner:
-    """Return who runs examples: on ``jobs`` processes, or :data:`AUTO`. ``left``: how many examples and seconds there still are, at most."""
+    """Return a runner for ``jobs`` processes or :data:`AUTO`. ``left`` gives the most examples and seconds left."""
     if jobs == AUTO:
         return Growing(system, booted, seed, left)
-    alone = Alone(system, booted, seed)
-    return alone if jobs == 1 else Together(alone, system, seed, jobs)
+    local = Alone(system, booted, seed)
+    return local if jobs == 1 else Together(local, system, seed, jobs)

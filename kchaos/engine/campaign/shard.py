@@ -1,4 +1,4 @@
-"""One part of a campaign: which of its examples a process runs, when several machines share one."""
+"""Splits a campaign into shards that can run on separate computers."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ LARGEST = 1000
 
 
 class Shard(NamedTuple):
-    """Part ``number`` (from 1) of ``of``. Parts are disjoint, and all of them are the whole."""
+    """Part ``number`` (from 1) of ``of``. The parts are disjoint and together cover the campaign."""
 
     number: int = 1
     of: int = 1
@@ -34,15 +34,15 @@ class Shard(NamedTuple):
 
     @property
     def whole(self) -> bool:
-        """Tell whether it is all of the campaign."""
+        """Return whether it is all of the campaign."""
         return self.of == 1
 
     def part(self, items: Sequence[T]) -> Sequence[T]:
-        """Return every ``of``-th item: neighbours, which are similar and take similarly long, go to different shards."""
+        """Return every ``of``-th item. Neighbours take about equally long, so this balances the shards."""
         return items[self.number - 1 :: self.of]
 
     def stream(self, seed: int) -> str:
-        """Return the name of what drawn scenarios are drawn from: every shard draws others."""
+        """Return the name of the random stream for scenarios, which differs for each shard."""
         return f"{seed}/drawn" if self.whole else f"{seed}/shard-{self}/drawn"
 
     def __str__(self) -> str:

@@ -1,6 +1,6 @@
-"""The sweep: which scenarios a campaign runs. Level 1 is no fault and every single fault on every relevant target; level 2 is pairs.
+"""Plans the sweep. Level 1 is no fault and every single fault on every relevant target; level 2 is pairs.
 
-Jobs have run before chaos begins: for each of them level 1 ends with scenarios in which it is made anew and a fault meets its pods.
+Jobs finish before chaos begins, so level 1 ends with scenarios that recreate each Job and hit its pods with a fault.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from kchaos.nemesis.fault import Catalog
 from kchaos.scenario import At, Step
 
 SECOND_S = 20.0
-"""In a pair, the second fault follows the first after this long: the first is felt, and not yet dealt with."""
+"""Delay of the second fault of a pair: the first has had an effect by then, but has not been handled yet."""
 DRAINS_FIRST = 15
 UPDATES_FIRST = 3
 
@@ -36,13 +36,13 @@ class Sweep(NamedTuple):
     pairs: tuple[tuple[int, int], ...]
     """Indexes into level1, shuffled by the seed."""
     triggers: bool = False
-    """Whether level 1 are operations, and each fault is then tried at each event of each of them (triggers.py)."""
+    """Whether level 1 holds operations, at whose events each fault is then tried (trigger_sweep.py)."""
     at_events: tuple[str, ...] | None = None
     """Only these faults are tried at events; None: all that can matter."""
 
     @property
     def singles(self) -> list[Step]:
-        """Return the steps of those with one."""
+        """Return the steps of the single-step scenarios."""
         return [steps[0] for steps in self.level1 if len(steps) == 1]
 
     def pair(self, index: int) -> tuple[Step, ...]:
@@ -53,9 +53,10 @@ class Sweep(NamedTuple):
 
 
 def choose(names: str | None, kinds: Catalog[Cluster]) -> list[str]:
-    """Return the faults of a comma separated list of names and groups (``process``, ``api``, ``watch``, ``network``, ``clock``, ``all``).
+    """Parse a comma-separated list of faults and groups. None gives the faults of level 1.
 
-    Without a list: those of level 1. Raises InvalidScenario for unknown ones.
+    Groups include ``process``, ``api``, ``watch``, ``network``, ``clock`` and ``all``. Raises InvalidScenario for
+    unknown names.
     """
     if names is None:
         return [kind.name for kind in kinds if kind.level1]
@@ -96,28 +97,30 @@ def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, see
         if level1[i][0].args != level1[j][0].args or level1[i][0].do != level1[j][0].do
     ]
     random.Random(f"{seed}/pairs").shuffle(pairs)
-    # two drains at once are what people really do: some of these come first
+    # Two drains at once are common in practice, so some of these pairs come first.
     drains = [pair for pair in pairs if all(level1[i][0].do == "drain" for i in pair)][:DRAINS_FIRST]
-    # and updates meet a node that is down wherever some always are
-    rolled = {level1[j][0].args["target"]: (i, j) for i, j in pairs if _dead_and_rolled(level1[i][0], level1[j][0])}
+    # So is an update while a node is down, in clusters where some node always is.
+    rolled = {
+        level1[j][0].args["target"]: (i, j) for i, j in pairs if _is_rollout_with_node_down(level1[i][0], level1[j][0])
+    }
     first = [*drains, *list(rolled.values())[:UPDATES_FIRST]]
     pairs = [*first, *(pair for pair in pairs if pair not in first)]
     return Sweep((*level1, *job_scenarios(system, booted, names)), tuple(pairs))
 
 
-def _dead_and_rolled(first: Step, second: Step) -> bool:
-    """Tell whether a node dies, and a DaemonSet, which has a pod there too, is updated."""
+def _is_rollout_with_node_down(first: Step, second: Step) -> bool:
+    """Return whether a node's power loss is followed by a DaemonSet rollout."""
     return (
         first.do == "node-power-loss" and second.do == "rollout" and str(second.args["target"]).startswith("DaemonSet/")
     )
 
 
 MASTERS = (f"leader({MANAGER})", f"leader({SCHEDULER})", "server-of(user)", "minority()")
-"""Masters as drawn scenarios name them: they hold on one master and on three."""
+"""Symbolic master targets for random scenarios. They are valid with one master and with three."""
 
 
 def space(system: System, booted: Boot, faults: Sequence[str], seed: int, more_seeds: int = 1) -> Space:
-    """Return what scenarios may be drawn from: these faults on all their targets, the boot's seed and another, one and three masters."""
+    """Return the choices for random scenarios: these faults on all targets, several seeds, one or three masters."""
     kinds = catalog()
     masters = system.topology.masters
     several = system._replace(topology=msgspec.structs.replace(system.topology, masters=max(3, masters)))

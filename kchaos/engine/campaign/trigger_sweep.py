@@ -1,6 +1,6 @@
-"""Triggered faults: what happens in an undisturbed run is a vocabulary of events, and a fault can fire at each of them.
+"""The trigger sweep: collects the events of an undisturbed run, then fires faults at each of them.
 
-A fault at a drawn time seldom hits the few milliseconds in which a race is open; one that fires at the n-th event of its sort does.
+A fault at a random time rarely hits the few milliseconds of a race. A fault at the n-th event of a type does.
 """
 
 from __future__ import annotations
@@ -13,43 +13,43 @@ from kchaos.history.record import Run, Write
 from kchaos.models.controlplane import MANAGER, SCHEDULER
 from kchaos.scenario import Nth, Step
 
-PEOPLE = ("user", "")
-"""Who writes from outside the cluster: their own requests are left alone by the faults of requests."""
+EXTERNAL_ACTORS = ("user", "")
+"""Actors outside the cluster. Request faults are not applied to them."""
 ONCE = {"every": 1, "n": 1}
-"""A fault of requests that hits the next one and no other."""
+"""Arguments that make a request fault hit only the next request."""
 SHORT_S = 5.0
-"""How long watches or a cache are wrong: longer than what follows from one event, shorter than a node's silence is stood."""
+"""Duration of watch and cache faults: longer than one event's effects, shorter than the node grace period."""
 OLD_VIEWS = ("events-held", "stale-apiserver")
-"""What makes a component's cache old for a while."""
+"""Faults that make a component's cache stale for a while."""
 BLOWS = ("request-failed-after-commit", "answer-lost", "request-conflict", "leader-crash", "watch-expired")
-"""What makes a component look again, or anew, at such a cache."""
+"""Faults that make a component retry or relist from such a cache."""
 HELD_S = 20.0
-"""Longer than it takes to start a component again."""
+"""Longer than a component takes to restart."""
 
 
 class Word(NamedTuple):
-    """One sort of event: its pattern for :class:`Nth`, and how often it came in the undisturbed run."""
+    """One type of event: its pattern for :class:`Nth`, and how often it occurred in the undisturbed run."""
 
     event: dict[str, str]
     times: int
 
     @property
     def actor(self) -> str:
-        """Return who does it."""
+        """Return the actor that causes the event."""
         return self.event["actor"]
 
     @property
     def resource(self) -> str:
-        """Return the kind that it is about, as a plural."""
+        """Return the plural name of the event's resource."""
         return self.event["resource"]
 
     def nth(self, n: int) -> Nth:
-        """Return the trigger of the ``n``-th of them."""
+        """Return the trigger for the ``n``-th such event."""
         return Nth(self.event, n)
 
 
 def commits(run: Run) -> Iterator[Write]:
-    """Yield what was written while faults can fire: from the begin of chaos to healing."""
+    """Yield the writes of the chaos phase, in which faults can fire."""
     chaos = False
     for entry in run.entries:
         if not isinstance(entry, Write):
@@ -59,14 +59,14 @@ def commits(run: Run) -> Iterator[Write]:
 
 
 def commit(write: Write) -> dict[str, str]:
-    """Return the pattern of a write's sort."""
+    """Return the event pattern that matches a write."""
     return {"on": "commit", "type": write.type, "resource": write.resource, "actor": write.actor}
 
 
 def vocabulary(run: Run) -> list[Word]:
-    """Return the sorts of events of a run, in the order in which each came first.
+    """Return the types of event in a run, in order of first occurrence.
 
-    Commits by type, kind and actor; and the requests that create objects, which fire before anything is stored.
+    These are commits by type, resource and actor, and create requests, which fire before anything is stored.
     """
     counts: dict[tuple[tuple[str, str], ...], int] = {}
     for write in commits(run):
@@ -86,68 +86,71 @@ def vocabulary(run: Run) -> list[Word]:
     return [Word(dict(key), count) for key, count in counts.items()]
 
 
-def faults_at(word: Word) -> list[tuple[str, dict[str, Any], float | None]]:
+def faults_at(event_type: Word) -> list[tuple[str, dict[str, Any], float | None]]:
     """Return the faults that can matter at an event: name, arguments, for how long (None: to the end)."""
     out: list[tuple[str, dict[str, Any], float | None]] = []
-    if word.actor not in PEOPLE:
+    if event_type.actor not in EXTERNAL_ACTORS:
         names = ["request-refused", "request-conflict"]
-        if word.event["on"] == "commit":
+        if event_type.event["on"] == "commit":
             names += ["answer-lost", "request-failed-after-commit"]
-        out += [(name, {"target": word.actor, **ONCE}, None) for name in names]
-    if word.event["on"] == "request":
+        out += [(name, {"target": event_type.actor, **ONCE}, None) for name in names]
+    if event_type.event["on"] == "request":
         return out
-    process = SCHEDULER if word.actor == SCHEDULER else MANAGER
+    process = SCHEDULER if event_type.actor == SCHEDULER else MANAGER
     out.append(("leader-crash", {"target": process}, None))
     out += [(name, {"target": "cluster"}, None) for name in ("watch-closed", "watch-expired")]
-    out += [(name, {"target": word.resource}, SHORT_S) for name in ("events-held", "events-missed", "events-reordered")]
+    out += [
+        (name, {"target": event_type.resource}, SHORT_S)
+        for name in ("events-held", "events-missed", "events-reordered")
+    ]
     out.append(("stale-apiserver", {"target": "master-0"}, SHORT_S))
     out.append(("two-leaders", {"target": process}, HELD_S))
     return out
 
 
-def triggered(words: Sequence[Word], faults: Sequence[str] | None = None) -> Iterator[Step]:
-    """Yield each fault (``faults``: only of these names) at each event of a vocabulary: the trigger sweep of one operation.
+def triggered(event_types: Sequence[Word], faults: Sequence[str] | None = None) -> Iterator[Step]:
+    """Yield each fault at each event of one operation. ``faults`` limits the names.
 
-    First every fault at the first event of each sort, then at the second: a race that is open more than once is found early.
+    All first occurrences come before all second ones, so a race that occurs repeatedly is found early.
     """
-    for n, word in _events(words):
-        for name, args, for_s in faults_at(word):
+    for n, event_type in _events(event_types):
+        for name, args, for_s in faults_at(event_type):
             if faults is None or name in faults:
-                yield Step(do=name, args=args, when=word.nth(n), for_s=for_s)
+                yield Step(do=name, args=args, when=event_type.nth(n), for_s=for_s)
 
 
-def together(words: Sequence[Word]) -> Iterator[tuple[Step, Step]]:
-    """Yield two faults at one event: an old view, and what makes a component act on it. Most races of caches are open only then."""
-    for n, word in _events(words):
-        found = {name: (args, for_s) for name, args, for_s in faults_at(word)}
+def together(event_types: Sequence[Word]) -> Iterator[tuple[Step, Step]]:
+    """Yield two faults per event: a stale view, and a reason to act on it. Most cache races need both."""
+    for n, event_type in _events(event_types):
+        found = {name: (args, for_s) for name, args, for_s in faults_at(event_type)}
         for view in OLD_VIEWS:
-            for blow in BLOWS:
-                if view in found and blow in found:
+            for retry in BLOWS:
+                if view in found and retry in found:
                     first, second = (
-                        Step(do=name, args=found[name][0], when=word.nth(n), for_s=found[name][1])
-                        for name in (view, blow)
+                        Step(do=name, args=found[name][0], when=event_type.nth(n), for_s=found[name][1])
+                        for name in (view, retry)
                     )
                     yield first, second
 
 
-def _events(words: Sequence[Word]) -> Iterator[tuple[int, Word]]:
-    for n in range(1, max((word.times for word in words), default=0) + 1):
-        for word in words:
-            if n <= word.times:
-                yield n, word
+def _events(event_types: Sequence[Word]) -> Iterator[tuple[int, Word]]:
+    for n in range(1, max((event_type.times for event_type in event_types), default=0) + 1):
+        for event_type in event_types:
+            if n <= event_type.times:
+                yield n, event_type
 
 
 def scenarios(
-    alone: Sequence[tuple[tuple[Step, ...], Sequence[Word]]], faults: Sequence[str] | None = None
+    operations: Sequence[tuple[tuple[Step, ...], Sequence[Word]]], faults: Sequence[str] | None = None
 ) -> list[tuple[Step, ...]]:
-    """Return the trigger sweep of several operations, given each with its vocabulary: one fault at each event, then two; in turn."""
+    """Interleave the sweeps of several operations, given with their events: one fault per event, then two."""
 
-    def of(operation: tuple[Step, ...], words: Sequence[Word]) -> Iterator[tuple[Step, ...]]:
-        for step in triggered(words, faults):
+    def sweep_operation(operation: tuple[Step, ...], event_types: Sequence[Word]) -> Iterator[tuple[Step, ...]]:
+        for step in triggered(event_types, faults):
             yield (*operation, step)
-        for both in together(words):
+        for both in together(event_types):
             if faults is None or all(step.do in faults for step in both):
                 yield (*operation, *both)
 
-    rows = zip_longest(*(of(operation, words) for operation, words in alone))
+    rows = zip_longest(*(sweep_operation(operation, event_types) for operation, event_types in operations))
     return [steps for row in rows for steps in row if steps is not None]

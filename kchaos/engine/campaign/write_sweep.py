@@ -1,8 +1,9 @@
-"""The sweeps over writes: one operation of a user, disturbed at each single write that controllers and the scheduler make for it.
+"""The write sweep: disturbs one user operation at every write that controllers and the scheduler make for it.
 
-First the operation runs undisturbed and the writes are counted; then it runs again for each of them and each way of disturbing. A
-level-triggered control plane ends in the same state each time. Here it crashes: the process that wrote dies right after the commit,
-before it hears the answer (Sieve, OSDI '22, calls this the intermediate-state pattern). :mod:`kchaos.engine.campaign.stale_sweep` has another way.
+The operation first runs undisturbed to count the writes, then again for each write and disturbance. A level-triggered
+control plane reaches the same end state every time. The default disturbance crashes the writer right after the commit,
+before it gets the response (Sieve, OSDI '22: intermediate-state pattern). :mod:`kchaos.engine.campaign.stale_sweep` has
+the other one.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from kchaos.properties.common import begins_deletion
 from kchaos.properties.user.declared import UNDECIDED
 from kchaos.scenario import Nth, Scenario, Step
 
-OTHERS = ("user", "kubelet", "kube-controller-manager", "")
-"""Who writes without being a controller; the manager's own writes are to its Lease."""
-_DONE = {"ADDED": "creation", "MODIFIED": "change", "DELETED": "removal"}
+IGNORED_ACTORS = ("user", "kubelet", "kube-controller-manager", "")
+"""Actors that are not controllers. The manager itself only writes its Lease."""
+_WRITE_NAMES = {"ADDED": "creation", "MODIFIED": "change", "DELETED": "removal"}
 
 
 class Moment(NamedTuple):
@@ -32,19 +33,19 @@ class Moment(NamedTuple):
     event: dict[str, str]
     n: int
     t: float
-    """Virtual seconds at which it came."""
+    """Time of the write, in virtual seconds."""
     weighty: bool
-    """Something was made or asked to go."""
+    """Whether the write created or deleted an object, or started its deletion."""
 
     @property
     def actor(self) -> str:
-        """Return who wrote."""
+        """Return the actor that made the write."""
         return self.event["actor"]
 
     @property
     def words(self) -> str:
         """Return ``creation 3 of pods by replicaset-controller``."""
-        return f"{_DONE[self.event['type']]} {self.n} of {self.event['resource']} by {self.actor}"
+        return f"{_WRITE_NAMES[self.event['type']]} {self.n} of {self.event['resource']} by {self.actor}"
 
     @property
     def when(self) -> Nth:
@@ -58,7 +59,7 @@ class Moment(NamedTuple):
 
 
 class Case(NamedTuple):
-    """One disturbance at one write, in words and as faults."""
+    """One disturbance at one write, with its description and faults."""
 
     moment: Moment
     words: str
@@ -66,13 +67,14 @@ class Case(NamedTuple):
 
 
 Disturb = Callable[[Boot, Sequence[Moment], int], Sequence[Case]]
-"""Called with all writes of the operation and which of them is meant; the cases are about that one."""
+"""Returns the cases for one write, given all writes of the operation and that write's index."""
 
 
 class CaseResult(NamedTuple):
-    """What one disturbance came to: whether it came about, and what is wrong.
+    """The outcome of one disturbance: whether it fired, and what went wrong.
 
-    ``differences``: roles with another end state, and in what; ``destroyed``: roles of which more was deleted; ``violations``: of safety.
+    ``differences`` describes roles with a different end state, ``destroyed`` lists roles with extra deletions, and
+    ``violations`` are those of safety properties.
     """
 
     case: Case
@@ -83,12 +85,12 @@ class CaseResult(NamedTuple):
 
     @property
     def same(self) -> bool:
-        """Tell whether the end state is the undisturbed one."""
+        """Return whether the end state is the undisturbed one."""
         return not self.differences
 
     @property
     def wrong(self) -> bool:
-        """Tell whether there is anything to report."""
+        """Return whether there is anything to report."""
         return bool(self.differences or self.destroyed or self.violations)
 
 
@@ -109,7 +111,7 @@ def moments(run: Run) -> list[Moment]:
     counts: dict[tuple[str, str, str], int] = {}
     out = []
     for write in commits(run):
-        if write.actor not in OTHERS and not write.actor.startswith("csi-"):
+        if write.actor not in IGNORED_ACTORS and not write.actor.startswith("csi-"):
             key = (write.actor, write.resource, write.type)
             counts[key] = counts.get(key, 0) + 1
             weighty = write.type != "MODIFIED" or begins_deletion(write)
@@ -118,9 +120,9 @@ def moments(run: Run) -> list[Moment]:
 
 
 def operations(system: System, booted: Boot, names: list[str] | None = None) -> list[Step]:
-    """Return what is tried: a rollout of each workload, a scale-down of each StatefulSet, a drain of the first node with pods.
+    """Return a rollout of each workload, a scale-down of each StatefulSet and a drain of the first node with pods.
 
-    ``names``: only these faults and operations, on all their targets.
+    With ``names``, return these faults and operations on all their targets instead.
     """
     if names is not None:
         return sweep(system, booted, names).singles
@@ -134,20 +136,20 @@ def sweep_writes(
     system: System, booted: Boot, operation: Step, disturb: Disturb = crash, seed: int = 0
 ) -> Iterator[CaseResult]:
     """Yield the result of each disturbance of one operation."""
-    alone = run(system, booted, Scenario(seed=seed, steps=(operation,)))
-    wanted, before, known = end_state(alone.run), destructions(alone.run), _unsafe(alone)
-    writes = moments(alone.run)
+    undisturbed = run(system, booted, Scenario(seed=seed, steps=(operation,)))
+    wanted, before, known = end_state(undisturbed.run), destructions(undisturbed.run), _safety_violations(undisturbed)
+    writes = moments(undisturbed.run)
     for index in range(len(writes)):
         for case in disturb(booted, writes, index):
             found = run(system, booted, Scenario(seed=seed, steps=(operation, *case.steps)))
             fired = all(line["status"] == "bit" for line in found.steps[1:])
             gone = destroyed(before, destructions(found.run))
-            bad = tuple(text for what, text in _unsafe(found).items() if what not in known)
+            bad = tuple(text for what, text in _safety_violations(found).items() if what not in known)
             yield CaseResult(case, fired, different(wanted, end_state(found.run)), gone, bad)
 
 
-def _unsafe(outcome: Outcome) -> dict[tuple[str, str, str], str]:
-    """Return what of safety was violated, by property, object and root: not what says how long nobody answered."""
+def _safety_violations(outcome: Outcome) -> dict[tuple[str, str, str], str]:
+    """Return the safety violations by property, object and root. Availability rules (KC2xx) are left out."""
     return {
         (prop.id, v.object, v.root): f"{prop.id} {v.object}: {v.summary}"
         for prop, v in outcome.violations

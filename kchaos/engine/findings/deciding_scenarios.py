@@ -1,4 +1,4 @@
-"""Which scenarios decide the verdict: those of the findings that fail it, else of warnings, else the one that came closest to trouble."""
+"""Selects the scenarios that decide the verdict: failures, else warnings, else the one closest to failing."""
 
 from __future__ import annotations
 
@@ -13,30 +13,40 @@ from kchaos.engine.findings.sensitivity import Deciding
 
 
 def deciding(
-    shown: Sequence[Shown], told: Told, variants: Variants, examples: Sequence[Example], fail_on: Severity
+    shown: Sequence[Shown], stories: Told, variants: Variants, examples: Sequence[Example], fail_on: Severity
 ) -> list[Deciding]:
-    """Return them, the worst first. What is accepted or known decides nothing."""
-    mine = {one.finding.fingerprint: one.example for one in shown}
-    open_ = [one for one in told.findings if one.fingerprint in told.replays and not one.accepted and not one.known]
+    """Return the deciding scenarios, the worst first. Accepted and known findings are ignored."""
+    by_fingerprint = {one.finding.fingerprint: one.example for one in shown}
+    open_ = [
+        one for one in stories.findings if one.fingerprint in stories.replays and not one.accepted and not one.known
+    ]
     chosen = [one for one in open_ if one.severity.rank <= fail_on.rank] or [
         one for one in open_ if one.severity is not Severity.INFO
     ]
-    found = [_of(one, example, told, variants) for one in chosen if (example := mine[one.fingerprint]) is not None]
-    closest = max((one for one in examples if one.steps), key=_trouble, default=None)
+    found = [
+        _from_finding(one, example, stories, variants)
+        for one in chosen
+        if (example := by_fingerprint[one.fingerprint]) is not None
+    ]
+    closest = max((one for one in examples if one.steps), key=_closeness_to_failure, default=None)
     if not found and closest is not None:
         found = [Deciding(closest.label, variants.whole(closest.case), *variants.of(closest.case))]
     return found
 
 
-def _of(finding: Finding, example: Example, told: Told, variants: Variants) -> Deciding:
+def _from_finding(finding: Finding, example: Example, stories: Told, variants: Variants) -> Deciding:
     label = f"{finding.id} {finding.object}: {finding.fault}"
     return Deciding(
-        label, told.replays[finding.fingerprint].scenario, *variants.of(example.case), (finding.id, finding.object)
+        label, stories.replays[finding.fingerprint].scenario, *variants.of(example.case), (finding.id, finding.object)
     )
 
 
-def _trouble(one: Example) -> tuple[bool, float, float, int]:
-    """Return how close an example came to trouble: of one step, since of more less is claimed; outage, lost requests; of equal ones the first."""
+def _closeness_to_failure(one: Example) -> tuple[bool, float, float, int]:
+    """Return a key for how close an example came to failing.
+
+    Single steps rank highest, because less is promised under several faults. Then come outage, lost requests, and the
+    earlier example.
+    """
     return (
         len(one.steps) == 1,
         max(one.figures.outage_s.values(), default=0.0),

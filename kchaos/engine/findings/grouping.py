@@ -1,4 +1,4 @@
-"""Violations and remarks to findings: one per root cause, with the object's file and line, and the example that shows it best."""
+"""Groups violations and notes into one finding per root cause, with its location and clearest example."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ class Shown(NamedTuple):
 
 
 def of_examples(
-    done: Done, manifests: Mapping[str, Manifest], accepts: Sequence[Accept], own: Sequence[Property] = ()
+    done: Done, manifests: Mapping[str, Manifest], accepts: Sequence[Accept], user_properties: Sequence[Property] = ()
 ) -> list[Shown]:
-    """Return findings of all examples, the worst first. ``own``: the properties of users."""
-    known = {**CATALOG, **{prop.id: prop for prop in own}}
+    """Return the findings of all examples. ``user_properties`` extends the catalog."""
+    known = {**CATALOG, **{prop.id: prop for prop in user_properties}}
     groups: dict[tuple[str, str], list[tuple[Example, Violation]]] = {}
-    shipped = cache(unaltered)  # asked once: it looks at all of the models
+    shipped = cache(unaltered)  # cached, because it inspects all the models
     for one in done.examples:
         for prop, violation in remarked(
             [(known[ident], violation) for ident, violation in one.violations], one.steps, shipped
@@ -60,7 +60,7 @@ def _finding(
     )
     affected = tuple(dict.fromkeys(violation.object for _, violation in members))
     faults = tuple(dict.fromkeys(one.label for one, _ in members))
-    print_ = fingerprint(prop.id, root)
+    current = fingerprint(prop.id, root)
     manifest = manifests.get(best.object) or next((manifests[name] for name in affected if name in manifests), None)
     figures = dict(best.figures)
     if "outage_s" in figures and len(best_example.steps) == 1:
@@ -81,7 +81,7 @@ def _finding(
         severity=best.severity,
         summary=summary,
         object=best.object,
-        fingerprint=print_,
+        fingerprint=current,
         earlier=earlier,
         file=prop.file or (manifest.file if manifest else ""),
         line=prop.line or (manifest.line if manifest else 0),
@@ -92,14 +92,14 @@ def _finding(
         examples=len({one.number for one, _ in members}),
         advice=best.advice,
         figures=figures,
-        accepted=accepted(accepts, prop.id, (print_, *earlier), affected),
+        accepted=accepted(accepts, prop.id, (current, *earlier), affected),
         please_report=best.please_report,
     )
     return Shown(finding, best_example)
 
 
 def of_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[Shown]:
-    """Return findings of the loader's and the checks' remarks that are errors, warnings or unknowns."""
+    """Return findings for the notes whose level is error, warning or unknown."""
     out: list[Shown] = []
     groups: dict[tuple[str, str], list[Note]] = {}
     for note in notes:
@@ -112,20 +112,20 @@ def of_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[Shown]:
         severity = Severity.ERROR if any(m.level == "error" for m in members) else Severity.WARNING
         if all(m.level == "unknown" for m in members):
             severity = Severity.INFO
-        print_ = fingerprint(rule, root)
+        current = fingerprint(rule, root)
         finding = Finding(
             id=rule,
             property=BY_ID[rule].name,
             severity=severity,
             summary=note.message + more,
             object=note.object,
-            fingerprint=print_,
+            fingerprint=current,
             file=note.file,
             line=note.line,
             affected=(note.object,) if note.object else (),
             advice=note.hint,
             examples=0,
-            accepted=accepted(accepts, rule, (print_,), (note.object,)),
+            accepted=accepted(accepts, rule, (current,), (note.object,)),
             figures={"unknown": True} if severity is Severity.INFO else {},
         )
         out.append(Shown(finding, None))
@@ -133,7 +133,7 @@ def of_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[Shown]:
 
 
 def unknowns(findings: Iterable[Finding]) -> list[str]:
-    """Return what leaves the answer unknown, in words: what is said of several objects is said once."""
+    """Return the reasons for an unknown verdict. Objects with the same reason share one message."""
     groups: dict[tuple[str, str], list[Finding]] = {}
     for one in findings:
         if one.figures.get("unknown") and not one.accepted:
@@ -149,27 +149,27 @@ def unknowns(findings: Iterable[Finding]) -> list[str]:
         names = [one.object.rpartition("/")[2] for one in several[1:]]
         more = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
         subject = several[0].summary.partition(": ")[0]
-        out.append(f"{subject} (and so {more}): {why}" if names else several[0].summary)
+        out.append(f"{subject} (also {more}): {why}" if names else several[0].summary)
     return out
 
 
 def accepted(accepts: Sequence[Accept], ident: str, known_as: Sequence[str], affected: Sequence[str]) -> str:
-    """Return why kchaos.yaml accepts a finding, empty if it does not.
+    """Return why kchaos.yaml accepts a finding; empty if it does not.
 
-    ``known_as``: its fingerprint, then those by which earlier versions told its parts: all of them accepted are as good as the whole.
+    ``known_as`` holds its fingerprint, then those from older versions. Accepting all the older ones also counts.
     """
-    print_, *parts = known_as or ("",)
-    reasons = _reasons(accepts, ident, print_, affected)
+    current, *parts = known_as or ("",)
+    reasons = _reasons(accepts, ident, current, affected)
     if not reasons and parts:
         found = [_reasons(accepts, ident, one, affected) for one in parts]
         reasons = [reason for some in found for reason in some] if all(found) else []
     return "; ".join(dict.fromkeys(reasons))
 
 
-def _reasons(accepts: Sequence[Accept], ident: str, print_: str, affected: Sequence[str]) -> list[str]:
+def _reasons(accepts: Sequence[Accept], ident: str, current: str, affected: Sequence[str]) -> list[str]:
     """Return why each of the affected objects is accepted; nothing if one of them is not."""
     fit = [
-        one for one in accepts if (not one.fingerprint or print_.startswith(one.fingerprint)) and one.id in ("", ident)
+        one for one in accepts if (not one.fingerprint or current.startswith(one.fingerprint)) and one.id in ("", ident)
     ]
     found = [
         next(
@@ -186,14 +186,14 @@ def _reasons(accepts: Sequence[Accept], ident: str, print_: str, affected: Seque
 
 
 def first_causes(shown: Sequence[Shown]) -> list[Shown]:
-    """Return findings without those that only say what comes of another: pods wait for volumes, and why these are not there is told."""
-    told = any(one.finding.id == "KC314" and one.finding.severity is Severity.ERROR for one in shown)
+    """Drop findings about pods that wait for volumes, if another finding explains why the volumes are missing."""
+    explained = any(one.finding.id == "KC314" and one.finding.severity is Severity.ERROR for one in shown)
     return [
         one
         for one in shown
-        if not (told and one.finding.id == "KC201" and any(says in one.finding.summary for says in UNBOUND))
+        if not (explained and one.finding.id == "KC201" and any(text in one.finding.summary for text in UNBOUND))
     ]
 
 
 UNBOUND = ("unbound immediate PersistentVolumeClaims", "bound to non-existent persistentvolume")
-"""What the scheduler says of a pod whose claims have no volumes."""
+"""Parts of the scheduler's message for a pod whose PVCs have no volumes."""

@@ -1,4 +1,4 @@
-"""In which order findings are shown: the worst first, by what it does to the people who use the application."""
+"""Sorts findings by their harm to the application's users, the worst first."""
 
 from __future__ import annotations
 
@@ -10,27 +10,31 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.properties.preemption import FOLLOWS
 from kchaos.properties.preemption import RULE as PREEMPTED
 
-ENDLESS = ("KC069", "KC201", "KC203", "KC204", "KC206", "KC208", "KC210", "KC211", "KC213")
-"""Rules of what never ends, never begins or never comes back, though no time stands with their findings."""
+PERMANENT = ("KC069", "KC201", "KC203", "KC204", "KC206", "KC208", "KC210", "KC211", "KC213")
+"""Rules for permanent problems, whose findings have no duration."""
 MINUTE_S = 60.0
-NO_ROOM = "nsufficient"
-"""What the scheduler says of a full node: whoever is told to have room for one pod more since another preempts it is told that once."""
+INSUFFICIENT = "nsufficient"
+"""Matches the scheduler's message for a full node. For a preempted pod, it would only repeat that finding."""
 
 
 def order(shown: Sequence[Shown], known: Collection[str] = ()) -> list[Shown]:
-    """Return findings, the worst first: by severity, then what is wrong without any fault, then by harm; accepted ones and mistakes of kchaos last.
+    """Sort findings by severity, then those that need no fault first, then by harm.
 
-    Those whose fingerprint is ``known`` come after the new. A remark that says what a finding says already is left out.
+    ``known`` fingerprints come after new ones; bugs in kchaos and accepted findings come last. An info finding that
+    repeats an error or warning is dropped.
     """
-    said = {
+    reported = {
         (s.finding.id, s.finding.object, s.finding.summary) for s in shown if s.finding.severity is not Severity.INFO
     }
-    crowded = {s.finding.object for s in shown if s.finding.id == PREEMPTED and s.finding.severity is Severity.ERROR}
+    preempted = {s.finding.object for s in shown if s.finding.id == PREEMPTED and s.finding.severity is Severity.ERROR}
     shown = [
         s
         for s in shown
-        if (s.finding.severity is not Severity.INFO or (s.finding.id, s.finding.object, s.finding.summary) not in said)
-        and not (s.finding.object in crowded and s.finding.id in FOLLOWS and NO_ROOM in s.finding.summary)
+        if (
+            s.finding.severity is not Severity.INFO
+            or (s.finding.id, s.finding.object, s.finding.summary) not in reported
+        )
+        and not (s.finding.object in preempted and s.finding.id in FOLLOWS and INSUFFICIENT in s.finding.summary)
     ]
     return sorted(
         shown,
@@ -41,7 +45,7 @@ def order(shown: Sequence[Shown], known: Collection[str] = ()) -> list[Shown]:
             s.finding.severity.rank,
             bool(s.example and s.example.steps),
             harm(s),
-            _rare(s),
+            _unplanned_faults(s),
             -float(s.finding.figures.get("outage_s", 0.0)),
             -s.finding.examples,
             s.finding.id,
@@ -51,16 +55,16 @@ def order(shown: Sequence[Shown], known: Collection[str] = ()) -> list[Shown]:
 
 
 def harm(shown: Shown) -> int:
-    """Return how bad it is while it happens: 0 for ever, 1 nobody answers for minutes, 2 for seconds, 3 some requests are lost, 4 less."""
+    """Rank the harm: 0 permanent, 1 an outage of minutes, 2 one of seconds, 3 lost requests, 4 anything less."""
     figures = shown.finding.figures
-    if figures.get("unbounded") or (shown.finding.id in ENDLESS and "outage_s" not in figures):
+    if figures.get("unbounded") or (shown.finding.id in PERMANENT and "outage_s" not in figures):
         return 0
     if "outage_s" in figures:
         return 1 if float(figures["outage_s"]) >= MINUTE_S else 2
     return 3 if figures.get("lost_requests") else 4
 
 
-def _rare(shown: Shown) -> int:
-    """Return how many faults it takes that nobody plans: people drain, roll out and scale every day."""
+def _unplanned_faults(shown: Shown) -> int:
+    """Return how many unplanned faults a finding needs. Drains, rollouts and scaling happen every day."""
     kinds = catalog()
     return sum(1 for step in (shown.example.steps if shown.example else ()) if not kinds.get(step.do).planned)

@@ -1,7 +1,7 @@
-"""For each finding the scenario that shows it, as small as can be, its story, and what the corpus keeps of it.
+"""Gives each finding its smallest scenario and its story, and selects failures for the corpus.
 
-What several steps brought about is shrunk first: nobody reads a dozen faults. The tries are shared by all findings, the worst first; when they
-are spent, the rest is told as it was found.
+Scenarios with several steps are shrunk first, to keep the story short. All findings share one budget of tries, the
+worst first. When it is spent, the rest keep their original scenarios.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from kchaos.history.record import Run
 from kchaos.scenario import Scenario
 
 STORIES = 25
-"""Findings that get a story and a replay file; more than a person reads."""
+"""Most findings that get a story and a replay file."""
 KEPT = 3
-"""Failures that are kept in the corpus, of one run; each costs tries."""
-SMALLER = 30
-"""Tries that making the system of a kept failure smaller may take."""
+"""Most failures that one run adds to the corpus. Shrinking each costs tries."""
+SYSTEM_TRIES = 30
+"""Most tries for shrinking the system of a corpus entry."""
 SUFFIX = ".scenario.json"
 PATIENCE_S = 2.0
-"""For how long stories are told after an interruption."""
+"""How long to keep building stories after an interruption."""
 
 
 class Replay(NamedTuple):
@@ -41,31 +41,34 @@ class Replay(NamedTuple):
     scenario: Scenario
     run: Run
     sentences: Sequence[Sentence] = ()
-    """Its story."""
+    """The story of the run."""
 
 
 class Told(NamedTuple):
-    """Findings with stories; their replays by fingerprint; by name scenarios for the corpus, and those of findings whose story is not told."""
+    """Findings with their stories and ``replays`` (by fingerprint).
+
+    ``corpus`` holds the new corpus entries and ``scenarios`` those of findings without a story, both by name.
+    """
 
     findings: list[Finding]
     replays: dict[str, Replay]
     corpus: dict[str, Scenario]
     scenarios: dict[str, Scenario]
     stopped: KeyboardInterrupt | None = None
-    """What ended it early, if somebody did: then some stories are not told."""
+    """The interruption, if any. Some stories are then missing."""
 
 
 def name_of(finding: Finding) -> str:
-    """Return what the files of a finding begin with."""
+    """Return the prefix of a finding's file names."""
     return f"{finding.id}-{finding.fingerprint[:8]}"
 
 
 def named(scenario: Scenario, finding: Finding) -> Scenario:
-    """Return a scenario that says what it shows."""
+    """Return the scenario, named after its finding."""
     return msgspec.structs.replace(scenario, name=f"{finding.id} {finding.property}: {finding.summary}"[:200])
 
 
-class _Teller:
+class _Explainer:
     def __init__(self, variants: Variants, tries: int, until: Callable[[], bool]) -> None:
         self._variants = variants
         self._left = tries
@@ -73,22 +76,22 @@ class _Teller:
         self._runs: dict[int, Outcome] = {}
         self._shown: dict[str, Wanted] = {}
         self.stopped: KeyboardInterrupt | None = None
-        """What ended the search for smaller scenarios, if somebody did."""
+        """The interruption that ended shrinking, if any."""
 
     def replay(self, finding: Finding, one: Example) -> tuple[Finding, Replay]:
-        """Return a finding as its smallest scenario shows it, with its story, and that scenario with its run."""
+        """Shrink a finding's scenario. Return the finding with its story, and the replay."""
         finding, scenario, its_run = self._smallest(finding, one)
         found = Replay(name_of(finding), named(scenario, finding), its_run, sentences(its_run, finding.object))
         return msgspec.structs.replace(finding, story=tuple(numbered(found.sentences))), found
 
     def outcome(self, one: Example) -> Outcome:
-        """Run an example again, once."""
+        """Run an example again, and cache the outcome."""
         if one.number not in self._runs:
             self._runs[one.number] = example(self._variants, one.number, one.case)[1]
         return self._runs[one.number]
 
     def _smallest(self, finding: Finding, one: Example) -> tuple[Finding, Scenario, Run]:
-        """Return a finding as its smallest scenario shows it, that scenario, and its run; as it ran if nothing smaller shows the same."""
+        """Return the finding, scenario and run after shrinking; unchanged if nothing smaller reproduces it."""
         scenario, outcome = self._variants.whole(one.case), self.outcome(one)
         wanted = self._wanted(finding, outcome)
         if wanted is not None:
@@ -105,14 +108,14 @@ class _Teller:
             return finding, scenario, outcome.run
         again = run(system, booted, found.scenario)
         violation = wanted.best(again.violations)
-        assert violation is not None, "the shrinker returned what does not fail"
+        assert violation is not None, "the shrinker returned a scenario that does not fail"
         figures = {
             **violation.figures,
             "shrunk_from": len(one.steps),
             "shrunk_to": len(found.scenario.steps),
             "tries": found.tried,
         }
-        told = msgspec.structs.replace(
+        shrunk = msgspec.structs.replace(
             finding,
             summary=violation.summary,
             fault=label_of(found.scenario.steps),
@@ -121,11 +124,11 @@ class _Teller:
             advice=violation.advice,
             object=violation.object,
         )
-        return told, found.scenario, again.run
+        return shrunk, found.scenario, again.run
 
     @staticmethod
     def _wanted(finding: Finding, outcome: Outcome) -> Wanted | None:
-        """Return what a smaller scenario must show too; None for remarks: they are told as they were found."""
+        """Return the violation that a smaller scenario must reproduce. None for info, which is not shrunk."""
         if finding.severity is Severity.INFO:
             return None
         shown = (
@@ -138,13 +141,15 @@ class _Teller:
         )
         return next(shown, None)
 
-    def kept(self, finding: Finding, scenario: Scenario) -> Scenario:
+    def for_corpus(self, finding: Finding, scenario: Scenario) -> Scenario:
         """Return a scenario on a smaller system, for the corpus."""
         wanted = self._shown.get(finding.fingerprint)
         if wanted is None or self.stopped is not None or self._left <= 0 or self._until():
             return scenario
         try:
-            found = shrink_scenario(scenario, wanted, tries=min(SMALLER, self._left), steps=False, stop=self._until)
+            found = shrink_scenario(
+                scenario, wanted, tries=min(SYSTEM_TRIES, self._left), steps=False, stop=self._until
+            )
         except KeyboardInterrupt as stop:
             self.stopped = stop
             return scenario
@@ -164,34 +169,35 @@ def tell(
     until: Callable[[], bool] = lambda: False,
     smaller: bool = True,
 ) -> Told:
-    """Tell the stories of findings. ``known``: beginnings of fingerprints that the corpus has already; ``until``: no more tries when it says so.
+    """Shrink the findings and build their stories.
 
-    ``smaller``: whether what the corpus keeps is made to fail on a smaller cluster. ``interrupted``: somebody waits for the end: stories are
-    told for :data:`PATIENCE_S`, as the runs were. An interruption meanwhile ends the telling; each finding keeps the scenario that showed it.
+    ``known`` holds the fingerprint prefixes already in the corpus. Shrinking stops when ``until`` returns true.
+    ``smaller`` also shrinks the cluster of corpus entries. If ``interrupted``, nothing is shrunk and stories are built
+    only for :data:`PATIENCE_S`. A new interruption stops at once; each finding keeps its original scenario.
     """
     begun = time.monotonic()
-    teller = _Teller(variants, 0 if interrupted else tries, until)
-    told = Told([], {}, {}, {})
+    explainer = _Explainer(variants, 0 if interrupted else tries, until)
+    stories = Told([], {}, {}, {})
     for finding, one in shown:
-        if one is None or len(told.replays) + len(told.scenarios) >= STORIES:
-            told.findings.append(finding)
+        if one is None or len(stories.replays) + len(stories.scenarios) >= STORIES:
+            stories.findings.append(finding)
             continue
         name = name_of(finding)
         replay = None
-        if teller.stopped is None and not (interrupted and time.monotonic() - begun > PATIENCE_S):
+        if explainer.stopped is None and not (interrupted and time.monotonic() - begun > PATIENCE_S):
             try:
-                finding, replay = teller.replay(finding, one)
+                finding, replay = explainer.replay(finding, one)
             except KeyboardInterrupt as stop:
-                teller.stopped = stop
-        told.findings.append(msgspec.structs.replace(finding, replay=f"{name}{SUFFIX}"))
+                explainer.stopped = stop
+        stories.findings.append(msgspec.structs.replace(finding, replay=f"{name}{SUFFIX}"))
         if replay is None:
-            told.scenarios[name] = named(variants.whole(one.case), finding)
+            stories.scenarios[name] = named(variants.whole(one.case), finding)
         else:
-            told.replays[finding.fingerprint] = replay
+            stories.replays[finding.fingerprint] = replay
         new = not any(
-            one.startswith(print_) for one in (finding.fingerprint, *finding.earlier) for print_ in known if print_
+            one.startswith(prefix) for one in (finding.fingerprint, *finding.earlier) for prefix in known if prefix
         )
-        if finding.fails(fail_on) and one.steps and new and len(told.corpus) < KEPT:
-            scenario = replay.scenario if replay is not None else told.scenarios[name]
-            told.corpus[name] = teller.kept(finding, scenario) if smaller else scenario
-    return told._replace(stopped=teller.stopped)
+        if finding.fails(fail_on) and one.steps and new and len(stories.corpus) < KEPT:
+            scenario = replay.scenario if replay is not None else stories.scenarios[name]
+            stories.corpus[name] = explainer.for_corpus(finding, scenario) if smaller else scenario
+    return stories._replace(stopped=explainer.stopped)

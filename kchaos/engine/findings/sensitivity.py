@@ -1,8 +1,8 @@
-"""What flips the verdict: the scenarios that decide it, run again with one assumption changed at a time.
+"""Finds what flips the verdict, by rerunning the deciding scenarios with one assumption changed at a time.
 
-Assumptions say what YAML does not, so a verdict that hangs on one is worth no more than it. The cluster is taken as it was booted: a changed
-assumption counts for what happens from then on (containers that start or stop, requests). Each costs an example for each scenario, so
-they are few: a tenth of the campaign's. What is tried first is what flips most often.
+A verdict is only as reliable as the assumptions that it depends on. The cluster is not booted again, so a change
+affects only later events (containers that start or stop, requests). Each change costs one example per scenario, and the
+total is limited to a tenth of the campaign. The changes that flip most often are tried first.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.scenario import Scenario
 
 TRIES = 24
-"""Examples that are run again at most, whatever the campaign was."""
+"""Most reruns, however large the campaign was."""
 SHARE = 0.1
-"""Of the campaign's examples."""
+"""Reruns as a fraction of the campaign's examples."""
 LEAST = 6
-"""Examples that are run again without a budget, even if the campaign was short."""
+"""Fewest reruns when no budget is given."""
 SCENARIOS = 3
 PER_SCENARIO = 8
-"""Tries that one scenario more takes: it is worth more to change more assumptions of the worst."""
+"""Tries needed per scenario. More changes on the worst scenario are more useful than more scenarios."""
 FROM_ZERO: dict[str, float] = {"accepts_after_sigterm_s": 5.0, "outage_s": 60.0}
-"""What can't be doubled."""
+"""Values to try for assumptions that are zero, where doubling has no effect."""
 _ORDER = (
     ("start_s", 2.0),
     ("accepts_after_sigterm_s", 2.0),
@@ -55,36 +55,42 @@ _ORDER = (
 
 
 class Tried(msgspec.Struct, frozen=True, kw_only=True):
-    """One assumption changed, and what came of it; nothing if all stayed as it was.
-
-    ``mended``: findings that their scenario no longer shows; ``new``: what is violated now and was not; ``figures``: by how much it is better or
-    worse; ``verdict``: what it would be, if that is certain and another. (That one scenario passes does not make all pass.)
-    """
+    """One changed assumption and its effects."""
 
     assumption: str
+    """Name of the assumption."""
     was: str
+    """Its value in the run."""
     value: str
+    """The value that was tried."""
     mended: tuple[str, ...] = ()
+    """Findings that their scenario no longer shows."""
     new: tuple[str, ...] = ()
+    """Violations that are new or more severe."""
     figures: tuple[str, ...] = ()
+    """Changes in outage and lost requests."""
     verdict: str = ""
+    """``fail`` if the verdict would change to that. Never ``pass``, because other scenarios may still fail."""
 
     @property
     def flips(self) -> bool:
-        """Tell whether a finding came or went."""
+        """Return whether a finding appeared or disappeared."""
         return bool(self.mended or self.new)
 
 
 class Flips(msgspec.Struct, frozen=True, kw_only=True):
-    """``scenarios``: what was run again, in words; ``left_out``: changes that the budget had no room for."""
+    """The scenarios that decide the verdict, run again with one assumption changed at a time."""
 
     scenarios: tuple[str, ...] = ()
+    """Descriptions of those scenarios."""
     tried: tuple[Tried, ...] = ()
+    """The changes that were tried."""
     left_out: int = 0
+    """Number of changes that did not fit into the budget."""
 
 
 class Deciding(NamedTuple):
-    """A scenario that decides, in words, and what it runs on. ``finding``: (property, object) that it shows, if any."""
+    """A deciding scenario and its booted system. ``finding`` is the (property, object) that it violates, if any."""
 
     label: str
     scenario: Scenario
@@ -103,7 +109,7 @@ class Change(NamedTuple):
 
 
 def tries_of(examples: int, budget: int | None) -> int:
-    """Return how many examples may be run again, of a campaign of that many; ``budget``: of examples, if one was given."""
+    """Return how many reruns a campaign of ``examples`` allows. ``budget`` is its limit in examples, if any."""
     share = int(SHARE * (examples if budget is None else budget))
     return min(TRIES, share if budget is not None else max(LEAST, share))
 
@@ -117,7 +123,7 @@ def flips(
     tries: int = TRIES,
     until: Callable[[], bool] = lambda: False,
 ) -> Flips:
-    """Change one assumption after the other; ``until``: no more when it says so."""
+    """Change one assumption at a time, until the tries are spent or ``until`` returns true."""
     chosen = deciding[: max(1, min(SCENARIOS, tries // PER_SCENARIO))]
     if not chosen or tries < 2 * len(chosen) or until():
         return Flips()
@@ -160,7 +166,7 @@ def _compared(
     fail_on: Severity,
     accepts: Sequence[Accept],
 ) -> Tried:
-    mended: list[str] = []
+    fixed: list[str] = []
     new: list[str] = []
     figures: list[str] = []
     fails = False
@@ -174,7 +180,7 @@ def _compared(
             if one.finding is None or (key[0], violation.object) != one.finding:
                 continue
             if key not in now or now[key].severity is Severity.INFO is not violation.severity:
-                mended.append(f"{key[0]} {violation.object}")
+                fixed.append(f"{key[0]} {violation.object}")
             else:
                 figures += _figures(violation, now[key])
     flipped = "fail" if fails and verdict != "fail" else ""
@@ -182,7 +188,7 @@ def _compared(
         assumption=change.assumption,
         was=change.was,
         value=change.value,
-        mended=tuple(dict.fromkeys(mended)),
+        mended=tuple(dict.fromkeys(fixed)),
         new=tuple(dict.fromkeys(new)),
         figures=tuple(dict.fromkeys(figures)),
         verdict=flipped,
@@ -190,40 +196,42 @@ def _compared(
 
 
 def _figures(then: Violation, now: Violation) -> Iterator[str]:
-    for name, words in (("outage_s", "s of outage"), ("lost_requests", "requests lost")):
+    for name, unit in (("outage_s", "s of outage"), ("lost_requests", "requests lost")):
         a, b = then.figures.get(name), now.figures.get(name)
         if a is not None and b is not None and a != b:
-            yield f"{a:.0f} → {b:.0f} {words}"
+            yield f"{a:.0f} → {b:.0f} {unit}"
 
 
-# -- which changes ---------------------------------------------------------------------------------------------------------
+# -- choosing the changes ----------------------------------------------------------------------------------------------
 
 
 def _changes(system: System) -> Iterator[Change]:
-    """Yield those that can matter to what is under test, the most telling first."""
-    said: dict[str, Any] = system.inputs["assumptions"]
+    """Yield the changes that can affect the system, the most informative first."""
+    specified: dict[str, Any] = system.inputs["assumptions"]
     defaults = msgspec.to_builtins(system.assumptions.default)
     for name, factor in _ORDER:
         if not _matters(name, system.objects):
             continue
-        value = _other(name, defaults[name], factor)
+        value = _changed_value(name, defaults[name], factor)
         if value is None:
             continue
-        workloads = {key: _own(own, name, factor) for key, own in said["workloads"].items()}
-        changed = {"defaults": {**said["defaults"], name: value}, "workloads": workloads}
-        apart = sum(name in own for own in said["workloads"].values())
-        more = f" (and alike in {apart} workload{'s' if apart > 1 else ''})" if apart else ""
-        yield Change(name, _words(defaults[name]), _words(value) + more, changed)
+        workloads = {
+            key: _change_overrides(overrides, name, factor) for key, overrides in specified["workloads"].items()
+        }
+        changed = {"defaults": {**specified["defaults"], name: value}, "workloads": workloads}
+        overridden = sum(name in overrides for overrides in specified["workloads"].values())
+        more = f" (and likewise in {overridden} workload{'s' if overridden > 1 else ''})" if overridden else ""
+        yield Change(name, _format_value(defaults[name]), _format_value(value) + more, changed)
 
 
-def _own(own: Mapping[str, Any], name: str, factor: float) -> dict[str, Any]:
-    """Return a workload's own assumptions, changed alike."""
-    other = _other(name, own[name], factor) if name in own else None
-    return {**own, **({name: other} if other is not None else {})}
+def _change_overrides(overrides: Mapping[str, Any], name: str, factor: float) -> dict[str, Any]:
+    """Apply the same change to a workload's overrides."""
+    other = _changed_value(name, overrides[name], factor) if name in overrides else None
+    return {**overrides, **({name: other} if other is not None else {})}
 
 
-def _other(name: str, value: Any, factor: float) -> Any:
-    """Return the changed value: a number times the factor, the other truth; a quorum of one, if it is the majority. None: there is none."""
+def _changed_value(name: str, value: Any, factor: float) -> Any:
+    """Return a number times ``factor``, a negated flag or a quorum of one; None if there is nothing to try."""
     if name == "keeps_connections":
         return not value
     if name == "quorum":
@@ -233,14 +241,14 @@ def _other(name: str, value: Any, factor: float) -> Any:
     return round(value * factor, 3)
 
 
-def _words(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if value is None:
         return "the majority"
     return f"{value:g}" if isinstance(value, int | float) and not isinstance(value, bool) else str(value).lower()
 
 
 def _matters(name: str, objects: Sequence[Obj]) -> bool:
-    """Tell whether an assumption can change anything for these objects."""
+    """Return whether an assumption can change anything for these objects."""
     if name == "quorum":
         return any(one["kind"] == "StatefulSet" for one in objects)
     if name in ("requests_per_s", "keeps_connections", "accepts_after_sigterm_s"):

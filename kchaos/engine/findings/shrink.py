@@ -1,9 +1,9 @@
-"""The shrinker: from a scenario that fails to the smallest one that still does, whoever found it (sweep, campaign, corpus, step mode).
+"""Shrinks a failing scenario, from any source, to the smallest one that still fails.
 
-Delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", TSE 2002) over the steps and the schedule's
-deviations, then single fields; other *passes* (fewer nodes, fewer replicas) are handed in by who knows the system. A pass yields candidates
-from the boldest to the most timid; the first that still fails becomes the scenario, and the pass begins anew with it. All is done when no
-pass makes anything smaller, or when the budget of tries is spent: then what was reached is returned, and it fails as well.
+It uses delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", TSE 2002) on the
+steps and schedule deviations, then simplifies single fields. Callers can supply other *passes*, such as fewer nodes or
+replicas. A pass yields candidates, the largest reduction first, and restarts from the first one that still fails.
+Shrinking ends when no pass makes progress or the tries are spent. The result always fails.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from kchaos.scenario import At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviations, Noise, Quiet, Seeded
 
 TRIES = 200
-"""Candidates that are tried at most, unless a caller says otherwise: at 20 examples a second ten seconds."""
+"""Default limit on candidates: ten seconds at 20 examples per second."""
 
 Pass = Callable[[Scenario], Iterable[Scenario]]
-"""Yields smaller scenarios, the boldest first; all of them smaller by the same measure, so that taking one after the other ends."""
+"""Yields smaller scenarios, the smallest first. All are smaller by the same measure, so repeating it terminates."""
 T = TypeVar("T")
 
 
 class Answer(NamedTuple):
-    """What a candidate came to: ``fails`` as the original does; ``deviations`` that schedule noise made in it."""
+    """Whether a candidate ``fails`` like the original, and the ``deviations`` that schedule noise made in it."""
 
     fails: bool
     deviations: Deviations = Deviations()
@@ -35,16 +35,16 @@ Try = Callable[[Scenario], Answer]
 
 
 class Shrunk(NamedTuple):
-    """The smallest scenario found; how many candidates were tried; whether nothing smaller is known to fail (or tries ran out)."""
+    """The smallest scenario found, the number of candidates tried, and whether the search ran to its end."""
 
     scenario: Scenario
     tried: int
     finished: bool
     stopped: KeyboardInterrupt | None = None
-    """What ended the search, if somebody did."""
+    """The interruption that ended the search, if any."""
 
 
-class _Spent(Exception):
+class _OutOfTries(Exception):
     """No tries are left."""
 
 
@@ -63,7 +63,7 @@ class _Search:
         if key in self._known:
             return False
         if self.tried >= self._tries or self._stop():
-            raise _Spent
+            raise _OutOfTries
         self._known[key] = None
         self.tried += 1
         if not self._attempt(candidate).fails:
@@ -71,15 +71,15 @@ class _Search:
         self.best = candidate
         return True
 
-    def write_down_noise(self) -> None:
-        """Do without drawn schedule noise, or else write down the deviations that it made: those can be taken out one by one."""
+    def make_noise_explicit(self) -> None:
+        """Remove random schedule noise, or else replace it with its deviations, which can be removed one by one."""
         noise: Noise = msgspec.convert(self.best.noise, Noise)
         if isinstance(noise, Seeded) and not self.better(_with_noise(self.best, Quiet())):
             self.tried += 1
             self.better(_with_noise(self.best, self._attempt(self.best).deviations))
 
     def exhaust(self, one: Pass) -> bool:
-        """Repeat a pass until it finds nothing smaller; tell whether it found anything."""
+        """Repeat a pass until it finds nothing smaller. Return whether it made progress."""
         found = False
         while any(self.better(candidate) for candidate in one(self.best)):
             found = True
@@ -94,22 +94,22 @@ def shrink(
     tries: int = TRIES,
     stop: Callable[[], bool] = lambda: False,
 ) -> Shrunk:
-    """Return the smallest scenario that still fails. ``scenario`` itself must fail; ``attempt`` runs a candidate.
+    """Return the smallest scenario that still fails. ``scenario`` must fail; ``attempt`` runs a candidate.
 
-    ``passes``: those of :data:`STEPS` unless given. ``stop`` is asked before each try: true ends the search with what is known.
+    ``passes`` defaults to :data:`STEPS`. ``stop`` is called before each try, and ends the search by returning true.
     """
     search = _Search(scenario, attempt, tries, stop)
     try:
-        search.write_down_noise()
+        search.make_noise_explicit()
         again = True
         while again:
             again = False
             for one in STEPS if passes is None else passes:
                 again |= search.exhaust(one)
-    except _Spent:
+    except _OutOfTries:
         return Shrunk(search.best, search.tried, False)
-    except KeyboardInterrupt as pressed:
-        return Shrunk(search.best, search.tried, False, pressed)
+    except KeyboardInterrupt as interrupt:
+        return Shrunk(search.best, search.tried, False, interrupt)
     return Shrunk(search.best, search.tried, True)
 
 
@@ -118,7 +118,7 @@ def _with_noise(scenario: Scenario, noise: Noise) -> Scenario:
 
 
 def without_chunks(items: Sequence[T]) -> Iterator[tuple[T, ...]]:
-    """Yield ``items`` without a part of them: without all, without each half, each quarter … each single one."""
+    """Yield ``items`` with one chunk removed: everything, each half, each quarter, down to each single item."""
     size = len(items)
     while size >= 1:
         for start in range(0, len(items), size):
@@ -141,7 +141,7 @@ def fewer_deviations(scenario: Scenario) -> Iterator[Scenario]:
 
 
 def simpler_steps(scenario: Scenario) -> Iterator[Scenario]:
-    """Yield the scenario with one step simpler: default arguments, no time of its own, an earlier trigger."""
+    """Yield the scenario with one step simplified: default arguments, no duration, or an earlier trigger."""
     for index, step in enumerate(scenario.steps):
         for simpler in _simpler(step):
             yield msgspec.structs.replace(
@@ -187,10 +187,10 @@ def _rounder(s: float) -> Iterator[float]:
 
 
 def shorter(scenario: Scenario) -> Iterator[Scenario]:
-    """Yield the scenario with less time after which chaos may end."""
+    """Yield the scenario with a shorter minimum duration of chaos."""
     for s in _rounder(scenario.budget.chaos_at_least_s):
         yield msgspec.structs.replace(scenario, budget=msgspec.structs.replace(scenario.budget, chaos_at_least_s=s))
 
 
 STEPS: tuple[Pass, ...] = (fewer_steps, shorter, simpler_steps, fewer_deviations)
-"""The passes that need to know nothing of the system."""
+"""The passes that work for any system."""

@@ -1,6 +1,6 @@
-"""Passes of the shrinker that know the system: fewer objects, fewer machines, fewer replicas; and the trial of a candidate.
+"""Runs the shrinker's candidates, and shrinks the system itself: fewer objects, nodes and replicas.
 
-A candidate on fewer machines or objects is another system: it is booted anew, so these passes come after those over the steps.
+Each smaller system needs its own boot, so these passes come after those over the steps.
 """
 
 from __future__ import annotations
@@ -24,35 +24,35 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import SCALED
 from kchaos.scenario import Scenario
 
-KEPT = 4
-"""Booted systems that are kept: a few seeds and shapes of one application."""
+CACHE_SIZE = 4
+"""Booted systems to cache: enough for a few seeds and shapes of one application."""
 _NUMBER = re.compile(r"\d+")
 _GENERATED = re.compile(r"((-[a-z0-9]{8,10})?-[a-z0-9]{5}|-\d+)$")
-"""What controllers add to their own name in that of a pod: a hash and random letters, random letters, or a number."""
+"""The suffix that controllers add to a pod's name: a hash and random letters, random letters, or a number."""
 
 
 class Systems:
-    """Booted systems by topology, inputs and seed; the least used go first."""
+    """An LRU cache of booted systems, by topology, inputs and seed."""
 
-    def __init__(self, kept: int = KEPT) -> None:
+    def __init__(self, kept: int = CACHE_SIZE) -> None:
         self._kept = kept
-        self._known: OrderedDict[tuple[str, int], tuple[System, Boot]] = OrderedDict()
+        self._cache: OrderedDict[tuple[str, int], tuple[System, Boot]] = OrderedDict()
 
     def add(self, scenario: Scenario, system: System, booted: Boot) -> None:
-        """Keep what is booted already."""
-        self._known[self._key(scenario)] = (system, booted)
-        while len(self._known) > self._kept:
-            self._known.popitem(last=False)
+        """Cache a system that is already booted."""
+        self._cache[self._key(scenario)] = (system, booted)
+        while len(self._cache) > self._kept:
+            self._cache.popitem(last=False)
 
     def of(self, scenario: Scenario) -> tuple[System, Boot]:
-        """Return the system of a scenario, booted. Raises InvalidScenario if the scenario does not make sense."""
+        """Return the booted system of a scenario. Raises InvalidScenario."""
         key = self._key(scenario)
-        found = self._known.get(key)
+        found = self._cache.get(key)
         if found is None:
             system = checked(scenario)
             self.add(scenario, system, boot(system, scenario.seed))
-            return self._known[key]
-        self._known.move_to_end(key)
+            return self._cache[key]
+        self._cache.move_to_end(key)
         return found
 
     @staticmethod
@@ -61,26 +61,26 @@ class Systems:
 
 
 class Wanted(NamedTuple):
-    """What a smaller scenario must still show: this property, broken by this object for this root cause, no less severely."""
+    """The violation that a smaller scenario must reproduce: same property, object and root, at least as severe."""
 
     id: str
     object: str
     severity: Severity
     root: str | None
-    """None: whatever. Remarks of several objects share a root, and what one fault less shows may be an error with its own."""
+    """None matches any root. Info violations share one, and with a fault less may become errors with their own."""
     reason: str | None = None
-    """What is to be changed about it, without numbers; None: whatever."""
+    """The violation's advice without numbers. None matches any advice."""
     no_worse: bool = False
-    """Nor more severely: a verdict has been given already."""
+    """Also reject more severe violations, because the verdict is already decided."""
 
     @classmethod
     def of(cls, prop: Property, violation: Violation) -> Wanted:
-        """Return what shows the same as a violation."""
+        """Return the criteria for reproducing a violation."""
         root = None if violation.severity is Severity.INFO else violation.root or violation.object
         return cls(prop.id, violation.object, violation.severity, root)
 
     def best(self, violations: Sequence[tuple[Property, Violation]]) -> Violation | None:
-        """Return the violation of a run that shows it, the worst first. Names of pods are generated: any of the same owner will do for a pod."""
+        """Return the worst matching violation. Pod names are generated, so any pod of the same owner matches."""
         worst = self.severity.rank if self.no_worse else 0
         found = [
             violation
@@ -105,7 +105,7 @@ def _same(one: str, other: str) -> bool:
 
 
 def trial(wanted: Wanted, systems: Systems, candidate: Scenario, look: Look | None = None) -> Answer:
-    """Run a candidate; one that makes no sense (a step whose target is gone, objects that nothing comes of) does not fail."""
+    """Run a candidate. An invalid one, such as one whose target was removed, counts as not failing."""
     try:
         system, booted = systems.of(candidate)
         outcome = run(system, booted, candidate, look=look)
@@ -125,11 +125,10 @@ def shrink_scenario(
     stop: Callable[[], bool] = lambda: False,
     look: Look | None = None,
 ) -> Shrunk:
-    """Return the smallest scenario that shows what is wanted: first fewer and simpler ``steps``, then the ``whole`` system smaller.
+    """Return the smallest scenario that reproduces ``wanted``: shrink the ``steps``, then the ``whole`` system.
 
-    The steps of the result also show it on the original system, whatever was then taken away from that; and a smaller system must show it
-    for the same reason: with fewer replicas a budget blocks a drain that blocked it otherwise. ``look``: what judges the cluster itself, if
-    that is what showed it.
+    The resulting steps also fail on the original system. A smaller system must fail for the same reason: with fewer
+    replicas, a PDB may block a drain for a different one. Pass ``look`` if that check found the violation.
     """
     known = systems or Systems()
     found = Shrunk(scenario, 0, True)
@@ -137,15 +136,15 @@ def shrink_scenario(
         if found.stopped is not None:
             break
         if passes is SYSTEM:
-            wanted = _for_the_reason(wanted, known, found.scenario, look)
+            wanted = _with_reason(wanted, known, found.scenario, look)
         left = tries - found.tried
         more = shrink(found.scenario, partial(trial, wanted, known, look=look), passes=passes, tries=left, stop=stop)
         found = Shrunk(more.scenario, found.tried + more.tried, found.finished and more.finished, more.stopped)
     return found
 
 
-def _for_the_reason(wanted: Wanted, systems: Systems, scenario: Scenario, look: Look | None) -> Wanted:
-    """Return what is wanted, for the reason for which a scenario shows it."""
+def _with_reason(wanted: Wanted, systems: Systems, scenario: Scenario, look: Look | None) -> Wanted:
+    """Narrow ``wanted`` to the reason for which this scenario fails."""
     system, booted = systems.of(scenario)
     found = wanted.best(run(system, booted, scenario, look=look).violations)
     return wanted._replace(reason=_reason(found)) if found is not None else wanted
@@ -156,7 +155,7 @@ def _with_inputs(scenario: Scenario, **changed: Any) -> Scenario:
 
 
 def fewer_objects(scenario: Scenario) -> Iterator[Scenario]:
-    """Yield the scenario with fewer objects under test, then with fewer beside them."""
+    """Yield the scenario with fewer objects under test, then with fewer context objects."""
     for field in ("objects", "context"):
         objects: list[Obj] = list(scenario.inputs.get(field, ()))
         for left in without_chunks(objects):

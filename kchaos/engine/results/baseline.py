@@ -1,4 +1,4 @@
-"""A run held against an earlier one: what was found then is known and decides nothing; what is gone is mended, if it was tried again."""
+"""Applies a baseline: its findings count as known, or as fixed if they were tried again and are gone."""
 
 from __future__ import annotations
 
@@ -14,22 +14,23 @@ from kchaos.models.faults.catalog import catalog
 
 
 def against(result: Result, before: Result, file: str) -> Result:
-    """Return the result with the findings of ``before`` as known ones, after the new, and the verdict that the new ones give.
+    """Return the result with the findings of ``before`` marked as known, and the verdict of the new ones.
 
-    Findings are compared by fingerprint, so lines, seeds and figures may change. Doubts stay: they may hide something new.
+    Known findings are sorted after new ones. Findings match by fingerprint, so lines, seeds and figures may change.
+    Reasons for an unknown verdict stay, because they may hide something new.
     """
-    prints = {one.fingerprint for one in before.findings}
-    marked = [msgspec.structs.replace(one, known=one.among(prints)) for one in result.findings]
+    fingerprints = {one.fingerprint for one in before.findings}
+    marked = [msgspec.structs.replace(one, known=one.among(fingerprints)) for one in result.findings]
     findings = tuple(sorted(marked, key=lambda one: (bool(one.accepted), one.known)))
-    now = {print_ for one in findings for print_ in (one.fingerprint, *one.earlier)}
+    now = {fingerprint for one in findings for fingerprint in (one.fingerprint, *one.earlier)}
     gone = [one for one in before.findings if one.fingerprint not in now]
-    mended = tuple(one for one in gone if tried(one, before, result))
+    fixed = tuple(one for one in gone if tried(one, before, result))
     verdict = judge(findings, Severity(result.fail_on), unknown=bool(result.reasons))
     baseline = BaselineResult(
         file=file,
         known=sum(one.known for one in findings),
-        mended=mended,
-        untried=tuple(one for one in gone if one not in mended),
+        mended=fixed,
+        untried=tuple(one for one in gone if one not in fixed),
     )
     return msgspec.structs.replace(
         result, findings=findings, verdict=verdict.value, exit_code=int(verdict.exit_code), baseline=baseline
@@ -37,17 +38,17 @@ def against(result: Result, before: Result, file: str) -> Result:
 
 
 def judge(findings: Iterable[Finding], fail_on: Severity, unknown: bool) -> Verdict:
-    """Return fail if a finding that counts (:meth:`Finding.fails`) is as bad as ``fail_on``, else unknown if there are doubts, else pass."""
+    """Return fail if any finding fails at ``fail_on``, else unknown if ``unknown`` is set, else pass."""
     if any(one.fails(fail_on) for one in findings):
         return Verdict.FAIL
     return Verdict.UNKNOWN if unknown else Verdict.PASS
 
 
 def tried(one: Finding, before: Result, now: Result) -> bool:
-    """Tell whether a run has tried what showed a finding of an earlier one; if not, as with another seed or in a shard, nothing is known of it.
+    """Return whether the run ``now`` repeated the scenario behind a finding of ``before``.
 
-    What one fault of level 1 showed was tried if all of level 1 ran with that fault. What took several steps was tried only if these very
-    steps ran again, as :func:`kchaos.engine.results.corpus.of_result` has them.
+    A shard or a run with another seed never counts. A single fault of level 1 counts if all of level 1 ran with that
+    fault. Several steps count only if exactly these steps ran again (see :mod:`kchaos.engine.results.corpus`).
     """
     counts = now.examples
     if now.shard or counts.interrupted or counts.level1_done < counts.level1 or now.seed != before.seed:
@@ -57,15 +58,15 @@ def tried(one: Finding, before: Result, now: Result) -> bool:
     if not one.examples or one.fault == NO_FAULT:
         return True
     if not of_level1(one):
-        return before.digest == now.digest and _no_less(counts, before.examples)
+        return before.digest == now.digest and _ran_at_least(counts, before.examples)
     return one.fault.partition(OF)[0] in {fault.name for fault in now.faults}
 
 
 def of_level1(one: Finding) -> bool:
-    """Tell whether a single fault showed a finding that every campaign tries on all of its targets, if it is not told otherwise."""
+    """Return whether a finding was caused by a single fault that every campaign tries by default."""
     name, kinds = one.fault.partition(OF)[0], catalog()
     return THEN not in one.fault and "shrunk_from" not in one.figures and name in kinds and kinds.get(name).level1
 
 
-def _no_less(now: Counts, then: Counts) -> bool:
+def _ran_at_least(now: Counts, then: Counts) -> bool:
     return now.pairs_done >= then.pairs_done and now.drawn >= then.drawn and now.triggered >= then.triggered

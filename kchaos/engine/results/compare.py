@@ -1,6 +1,6 @@
-"""Two results of one application side by side: what is new, mended or still there, which cells changed, what got faster or slower.
+"""Compares two results of one application: findings, matrix cells, outages and lost requests.
 
-Unlike a baseline it judges nothing: the verdict stays what it was.
+Unlike a baseline, a comparison does not change the verdict.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from kchaos.engine.results.matrix import Matrix
 from kchaos.engine.results.result import CellChange, Comparison, Result, Still, WorkloadChange
 from kchaos.errors import InvalidScenario
 
-LEAST_S = 1.0
-LEAST_LOST = 1.0
-"""Smaller differences of seconds and of requests are not told."""
+MIN_CHANGE_S = 1.0
+MIN_CHANGE_REQUESTS = 1.0
+"""Smaller differences in seconds or requests are not reported."""
 OPTIONS = ("kubernetes", "topology", "seed", "assumptions", "fail_on", "kchaos")
-"""Fields of a result that say how it was made."""
-NAMED = 5
+"""Fields of a result that describe how it was produced."""
+MAX_NAMES = 5
 
 
 def compared(now: Result, before: Result, file: str) -> Result:
-    """Return the result with what an earlier one had. Raises InvalidScenario if they have no workload in common."""
+    """Return the result with a comparison to ``before``. Raises InvalidScenario if they share no workload."""
     mine, theirs = ({one.workload for one in result.workloads} for result in (now, before))
     if mine and theirs and not mine & theirs:
         raise InvalidScenario(
@@ -34,15 +34,15 @@ def compared(now: Result, before: Result, file: str) -> Result:
             hint="compare two results of the same application",
         )
     old = {one.fingerprint: one for one in before.findings}
-    current = {print_ for one in now.findings for print_ in (one.fingerprint, *one.earlier)}
+    current = {fingerprint for one in now.findings for fingerprint in (one.fingerprint, *one.earlier)}
     gone = [one for one in before.findings if one.fingerprint not in current]
     comparison = Comparison(
         file=file,
         verdict=before.verdict,
         examples=before.examples.run,
-        differs=tuple(_differs(before, now)),
+        differs=tuple(_input_differences(before, now)),
         new=tuple(one.fingerprint for one in now.findings if not one.among(old)),
-        still=tuple(_still(_then(old, one), one) for one in now.findings if one.among(old)),
+        still=tuple(_still(_earlier_version(old, one), one) for one in now.findings if one.among(old)),
         mended=tuple(one for one in gone if tried(one, before, now)),
         untried=tuple(one for one in gone if not tried(one, before, now)),
         cells=tuple(_cells(before.matrix, now.matrix)),
@@ -51,9 +51,9 @@ def compared(now: Result, before: Result, file: str) -> Result:
     return msgspec.structs.replace(now, comparison=comparison)
 
 
-def _then(old: Mapping[str, Finding], now: Finding) -> Finding:
-    """Return a finding as an earlier result has it; of several parts the worst."""
-    known = [old[print_] for print_ in (now.fingerprint, *now.earlier) if print_ in old]
+def _earlier_version(old: Mapping[str, Finding], now: Finding) -> Finding:
+    """Return the earlier version of a finding; the worst one if it was reported as several."""
+    known = [old[fingerprint] for fingerprint in (now.fingerprint, *now.earlier) if fingerprint in old]
     return min(known, key=lambda one: (one.severity.rank, -float(one.figures.get("outage_s", 0.0))))
 
 
@@ -61,26 +61,26 @@ def _still(then: Finding, now: Finding) -> Still:
     return Still(fingerprint=now.fingerprint, severity=then.severity.value, summary=then.summary)
 
 
-def _differs(before: Result, now: Result) -> Iterator[str]:
-    """Yield in words what the two were made of, if not the same."""
+def _input_differences(before: Result, now: Result) -> Iterator[str]:
+    """Describe the options and input files that differ."""
     for name in OPTIONS:
         a, b = getattr(before, name), getattr(now, name)
         if a != b:
             yield f"{name}: {a} → {b}" if isinstance(a, str | int) else f"{name} differ"
     old, new = _relative(before.inputs), _relative(now.inputs)
-    sorts = {
+    changes = {
         "changed": [name for name, sha in new.items() if old.get(name, sha) != sha],
         "new": [name for name in new if name not in old],
-        "gone": [name for name in old if name not in new],
+        "removed": [name for name in old if name not in new],
     }
-    for sort, names in sorts.items():
+    for change, names in changes.items():
         if names:
-            more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
-            yield f"{sort} files: {', '.join(names[:NAMED])}{more}"
+            more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
+            yield f"{change} files: {', '.join(names[:MAX_NAMES])}{more}"
 
 
 def _relative(inputs: Mapping[str, str]) -> dict[str, str]:
-    """Return files by their names below the folder that all of them are in: the same application may be checked out elsewhere."""
+    """Strip the common folder from the file names, because the application may be checked out elsewhere."""
     folders = [PurePosixPath(name.replace("\\", "/")).parts for name in inputs]
     levels = zip(*(parts[:-1] for parts in folders), strict=False)
     shared = sum(1 for _ in takewhile(lambda level: all(one == level[0] for one in level), levels))
@@ -88,7 +88,7 @@ def _relative(inputs: Mapping[str, str]) -> dict[str, str]:
 
 
 def _cells(before: Matrix, now: Matrix) -> Iterator[CellChange]:
-    """Yield cells of the matrix in which a property held then and does not now, or the other way round."""
+    """Yield the matrix cells in which a property started or stopped holding."""
     old = {one.id: one for one in before.properties}
     for one in now.properties:
         then = old.get(one.id)
@@ -108,7 +108,7 @@ def _cells(before: Matrix, now: Matrix) -> Iterator[CellChange]:
 
 
 def _workloads(before: Result, now: Result) -> Iterator[WorkloadChange]:
-    """Yield workloads and faults whose outage or lost requests differ, where the fault bit in both."""
+    """Yield changes in outage or lost requests, for faults that had an effect in both runs."""
     old = {one.workload: one for one in before.workloads}
     for workload in now.workloads:
         then = old.get(workload.workload)
@@ -117,8 +117,8 @@ def _workloads(before: Result, now: Result) -> Iterator[WorkloadChange]:
             if past is None or not past.examples or not cell.examples:
                 continue
             if (
-                abs(cell.outage_s - past.outage_s) >= LEAST_S
-                or abs(cell.lost_requests - past.lost_requests) >= LEAST_LOST
+                abs(cell.outage_s - past.outage_s) >= MIN_CHANGE_S
+                or abs(cell.lost_requests - past.lost_requests) >= MIN_CHANGE_REQUESTS
             ):
                 yield WorkloadChange(
                     workload=workload.workload,
@@ -129,7 +129,7 @@ def _workloads(before: Result, now: Result) -> Iterator[WorkloadChange]:
 
 
 def _weight(one: WorkloadChange) -> tuple[float, float, str, str]:
-    """Return what sorts changes, the largest first."""
+    """Return a sort key that puts the largest change first."""
     return (
         -abs(one.outage_s[1] - one.outage_s[0]),
         -abs(one.lost_requests[1] - one.lost_requests[0]),

@@ -1,8 +1,8 @@
-"""The corpus: shrunk failures in the user's own repository, replayed first the next time.
+"""The corpus: shrunk failures that are saved in the user's repository and replayed first in the next run.
 
-A folder for each input (``kchaos-corpus/NAME``), a scenario file for each failure (``KC204-0a1b2c3d.scenario.json``: rule and fingerprint).
-Each is whole and can be replayed alone. A campaign takes only its steps, seed and noise, and runs them on what the input is *now*: a failure
-that was mended passes, and stays as a guard.
+Each input has a folder (``kchaos-corpus/NAME``), and each failure a scenario file named by rule and fingerprint
+(``KC204-0a1b2c3d.scenario.json``). A file is complete and can be replayed alone. A campaign takes only its steps, seed
+and noise, and runs them on the current input. So a fixed failure passes, and stays as a regression test.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
 
 FOLDER = "kchaos-corpus"
-OF_BASELINE = "baseline:"
-"""What the names of failures that no file of the corpus holds begin with."""
-WRITE_ANEW = "write the result anew with kchaos run -o json"
+BASELINE_PREFIX = "baseline:"
+"""Prefix of the names of failures that come from the baseline instead of a corpus file."""
+WRITE_ANEW = "write the result again with kchaos run -o json"
 _FILE = re.compile(r"([A-Za-z][A-Za-z0-9._-]*)-([0-9a-f]{8})\.scenario\.json")
 
 
@@ -41,7 +41,7 @@ class Kept(NamedTuple):
 
 
 def read(folder: Path) -> tuple[list[Kept], list[str]]:
-    """Return the failures that a folder keeps, by file name, and what is wrong with files that can't be read, in words."""
+    """Return the failures in a folder, sorted by file name, and an error message for each unreadable file."""
     found: list[Kept] = []
     problems: list[str] = []
     for path in sorted(folder.glob("*.scenario.json")):
@@ -54,29 +54,30 @@ def read(folder: Path) -> tuple[list[Kept], list[str]]:
 
 
 def cases(kept: Sequence[Kept], system: System) -> tuple[list[Case], dict[str, str]]:
-    """Return what to run on the system as it is now, and the files whose steps make no sense here, with why."""
+    """Return the cases to run on the current system, and the reason for each file whose steps do not fit it."""
     out: list[Case] = []
-    gone: dict[str, str] = {}
+    skipped: dict[str, str] = {}
     for one in kept:
         try:
             check_steps(one.scenario.steps, system)
         except InvalidScenario as error:
-            gone[one.file] = str(error)
+            skipped[one.file] = str(error)
             continue
         scenario = msgspec.structs.replace(one.scenario, name="", topology={}, inputs={})
         masters = int(one.scenario.topology.get("masters", system.topology.masters))
         out.append(Case(Sort.CORPUS, scenario, masters))
-    return out, gone
+    return out, skipped
 
 
 def of_result(file: str, result: Result, faults: Sequence[str] | None, known: Sequence[str]) -> list[Kept]:
-    """Return the findings of an earlier result that level 1 does not try anyway, to be tried again; ``faults``: only with these.
+    """Return the findings of an earlier result that need a replay because level 1 does not cover them.
 
-    ``known``: beginnings of fingerprints that are tried already. Raises InvalidScenario.
+    ``faults`` limits them to scenarios with only these faults. ``known`` holds the fingerprint prefixes that are
+    already replayed. Raises InvalidScenario.
     """
     out = []
-    anyway = [one.fingerprint for one in result.findings if of_level1(one)]
-    for print_, plain in result.scenarios.items():
+    in_level1 = [one.fingerprint for one in result.findings if of_level1(one)]
+    for fingerprint, plain in result.scenarios.items():
         rest = {key: value for key, value in plain.items() if key != "masters"}
         try:
             scenario = msgspec.convert(
@@ -84,20 +85,28 @@ def of_result(file: str, result: Result, faults: Sequence[str] | None, known: Se
             )
         except msgspec.ValidationError as error:
             raise InvalidScenario(
-                f"scenarios.{print_} is no scenario: {error}", location=Location(file), hint=WRITE_ANEW
+                f"scenarios.{fingerprint} is not a scenario: {error}", location=Location(file), hint=WRITE_ANEW
             ) from error
         fit = faults is None or all(step.do in faults for step in scenario.steps)
-        if fit and scenario.steps and print_ not in anyway and not any(print_.startswith(one) for one in known if one):
-            out.append(Kept(f"{OF_BASELINE}{print_}", print_, scenario))
+        if (
+            fit
+            and scenario.steps
+            and fingerprint not in in_level1
+            and not any(fingerprint.startswith(one) for one in known if one)
+        ):
+            out.append(Kept(f"{BASELINE_PREFIX}{fingerprint}", fingerprint, scenario))
     return out
 
 
-def told_again(kept: Sequence[Kept], gone: Mapping[str, str], examples: Sequence[Example]) -> dict[str, Any]:
-    """Return what became of earlier failures: of the corpus by file, of the baseline by fingerprint. ``gone``: what makes no sense here, and why."""
+def told_again(kept: Sequence[Kept], skipped: Mapping[str, str], examples: Sequence[Example]) -> dict[str, Any]:
+    """Return ``Result.corpus``, the outcome of replaying earlier failures.
+
+    ``skipped`` holds the reason for each file that does not fit the input.
+    """
     ran = [one for one in examples if one.case.sort is Sort.CORPUS]
-    fine = [one for one, example in zip(kept, ran, strict=False) if not _again(one, example)]
-    files = [one for one in kept if not one.file.startswith(OF_BASELINE)]
-    other = {file: why for file, why in gone.items() if not file.startswith(OF_BASELINE)}
+    fine = [one for one, example in zip(kept, ran, strict=False) if not _recurred(one, example)]
+    files = [one for one in kept if not one.file.startswith(BASELINE_PREFIX)]
+    other = {file: why for file, why in skipped.items() if not file.startswith(BASELINE_PREFIX)}
     return {
         "replayed": len(files),
         "mended": [one.file for one in fine if one in files],
@@ -107,7 +116,12 @@ def told_again(kept: Sequence[Kept], gone: Mapping[str, str], examples: Sequence
     }
 
 
-def _again(one: Kept, example: Example) -> bool:
-    """Tell whether a failure was seen again; of one whose file has no fingerprint, whether anything was violated."""
-    bad = [print_ for ident, v in example.violations if v.severity is not Severity.INFO for print_ in prints(ident, v)]
-    return any(print_.startswith(one.fingerprint) for print_ in bad)
+def _recurred(one: Kept, example: Example) -> bool:
+    """Return whether a failure occurred again. If its file name has no fingerprint, any violation counts."""
+    bad = [
+        fingerprint
+        for ident, v in example.violations
+        if v.severity is not Severity.INFO
+        for fingerprint in prints(ident, v)
+    ]
+    return any(fingerprint.startswith(one.fingerprint) for fingerprint in bad)

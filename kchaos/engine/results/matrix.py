@@ -1,7 +1,7 @@
-"""Which properties held under which class of faults: counted over all examples of a campaign.
+"""Counts which properties held under which class of faults, over all examples of a campaign.
 
-An example counts for each class of which a fault *bit* in it; one without steps counts for :data:`NO_FAULT`. A property is violated in it
-if a violation is an error or a warning: remarks of level info say what is meant to be so, or is beyond what is claimed.
+An example counts for the class of every fault that had an effect in it; one without steps counts for :data:`NO_FAULT`.
+Only errors and warnings count as violations: info describes behaviour that is intended or not promised.
 """
 
 from __future__ import annotations
@@ -15,44 +15,54 @@ from kchaos.engine.campaign.examples import NO_FAULT, Example
 
 
 class Violated(msgspec.Struct, frozen=True, kw_only=True):
-    """In how many examples, and what was done in the first of them."""
+    """The violations of one property under one class of faults."""
 
     examples: int
+    """Examples with an error or a warning."""
     first: str
+    """The faults of the first such example."""
 
 
 class Judged(msgspec.Struct, frozen=True, kw_only=True):
-    """One property, and the classes of faults under which it was violated."""
+    """One property and the classes of faults under which it was violated."""
 
     id: str
+    """Id of the property."""
     name: str
+    """Name of the property."""
     violated: dict[str, Violated] = {}
+    """Violations by class of faults."""
     judged: dict[str, int] | None = None
-    """Of a user's property: in how many examples of each class it was put to the test; None: in all."""
+    """User-defined properties only: examples in which it was checked, by class.
+
+    The others are checked in every example.
+    """
 
 
 class Matrix(msgspec.Struct, frozen=True, kw_only=True):
-    """``classes``: for each class of faults in how many examples one of them bit, 0 if never; ``properties``: all that were judged."""
+    """Properties by class of faults."""
 
     classes: dict[str, int] = {}
+    """Examples in which a fault of each class had an effect. ``no fault`` counts examples without steps."""
     properties: tuple[Judged, ...] = ()
+    """All properties that were checked."""
 
 
 def matrix(examples: Iterable[Example], klass: Mapping[str, str], properties: Sequence[Property]) -> Matrix:
-    """Count. ``klass``: of each fault by name, in the order in which classes are shown."""
+    """Build the matrix. ``klass`` maps each fault to its class, in the order in which classes are shown."""
     classes = dict.fromkeys((NO_FAULT, *klass.values()), 0)
     violated: dict[str, dict[str, Violated]] = {prop.id: {} for prop in properties}
     judged: dict[str, dict[str, int]] = {prop.id: dict.fromkeys(classes, 0) for prop in properties if prop.file}
     for one in examples:
-        met = _classes(one, klass)
-        for name in met:
+        effective = _classes(one, klass)
+        for name in effective:
             classes[name] += 1
             for ident in one.exercised:
                 judged[ident][name] += 1
         broken = dict.fromkeys(ident for ident, violation in one.violations if violation.severity is not Severity.INFO)
         for ident in broken:
             row = violated.setdefault(ident, {})
-            for name in met:
+            for name in effective:
                 before = row.get(name)
                 row[name] = Violated(
                     examples=before.examples + 1 if before else 1, first=before.first if before else one.label
@@ -65,13 +75,13 @@ def matrix(examples: Iterable[Example], klass: Mapping[str, str], properties: Se
 
 
 def added(parts: Sequence[Matrix]) -> Matrix:
-    """Return the matrix of several parts of one campaign; which failure was the first is told by the first part that has one."""
+    """Merge the matrices of shards. ``first`` comes from the first shard that has a violation."""
     classes = {name: sum(one.classes.get(name, 0) for one in parts) for name in parts[0].classes}
-    rows = [_added(judged) for judged in zip(*(one.properties for one in parts), strict=True)]
+    rows = [_merge_rows(judged) for judged in zip(*(one.properties for one in parts), strict=True)]
     return Matrix(classes=classes, properties=tuple(rows))
 
 
-def _added(rows: Sequence[Judged]) -> Judged:
+def _merge_rows(rows: Sequence[Judged]) -> Judged:
     violated: dict[str, Violated] = {}
     for row in rows:
         for name, found in row.violated.items():

@@ -1,4 +1,7 @@
-"""The results of shards to one result: findings with one fingerprint are one, figures are summed up, and a missing shard makes it unknown."""
+"""Merges the results of shards into one result.
+
+Findings with the same fingerprint become one and counts are added up. With a shard missing, the result cannot pass.
+"""
 
 from __future__ import annotations
 
@@ -39,8 +42,8 @@ from kchaos.engine.story.timeline import Timeline
 from kchaos.errors import InvalidScenario
 from kchaos.models.faults.catalog import catalog
 
-SAME = ("kchaos", "seed", "kubernetes", "topology", "inputs", "assumptions", "fail_on")
-"""What the shards of one run have in common."""
+SHARED_FIELDS = ("kchaos", "seed", "kubernetes", "topology", "inputs", "assumptions", "fail_on")
+"""Fields that must be equal in all shards of a run."""
 _MORE = re.compile(r" \(and \d+ more like it\)$")
 
 
@@ -48,18 +51,18 @@ def merge(results: Sequence[Result]) -> Result:
     """Return one result. Raises InvalidScenario if they are not shards of one run."""
     parts = sorted(results, key=lambda one: _shard(one).number)
     shards = [_shard(one) for one in parts]
-    _refuse_strangers(parts, shards)
+    _check_same_run(parts, shards)
     missing = [n for n in range(1, shards[0].of + 1) if n not in {shard.number for shard in shards}]
     reasons = [reason for reason in parts[0].reasons if all(reason in one.reasons for one in parts)]
     reasons += [
         unfinished(c.level1_done, c.level1, one.shard) for one in parts if (c := one.examples).level1_done < c.level1
     ]
-    reasons += [f"shard {n}/{shards[0].of} is missing: what it would have run is not known" for n in missing]
+    reasons += [f"shard {n}/{shards[0].of} is missing: its results are unknown" for n in missing]
     findings = _findings(parts)
     reasons += undecided_in(findings)
     baseline = parts[0].baseline
-    if baseline is not None:  # what is mended only a comparison with the whole can tell
-        there = [print_ for one in findings for print_ in (one.fingerprint, *one.earlier)]
+    if baseline is not None:  # only a comparison with the whole run shows what is fixed
+        there = [fingerprint for one in findings for fingerprint in (one.fingerprint, *one.earlier)]
         untried = tuple(one for one in baseline.untried if one.fingerprint not in there)
         baseline = msgspec.structs.replace(
             baseline, known=sum(one.known for one in findings), mended=(), untried=untried
@@ -91,7 +94,7 @@ def merge(results: Sequence[Result]) -> Result:
 
 
 def unfinished(done: int, of: int, shard: str = "") -> str:
-    """Return in words that level 1 is not complete."""
+    """Return the message for an incomplete level 1."""
     return f"level 1 of the sweep is unfinished: {done} of {of} examples ran" + (f" (shard {shard})" if shard else "")
 
 
@@ -104,26 +107,27 @@ def _shard(one: Result) -> Shard:
     return Shard.parse(one.shard)
 
 
-def _refuse_strangers(parts: Sequence[Result], shards: Sequence[Shard]) -> None:
+def _check_same_run(parts: Sequence[Result], shards: Sequence[Shard]) -> None:
     for one, shard in zip(parts, shards, strict=True):
         if (one.baseline is None) != (parts[0].baseline is None):
             raise InvalidScenario(
-                f"of shards {shards[0]} and {shard} only one has a baseline",
+                f"only one of shards {shards[0]} and {shard} has a baseline",
                 hint="give --baseline to all, or to `kchaos report` only",
             )
         if shard.of != shards[0].of:
             raise InvalidScenario(
-                f"shards {shards[0]} and {shard} are not of one run", hint="give results with the same number of shards"
+                f"shards {shards[0]} and {shard} are not from the same run",
+                hint="give results with the same number of shards",
             )
-        for name in SAME:
+        for name in SHARED_FIELDS:
             if getattr(one, name) != getattr(parts[0], name):
                 raise InvalidScenario(
-                    f"shards {shards[0]} and {shard} differ in {name}: they are not of one run",
+                    f"shards {shards[0]} and {shard} differ in {name}: they are not from the same run",
                     hint="run all shards with the same input and options",
                 )
         if [prop.claim for prop in one.properties] != [prop.claim for prop in parts[0].properties]:
             raise InvalidScenario(
-                f"shards {shards[0]} and {shard} differ in the properties of users: they are not of one run",
+                f"shards {shards[0]} and {shard} differ in user-defined properties: they are not from the same run",
                 hint="run all shards with the same kchaos.yaml and --properties",
             )
     for before, after in itertools.pairwise(shards):
@@ -132,20 +136,23 @@ def _refuse_strangers(parts: Sequence[Result], shards: Sequence[Shard]) -> None:
 
 
 def _findings(parts: Sequence[Result]) -> tuple[Finding, ...]:
-    """Return each finding once, the worst first. Remarks on the input are those of all shards: what one alone says may be for want of examples."""
+    """Return each finding once, the worst first.
+
+    A note about the input is kept only if all shards report it: a single shard may just lack the examples.
+    """
     groups: dict[str, list[Finding]] = {}
     for one in parts:
         for finding in one.findings:
             groups.setdefault(finding.fingerprint, []).append(finding)
-    found = [_one(group) for group in groups.values() if group[0].examples or len(group) == len(parts)]
+    found = [_merge_finding(group) for group in groups.values() if group[0].examples or len(group) == len(parts)]
 
     kinds = catalog()
 
     def key(one: Finding) -> tuple[bool, bool, int, bool, int, int, float, int, str, str]:
-        """Sort as :func:`kchaos.engine.findings.order.order` does: of the steps a result has the words."""
+        """Sort like :mod:`kchaos.engine.findings.order`, but read the steps from the finding's label."""
         steps = [] if one.fault in ("", NO_FAULT) else [step.partition(OF)[0] for step in one.fault.split(THEN)]
         rare = sum(1 for name in steps if name in kinds and not kinds.get(name).planned)
-        away_s = float(one.figures.get("outage_s", 0.0))
+        outage_s = float(one.figures.get("outage_s", 0.0))
         return (
             bool(one.accepted),
             one.known,
@@ -153,7 +160,7 @@ def _findings(parts: Sequence[Result]) -> tuple[Finding, ...]:
             bool(steps),
             harm(Shown(one, None)),
             rare,
-            -away_s,
+            -outage_s,
             -one.examples,
             one.id,
             one.fingerprint,
@@ -162,8 +169,8 @@ def _findings(parts: Sequence[Result]) -> tuple[Finding, ...]:
     return tuple(sorted(found, key=key))
 
 
-def _one(group: Sequence[Finding]) -> Finding:
-    """Return the finding that shows it best (severity, fewest steps, longest outage), with what all shards know of it."""
+def _merge_finding(group: Sequence[Finding]) -> Finding:
+    """Merge the versions of a finding into the clearest one: most severe, fewest steps, longest outage."""
 
     def key(one: Finding) -> tuple[int, int, bool, float]:
         steps = 0 if one.fault in ("", NO_FAULT) else len(one.fault.split(THEN))
@@ -180,8 +187,8 @@ def _one(group: Sequence[Finding]) -> Finding:
     affected = tuple(dict.fromkeys(name for one in group for name in one.affected))
     more = len(affected) - 1
     summary = _MORE.sub("", best.summary).removesuffix(words(best.figures))
-    figures = _with_others(best, group)
-    earlier = [print_ for one in group if one.severity is best.severity for print_ in one.earlier]
+    figures = _with_other_outages(best, group)
+    earlier = [fingerprint for one in group if one.severity is best.severity for fingerprint in one.earlier]
     return msgspec.structs.replace(
         best,
         figures=figures,
@@ -193,8 +200,8 @@ def _one(group: Sequence[Finding]) -> Finding:
     )
 
 
-def _with_others(best: Finding, group: Sequence[Finding]) -> dict[str, Any]:
-    """Return the figures of a finding with what other shards know of the same outage under other faults."""
+def _with_other_outages(best: Finding, group: Sequence[Finding]) -> dict[str, Any]:
+    """Return a finding's figures, plus the same outage under other faults from the other shards."""
     alike = [
         one
         for one in group
@@ -218,11 +225,11 @@ def _properties(parts: Sequence[Result]) -> tuple[PropertyResult, ...]:
 
 
 def _corpus(parts: Sequence[Result]) -> dict[str, Any]:
-    mended = [file for one in parts for file in one.corpus.get("mended", ())]
+    fixed = [file for one in parts for file in one.corpus.get("mended", ())]
     return {
         **parts[0].corpus,
         "replayed": sum(one.corpus.get("replayed", 0) for one in parts),
-        "mended": list(dict.fromkeys(mended)),
+        "mended": list(dict.fromkeys(fixed)),
     }
 
 
@@ -243,7 +250,7 @@ def _counts(parts: Sequence[Result]) -> Counts:
 
 
 def _workloads(parts: Sequence[Result]) -> tuple[WorkloadResult, ...]:
-    """Return the workloads, which are the same in all shards, with the worst of all cells."""
+    """Return the workloads, which are the same in all shards, with the worst value of each cell."""
     out = []
     for rows in zip(*(one.workloads for one in parts), strict=True):
         faults = dict.fromkeys(name for row in rows for name in row.faults)
@@ -291,7 +298,7 @@ def _notes(parts: Sequence[Result]) -> tuple[NoteResult, ...]:
 
 
 def _coverage(parts: Sequence[Result]) -> CoverageResult:
-    """Return what all shards have exercised: a fault never bit if it did so in no shard; pairs and transitions of several count once."""
+    """Merge the coverage. A fault stays in ``never`` only if it had no effect in any shard."""
     each = [one.coverage for one in parts]
     never = tuple(name for name in each[0].never if all(name in one.never for one in each))
     pairs = dict.fromkeys(pair for one in each for pair in one.pairs_seen)
@@ -306,29 +313,31 @@ def _coverage(parts: Sequence[Result]) -> CoverageResult:
 
 
 def _timelines(parts: Sequence[Result], findings: Sequence[Finding]) -> dict[str, Timeline]:
-    """Return the pictures of the worst findings, each from the shard whose run is told."""
+    """Return the timelines of the worst findings, each from the shard that supplied the finding."""
     out: dict[str, Timeline] = {}
     for finding in findings:
         for one in parts:
-            told = any(own.fingerprint == finding.fingerprint and own.replay == finding.replay for own in one.findings)
-            if len(out) < TIMELINES and told and finding.fingerprint in one.timelines:
+            supplied = any(
+                local.fingerprint == finding.fingerprint and local.replay == finding.replay for local in one.findings
+            )
+            if len(out) < TIMELINES and supplied and finding.fingerprint in one.timelines:
                 out.setdefault(finding.fingerprint, one.timelines[finding.fingerprint])
     return out
 
 
 def _scenarios(parts: Sequence[Result], findings: Sequence[Finding]) -> dict[str, dict[str, Any]]:
-    """Return what showed each finding, from the shard whose run is told."""
+    """Return the scenario of each finding, from the shard that supplied the finding."""
     return {
         finding.fingerprint: one.scenarios[finding.fingerprint]
         for finding in findings
         for one in reversed(parts)
         if finding.fingerprint in one.scenarios
-        and any(own.fingerprint == finding.fingerprint and own.replay == finding.replay for own in one.findings)
+        and any(local.fingerprint == finding.fingerprint and local.replay == finding.replay for local in one.findings)
     }
 
 
 def _flips(parts: Sequence[Result]) -> Flips:
-    """Return the changes that each shard tried on what decided there; what the verdict would be only the whole could tell."""
+    """Return the assumption changes of all shards, without verdicts: those are known only for a whole run."""
     tried = [msgspec.structs.replace(one, verdict="") for part in parts for one in part.flips.tried]
     return Flips(
         scenarios=tuple(dict.fromkeys(name for part in parts for name in part.flips.scenarios)),

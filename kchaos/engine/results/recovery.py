@@ -1,7 +1,7 @@
-"""How long workloads took to have all their pods back: times of a campaign by workload and fault, as counts of equal times.
+"""Histograms of how long workloads took to get all their pods back, by workload and fault.
 
-Only examples count in which one sort of fault bit, for who knows else which one it was. Resizing is no loss. A time that ended only after all
-was healed says how long the fault was left alone, so it is counted apart from the times that the cluster took by itself.
+An example counts only if exactly one kind of fault had an effect, so that the cause is clear. Scaling does not count. A
+recovery that needed healing only measures how long the fault lasted, so it is counted separately.
 """
 
 from __future__ import annotations
@@ -16,12 +16,14 @@ from kchaos.nemesis.fault import Trait
 
 
 class Recovery(msgspec.Struct, frozen=True, kw_only=True):
-    """``times``: (seconds, examples), the shortest first; ``healed``: examples in which all pods were back only after the fault was undone;
-    ``never``: in which they were not even then."""
+    """How long one workload took to get all its pods back after one kind of fault."""
 
     times: tuple[tuple[float, int], ...] = ()
+    """Recovery times as [seconds, examples], the shortest first."""
     healed: int = 0
+    """Examples in which it recovered only after the fault was undone."""
     never: int = 0
+    """Examples in which it did not recover even then."""
 
     @property
     def n(self) -> int:
@@ -33,8 +35,10 @@ def recoveries(examples: Iterable[Example]) -> dict[str, dict[str, Recovery]]:
     """Return the recovery of each workload under each fault under which it lacked pods."""
     found: dict[str, dict[str, Recovery]] = {}
     for one in examples:
-        bit = dict.fromkeys(line["name"] for line in one.report if line["status"] == "bit")
-        if len(bit) != 1 or (fault := next(iter(bit))) in faults_with(Trait.RESIZES | Trait.RESIZES_UNTIL_HEALED):
+        effective = dict.fromkeys(line["name"] for line in one.report if line["status"] == "bit")
+        if len(effective) != 1 or (fault := next(iter(effective))) in faults_with(
+            Trait.RESIZES | Trait.RESIZES_UNTIL_HEALED
+        ):
             continue
         for workload, back in one.figures.back.items():
             alone = Recovery(
@@ -48,7 +52,7 @@ def recoveries(examples: Iterable[Example]) -> dict[str, dict[str, Recovery]]:
 
 
 def together(parts: Sequence[Recovery]) -> Recovery:
-    """Return several as one."""
+    """Merge several histograms into one."""
     times: dict[float, int] = {}
     for one in parts:
         for seconds, count in one.times:
@@ -61,7 +65,7 @@ def together(parts: Sequence[Recovery]) -> Recovery:
 
 
 def added(rows: Sequence[Mapping[str, Recovery]]) -> dict[str, Recovery]:
-    """Return the recoveries of one workload in several parts of a campaign, by fault."""
+    """Merge one workload's recoveries from several shards, by fault."""
     return {
         name: together([row[name] for row in rows if name in row])
         for name in dict.fromkeys(name for row in rows for name in row)
@@ -69,5 +73,5 @@ def added(rows: Sequence[Mapping[str, Recovery]]) -> dict[str, Recovery]:
 
 
 def _rounded(seconds: float) -> float:
-    """Return seconds as exact as a person wants them, so that there are few different ones."""
+    """Round to a readable precision, which also keeps the histogram small."""
     return round(seconds, 1) if seconds < 10 else float(round(seconds))

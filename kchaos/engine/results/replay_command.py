@@ -1,4 +1,4 @@
-"""The same again, on today's files: what `kchaos replay FILE` takes to read the files, machines and assumptions that a run had."""
+"""Builds the `kchaos replay` command that reruns a failure on the current files, nodes and assumptions."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ FLAGS = {
     "sets": "--set",
     "release_name": "--release-name",
 }
-"""The options that say something of an application, beside its paths; each has a value."""
+"""The options that describe an application, apart from its paths. Each takes a value."""
 DEFAULTS = {"namespace": "default", "release_name": "release"}
 
 
 def given(options: Mapping[str, Any]) -> list[str]:
-    """Return the names of the options that say something."""
+    """Return the names of the options that differ from their defaults."""
     return [name for name in FLAGS if options.get(name) not in (None, "", (), DEFAULTS.get(name))]
 
 
 def again(paths: Sequence[str], options: Mapping[str, Any] = MappingProxyType({})) -> str:
-    """Return ``--with k8s --nodes 3``; empty if the files have no path: they came from standard input, or are text in a test."""
+    """Return options such as ``--with k8s --nodes 3``; empty for standard input or inline YAML."""
     if not paths or any(one == "-" or "\n" in one for one in (*paths, *options.get("beside", ()))):
         return ""
     words = [word for path in paths for word in (WITH, path)]
@@ -41,13 +41,13 @@ def again(paths: Sequence[str], options: Mapping[str, Any] = MappingProxyType({}
     return shlex.join(words)
 
 
-def replay_command(file: str, asked: str = "") -> str:
-    """Return the command that shows a failure again; ``asked``: what :func:`again` has written of the files, or nothing."""
-    return f"kchaos replay {shlex.quote(file)} {asked}".rstrip()
+def replay_command(file: str, options: str = "") -> str:
+    """Return the command that reproduces a failure. ``options`` is text such as ``--with k8s``, or empty."""
+    return f"kchaos replay {shlex.quote(file)} {options}".rstrip()
 
 
 def read(text: str) -> dict[str, list[str]]:
-    """Return the values of each flag in what :func:`again` has written."""
+    """Parse replay options such as ``--with k8s --nodes 3`` into the values of each flag."""
     words = shlex.split(text)
     found: dict[str, list[str]] = {}
     for flag, value in zip(words[::2], words[1::2], strict=True):

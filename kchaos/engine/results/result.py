@@ -1,4 +1,7 @@
-"""The result of a campaign: one JSON document with a version. Everything that is printed or reported is read from here."""
+"""The result of a campaign: one versioned JSON document, from which all reports are built.
+
+The reference of result.json is generated from the docstrings of these classes and their fields.
+"""
 
 from __future__ import annotations
 
@@ -20,221 +23,320 @@ SCHEMA_VERSION = 1
 
 
 class Counts(msgspec.Struct, frozen=True, kw_only=True):
-    """How much ran: done and all of level 1, of the pairs; drawn scenarios; failures of earlier runs."""
+    """How many examples of each type ran."""
 
     run: int
+    """All examples that ran."""
     level1_done: int
+    """Examples of level 1 that ran."""
     level1: int
+    """Size of level 1: no fault, then every single fault on every relevant target."""
     pairs_done: int
+    """Pairs of faults that ran."""
     pairs: int
+    """Possible pairs of faults."""
     drawn: int = 0
+    """Random scenarios that ran."""
     triggered: int = 0
+    """Scenarios of the trigger sweep that ran."""
     triggers: int = 0
+    """Size of the trigger sweep."""
     corpus: int = 0
+    """Failures of earlier runs that were replayed."""
     interrupted: bool = False
+    """Whether the run was stopped early, for example by Ctrl-C."""
 
     def words(self) -> str:
-        """Return ``level 1 212/212, pairs 40/3800, drawn 20``."""
-        told = f"level 1 {self.level1_done}/{self.level1}, pairs {self.pairs_done}/{self.pairs}"
+        """Return text such as ``level 1 212/212, pairs 40/3800, random 20``."""
+        text = f"level 1 {self.level1_done}/{self.level1}, pairs {self.pairs_done}/{self.pairs}"
         if self.triggers:
             return (
                 f"operations {self.level1_done}/{self.level1}, faults at their events {self.triggered}/{self.triggers}"
             )
-        told += f", drawn {self.drawn}" if self.drawn else ""
-        return told + (f", corpus {self.corpus}" if self.corpus else "")
+        text += f", random {self.drawn}" if self.drawn else ""
+        return text + (f", corpus {self.corpus}" if self.corpus else "")
 
 
 class CoverageResult(msgspec.Struct, frozen=True, kw_only=True):
-    """What was exercised: of faults and of pairs of them (bit, possible), transitions between decisions, and faults that never bit."""
+    """The faults and controller decisions that the run covered."""
 
     faults: tuple[int, int] = (0, 0)
+    """Kinds of fault, as [had an effect, possible]."""
     pairs: tuple[int, int] = (0, 0)
+    """Pairs of kinds, as [had an effect in the same example, possible]."""
     transitions: int = 0
+    """Distinct transitions seen. A transition is two consecutive decisions of one controller."""
     by_component: dict[str, int] = {}
+    """Distinct transitions per component."""
     never: tuple[str, ...] = ()
+    """Faults that never had an effect. Those also in the result's ``faults`` were tried; the others were not."""
     pairs_seen: tuple[tuple[str, str], ...] = ()
+    """Shards only: the pairs themselves, so that a merge counts each once."""
     transitions_seen: tuple[str, ...] = ()
-    """Which they are, in results of shards only: what several have exercised is counted once."""
+    """Shards only: the transitions themselves, so that a merge counts each once."""
 
 
 class Cell(msgspec.Struct, frozen=True, kw_only=True):
-    """One workload under one kind of fault: the worst single fault of that kind."""
+    """The worst that a single fault of one kind did to one workload."""
 
     outage_s: float = 0.0
+    """Longest outage, in seconds."""
     lost_requests: float = 0.0
+    """Most requests lost in one example."""
     examples: int = 0
+    """Examples in which the fault had an effect."""
     severity: str = ""
+    """Severity of the worst violation; empty if there was none."""
     rule: str = ""
-    """The property that gave the severity."""
+    """Id of the property with that violation."""
     unbounded: bool = False
+    """Whether an outage did not end by itself."""
 
 
 class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
-    """One workload: how many pods, where it is declared, and what each kind of fault did to it."""
+    """One workload and how each kind of fault affected it."""
 
     workload: str
+    """``Kind/namespace/name``."""
     replicas: int
+    """Number of pods."""
     ready: int
-    """How many of them were ready without any fault."""
+    """Pods that were ready without any fault."""
     file: str = ""
+    """File that declares the workload."""
     line: int = 0
+    """Line in that file."""
     faults: dict[str, Cell] = {}
+    """The worst effect, by fault name."""
     recovery: dict[str, Recovery] = {}
-    """By fault: how long it took until all of its pods answered again."""
+    """Time until all pods served again, by fault name."""
 
 
 class FaultResult(msgspec.Struct, frozen=True, kw_only=True):
-    """One kind of fault: how often exercised, how often it bit, how often it was inert."""
+    """One kind of fault that was tried."""
 
     name: str
+    """Name, as in ``kchaos faults``."""
     summary: str
+    """What the fault does."""
     exercised: int
+    """How often it was tried."""
     bit: int
+    """How often it had an effect."""
     inert: int
+    """How often it was injected without effect."""
 
 
 class NoteResult(msgspec.Struct, frozen=True, kw_only=True):
-    """One remark on the input."""
+    """One note about the input."""
 
     rule: str
+    """Rule id."""
     level: str
+    """``error``, ``warning``, ``unknown`` or ``info``."""
     file: str
+    """File that the note is about."""
     line: int
+    """Line in that file."""
     message: str
+    """What was noticed."""
     hint: str = ""
+    """What to do about it."""
 
 
 class PropertyResult(msgspec.Struct, frozen=True, kw_only=True):
-    """A property of users: what it claims, where it is declared, in how many examples it was put to the test, and in how many violated.
-
-    Remarks of level info do not count as violated.
-    """
+    """A user-defined property and how often it held."""
 
     id: str
+    """Id of the property."""
     name: str
+    """Short name."""
     claim: str
+    """What must hold."""
     source: str
+    """Where the requirement comes from."""
     file: str = ""
+    """File that declares the property."""
     line: int = 0
+    """Line in that file."""
     liveness: bool = False
+    """Whether it must hold eventually rather than always."""
     exercised: int = 0
+    """Examples in which it was checked."""
     violated: int = 0
+    """Examples in which it was violated with an error or a warning."""
 
     @property
     def standing(self) -> str:
-        """Return in words how it stands."""
+        """Describe how often the property held or was violated."""
         if self.violated:
             return f"violated in {self.violated} of {self.exercised} examples"
-        return f"held in {self.exercised} examples" if self.exercised else "never judged"
+        return f"held in {self.exercised} examples" if self.exercised else "never checked"
 
 
 class BaselineResult(msgspec.Struct, frozen=True, kw_only=True):
-    """The earlier result that this one was held against: how many findings are in both, and those of it that were mended."""
+    """How the findings relate to those of the baseline."""
 
     file: str
+    """The baseline's file."""
     known: int = 0
+    """Number of findings that are in both results."""
     mended: tuple[Finding, ...] = ()
+    """Fixed findings: they are gone, and their scenario was tried again."""
     untried: tuple[Finding, ...] = ()
-    """Findings of it that are gone, but what showed them was not tried again: nothing is known of them."""
+    """Findings that are gone, but whose scenario was not tried again."""
 
 
 class Still(msgspec.Struct, frozen=True, kw_only=True):
-    """A finding of both results, as the earlier one had it."""
+    """A finding that is in both results."""
 
     fingerprint: str
+    """Its fingerprint in this result."""
     severity: str
+    """Its earlier severity."""
     summary: str
+    """Its earlier summary."""
 
 
 class CellChange(msgspec.Struct, frozen=True, kw_only=True):
-    """A property under a class of faults: in how many of how many examples it held."""
+    """A property that started or stopped holding under a class of faults."""
 
     id: str
+    """Id of the property."""
     name: str
+    """Name of the property."""
     klass: str
+    """Class of faults."""
     before: tuple[int, int]
+    """Examples in the earlier result, as [held, total]."""
     now: tuple[int, int]
+    """Examples in this result, as [held, total]."""
 
 
 class WorkloadChange(msgspec.Struct, frozen=True, kw_only=True):
-    """A workload under a fault, then and now."""
+    """How the effect of one fault on one workload changed."""
 
     workload: str
+    """``Kind/namespace/name``."""
     fault: str
+    """Name of the fault."""
     outage_s: tuple[float, float]
+    """Outage in seconds, as [before, now]."""
     lost_requests: tuple[float, float]
+    """Lost requests, as [before, now]."""
 
 
 class Comparison(msgspec.Struct, frozen=True, kw_only=True):
-    """An earlier result beside this one. ``new`` and ``still`` name findings of this one by fingerprint; ``mended`` are gone and what showed
-    them was tried again; of ``untried`` ones nothing is known; ``differs``: what the two were made of, if not the same."""
+    """The differences from an earlier result."""
 
     file: str
+    """The earlier result's file."""
     verdict: str
+    """The earlier verdict."""
     examples: int = 0
+    """Number of examples in the earlier run."""
     differs: tuple[str, ...] = ()
+    """Options and input files that differ between the runs."""
     new: tuple[str, ...] = ()
+    """Fingerprints of new findings."""
     still: tuple[Still, ...] = ()
+    """Findings that are in both results."""
     mended: tuple[Finding, ...] = ()
+    """Fixed findings: they are gone, and their scenario was tried again."""
     untried: tuple[Finding, ...] = ()
+    """Findings that are gone, but whose scenario was not tried again."""
     cells: tuple[CellChange, ...] = ()
+    """Properties that started or stopped holding under a class of faults."""
     workloads: tuple[WorkloadChange, ...] = ()
+    """Changed outages and lost requests, the largest change first."""
 
     def words(self) -> str:
-        """Return ``2 new, 1 mended, 3 still there``."""
-        told = f"{len(self.new)} new, {len(self.mended)} mended, {len(self.still)} still there"
-        return told + (f", {len(self.untried)} not tried again" if self.untried else "")
+        """Return text such as ``2 new, 1 fixed, 3 still there``."""
+        text = f"{len(self.new)} new, {len(self.mended)} fixed, {len(self.still)} still there"
+        return text + (f", {len(self.untried)} not tried again" if self.untried else "")
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
-    """The whole document (``kchaos run --json``)."""
+    """The document that ``kchaos run --json`` prints and ``-o json`` writes to ``result.json``."""
 
     schema_version: int = SCHEMA_VERSION
+    """Changes when a field is removed or changes its meaning."""
     kchaos: str = __version__
+    """Version of kchaos."""
     verdict: str
+    """``pass``, ``fail`` or ``unknown``."""
     exit_code: int
+    """Exit code for the verdict."""
     reasons: tuple[str, ...] = ()
-    """Why the verdict is not pass, in words."""
+    """Why the run cannot pass, apart from its findings."""
     fail_on: str = "error"
-    """From which severity on a finding makes the verdict fail."""
+    """Lowest severity that fails the run."""
     shard: str = ""
-    """``1/4``: the first of four parts ran here; empty: all."""
+    """``2/4`` for the second of four shards; empty for a whole run."""
     seed: int
+    """Seed of the run."""
     digest: str
+    """Hash of the digests of all examples, in order, without replayed failures."""
     kubernetes: str
+    """Kubernetes version that was modelled."""
     topology: str
+    """Description of the nodes."""
     examples: Counts
+    """How many examples ran."""
     objects: int
+    """Number of objects read."""
     workloads: tuple[WorkloadResult, ...] = ()
+    """Each workload and how the faults affected it."""
     findings: tuple[Finding, ...] = ()
+    """All findings, the worst first."""
     faults: tuple[FaultResult, ...] = ()
+    """The kinds of fault that were tried."""
     notes: tuple[NoteResult, ...] = ()
+    """Notes about the input."""
     not_modelled: tuple[str, ...] = ()
+    """Parts of the input that have no effect on the simulation."""
     assumptions: dict[str, Any] = {}
+    """What was assumed where the manifests do not specify it."""
     command: str = ""
+    """Command that repeats the run."""
     inputs: dict[str, str] = {}
-    """File -> SHA-256 of its bytes."""
+    """SHA-256 of each input file, by name."""
     again: str = ""
-    """What `kchaos replay FILE` takes to try a finding on the files of this run, such as ``--with k8s``; empty where they have no path."""
+    """Options that make ``kchaos replay FILE`` use this run's files.
+
+    For example ``--with k8s``; empty if the input has no path.
+    """
     scenarios: dict[str, dict[str, Any]] = {}
-    """By fingerprint: the steps, seed and noise that showed a finding, without the input: a later run with this one as its baseline tries them again."""
+    """Steps, seed and noise of each finding, by fingerprint, without the input.
+
+    A run with this result as its baseline tries them again.
+    """
     coverage: CoverageResult = CoverageResult()
+    """What the run covered."""
     matrix: Matrix = Matrix()
+    """Which properties held under which class of faults."""
     properties: tuple[PropertyResult, ...] = ()
-    """Those of users; ``kchaos properties --json`` lists the others."""
+    """User-defined properties. ``kchaos properties --json`` lists the built-in ones."""
     corpus: dict[str, Any] = {}
-    """Failures of earlier runs: how many were ``replayed``, the files of those ``mended``, which do not fail any more, and of ``other``, whose
-    steps make no sense here, and ``why``."""
+    """Failures of earlier runs.
+
+    ``replayed``: how many; ``mended``: files that no longer fail; ``other``: files that do not fit this input, with
+    reasons in ``why``; ``passed``: fingerprints of replayed baseline findings that no longer occur.
+    """
     timelines: dict[str, Timeline] = {}
-    """The pictures of the worst findings, by fingerprint."""
+    """Diagram data for the five worst findings that have a run, by fingerprint."""
     flips: Flips = Flips()
-    """What changed assumptions would change."""
+    """How the findings depend on the assumptions."""
     baseline: BaselineResult | None = None
+    """With ``--baseline``: known and fixed findings."""
     comparison: Comparison | None = None
+    """With ``kchaos report --before``: differences from the earlier result."""
     change: ChangeResult | None = None
-    """What to change, if that was asked for."""
+    """With ``--fix``: the suggested change."""
     python: str = platform.python_version()
+    """Version of Python."""
     duration_s: float = 0.0
+    """Real time that the run took, in seconds."""
 
     def to_json(self) -> bytes:
         """Return the document as indented JSON."""
@@ -242,7 +344,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def with_replays(result: Result, folder: Path | None) -> Result:
-    """Return the result with each finding's ``replay`` as a path in the folder where replays were written; None: nowhere."""
+    """Return the result with each finding's ``replay`` as a path in ``folder``, or empty if that is None."""
 
     def placed(one: Finding) -> Finding:
         where = str(folder / one.replay) if folder is not None and one.replay else ""

@@ -22,36 +22,36 @@ class Saved(NamedTuple):
     """One failure, to be written as a scenario and as a pytest file."""
 
     who: str
-    """Whose it is: a class of machines, or a test."""
+    """Name of the ClusterMachine class or test that found it."""
     scenario: Scenario
     prop: str
     claim: str
     summary: str
     scenario_file: str
     test_file: str
-    """Empty: no pytest file can show it."""
+    """Empty if no pytest file can reproduce the failure."""
     manifests: tuple[str, ...] = ()
-    """Paths and globs, absolute; none: the objects that the scenario holds are as good."""
+    """Absolute paths and globs. If empty, the objects in the scenario are used."""
     config: Path | None = None
     fail_on: Severity = Severity.ERROR
     namespace: str = "default"
     judge: tuple[Path, str] | None = None
-    """File and class that know the claim, if it is its author's own."""
+    """File and class that define the property, if it is user-defined."""
 
 
 def mark_of(ident: str, root: str) -> str:
-    """Return what stands for a problem in the names of its files: the begin of its fingerprint."""
+    """Return the start of a problem's fingerprint, for use in file names."""
     return fingerprint(ident, root)[:8]
 
 
 def test_name_of(who: str, problem: str) -> str:
-    """Return the name of a pytest file: one of its own among all folders, as pytest wants it."""
+    """Return a pytest file name that is unique across folders, as pytest requires."""
     words = re.sub(r"\W+", "_", f"{who}_{problem}").strip("_")
     return f"test_{words.removeprefix('test_')}.py"
 
 
 def write(case: Saved, folder: Path) -> tuple[list[Path], list[str]]:
-    """Write a case's files, to a temporary folder if need be; return where they are and what went wrong, in words."""
+    """Write a failure's files, to a temporary folder if necessary. Return their paths and any error messages."""
     names = [case.scenario_file, case.test_file] if case.test_file else [case.scenario_file]
     where, problems = write_all(
         folder,
@@ -103,13 +103,13 @@ def pytest_file(case: Saved, folder: Path) -> str:
         options += f", config=HERE / {python_text(_relative(case.config, folder))}" if case.config is not None else ""
         options += f', fail_on="{case.fail_on.value}"' if case.fail_on is not Severity.ERROR else ""
         options += f', namespace="{case.namespace}"' if case.namespace != "default" and paths else ""
-    steps = "\n".join(call_of(step) for step in case.scenario.steps) or "Nothing is done to it."
+    steps = "\n".join(call_of(step) for step in case.scenario.steps) or "No fault is injected."
     place = _relative(folder, Path.cwd())
     return _TEST.format(
         title=_quotable(f"{case.who}: {case.prop}: {case.summary}"),
         steps=_quotable(steps),
         version=__version__,
-        on="" if case.judge is not None or case.manifests else " in the manifests that the scenario holds",
+        on="" if case.judge is not None or case.manifests else " in the manifests saved in the scenario",
         name=case.test_file.removesuffix(".py"),
         claim=_quotable(case.claim),
         scenario=case.scenario_file,
@@ -119,7 +119,7 @@ def pytest_file(case: Saved, folder: Path) -> str:
 
 
 def replayed(case: Saved, folder: Path) -> str:
-    """Return the command that shows a case again, on its manifests as they are then."""
+    """Return the command that reproduces a failure on the current manifests."""
     here = Path.cwd()
     options = {"config": _relative(case.config, here) if case.config is not None else None, "namespace": case.namespace}
     more = again([_relative(Path(one), here) for one in case.manifests], options)
@@ -127,12 +127,12 @@ def replayed(case: Saved, folder: Path) -> str:
 
 
 def _quotable(text: str) -> str:
-    """Return text that can stand in a docstring."""
+    """Escape text for use in a docstring."""
     return harmless(text).replace("\\", "\\\\").replace('"""', "'''")
 
 
 def python_text(text: str) -> str:
-    """Return text as a string in Python's source. JSON's escapes would do, but for characters above U+FFFF, which are two there."""
+    """Return text as a Python string literal. JSON alone would split characters above U+FFFF in two."""
     return '"' + "".join(json.dumps(one)[1:-1] if one <= "\uffff" else f"\\U{ord(one):08x}" for one in text) + '"'
 
 

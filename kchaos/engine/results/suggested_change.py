@@ -1,4 +1,4 @@
-"""What to change, as it stands in a result: a diff that was simulated, what it costs and leaves; commands for what no edit mends."""
+"""The outcome of ``--fix`` in a result: a simulated diff, its cost, and commands for what no edit fixes."""
 
 from __future__ import annotations
 
@@ -6,69 +6,79 @@ import msgspec
 
 
 class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
-    """What an operator does where no edit helps: shell commands, simulated after the fault of a finding."""
+    """Commands that an operator can run where no edit helps, simulated after the finding's fault."""
 
     finding: str
-    """Its fingerprint."""
+    """Fingerprint of the finding."""
     rule: str
+    """Rule id of the finding."""
     object: str
+    """Object of the finding."""
     fault: str
+    """Fault that caused the finding."""
     commands: tuple[str, ...]
+    """The shell commands."""
     after_s: float
-    """When they are given, in seconds after the fault."""
+    """When they are run, in seconds after the fault."""
     serves_s: float
-    """How long after that all pods are ready again."""
+    """Seconds from then until all pods are ready again."""
     says: str = ""
-    """What to know before it is done."""
+    """What to know before running them."""
 
 
 class ChangeResult(msgspec.Struct, frozen=True, kw_only=True):
-    """The smallest change that was found, and how far it gets. Without a ``diff`` and ``patches`` none was found that helps."""
+    """The smallest helpful change. ``diff`` and ``patches`` are both empty if none was found."""
 
     edits: tuple[str, ...] = ()
-    """Each edit in words."""
+    """Description of each edit."""
     diff: str = ""
-    """A unified diff of the user's files; empty for what was rendered."""
+    """Unified diff of the input files; empty for rendered input."""
     patches: dict[str, str] = {}
-    """For rendered inputs: the files of a kustomization, by name."""
+    """For rendered input: the files of a kustomization, by name."""
     root: str = ""
-    """The folder that paths in the diff begin in; empty: the current one."""
+    """Folder that paths in the diff are relative to; empty for the current one."""
     lines: int = 0
     """Lines that the diff adds and removes."""
     pods: int = 0
+    """Additional pods needed."""
     nodes: int = 0
-    """How many more of them it takes."""
+    """Additional nodes needed."""
     needs: tuple[str, ...] = ()
+    """What the change requires."""
     gives_up: tuple[str, ...] = ()
+    """What the change gives up."""
     passes: bool = False
-    """The verdict with it is pass."""
+    """Whether the verdict is pass with the change."""
     before: tuple[int, int] = (0, 0)
+    """[errors, warnings] without the change, counted by object."""
     after: tuple[int, int] = (0, 0)
-    """Errors and warnings, counted by object."""
+    """[errors, warnings] with the change, counted by object."""
     level1: tuple[int, int] = (0, 0)
-    """Scenarios of level 1 that ran with it without error or warning, of all."""
+    """Scenarios of level 1 with the change, as [without error or warning, total]."""
     mended: tuple[str, ...] = ()
-    """Fingerprints of findings that are gone with it."""
+    """Fingerprints of the findings that it fixes."""
     mends: tuple[str, ...] = ()
-    """What is gone with it, in words: ``KC213 of Deployment/default/db``."""
+    """What it fixes, such as ``KC213 of Deployment/default/db``."""
     brings: tuple[str, ...] = ()
-    """What it brings that was not there before, in words: a disk outlasts its pod, and is tied to its zone."""
+    """Problems that it introduces, such as a disk that ties a pod to one zone."""
     left: tuple[str, ...] = ()
-    """What it leaves, in words."""
+    """Problems that remain."""
     doubts: tuple[str, ...] = ()
-    """Why the run has established nothing, where it shows nothing to mend: level 1 is unfinished, nothing was to be run."""
+    """Why a run with nothing to fix proves nothing, such as an unfinished level 1."""
     commands: tuple[CommandResult, ...] = ()
+    """Operator commands for findings that no edit fixes."""
     tried: int = 0
-    """Changes that were simulated."""
+    """Number of changes simulated."""
     examples: int = 0
+    """Number of examples that the search ran."""
     stopped: str = ""
-    """Why the search ended early: ``budget``, ``interrupted`` or nothing."""
+    """Why the search ended early: ``budget`` or ``interrupted``; otherwise empty."""
     terminated: bool = False
-    """Interrupted by SIGTERM rather than Ctrl-C."""
+    """Whether it was interrupted by SIGTERM rather than Ctrl-C."""
     refused: tuple[str, ...] = ()
-    """Why options could not be written into the files."""
+    """Why some edits could not be written into the files."""
 
     @property
     def found(self) -> bool:
-        """Tell whether there is a change to show."""
+        """Return whether there is a change to show."""
         return bool(self.edits)

@@ -1,4 +1,4 @@
-"""What a campaign came to, in figures: workload by workload, fault by fault."""
+"""Summarizes a campaign in figures, per workload and per fault."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from kchaos.models.faults.catalog import catalog
 
 
 def counts(done: Done) -> Counts:
-    """Return how much ran."""
+    """Return how many examples of each type ran."""
     return Counts(
         run=len(done.examples),
         level1_done=done.level1[0],
@@ -54,7 +54,7 @@ def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[Work
         if len(one.steps) != 1:
             continue
         fault = one.steps[0].do
-        bit = any(line["status"] == "bit" for line in one.report)
+        had_effect = any(line["status"] == "bit" for line in one.report)
         severities = {
             v.object: (v.severity, rule) for rule, v in sorted(one.violations, key=lambda pair: -pair[1].severity.rank)
         }
@@ -71,7 +71,7 @@ def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[Work
             worse = severity is not None and (not before.severity or severity.rank < Severity(before.severity).rank)
             row[fault] = Cell(
                 outage_s=max(before.outage_s, one.figures.outage_s.get(workload, 0.0)),
-                examples=before.examples + bit,
+                examples=before.examples + had_effect,
                 lost_requests=max(before.lost_requests, lost_by.get(workload, 0.0)),
                 severity=severity.value if worse and severity is not None else before.severity,
                 rule=rule if worse else before.rule,
@@ -113,10 +113,10 @@ def faults(done: Done) -> tuple[FaultResult, ...]:
 
 
 def assumptions(system: System, booted: Boot, settings: Settings) -> dict[str, Any]:
-    """Return what was assumed where YAML does not tell."""
+    """Return what was assumed where the manifests do not specify it."""
     base = msgspec.to_builtins(system.assumptions.default)
     return {
         "defaults": base,
         "workloads": settings.workloads,
-        "storage_class": "standard: a zonal disk, made where its first pod goes",
+        "storage_class": "standard: a zonal disk, created in the zone of its first pod",
     }

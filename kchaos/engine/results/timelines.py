@@ -1,4 +1,4 @@
-"""From runs to timelines: what the picture of a finding shows, and what it leaves out."""
+"""Builds the timeline of a finding from its run, reduced to what fits in a diagram."""
 
 from __future__ import annotations
 
@@ -21,45 +21,45 @@ from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 
 TIMELINES = 5
-"""Findings that get one, the worst first."""
+"""How many of the worst findings get a timeline."""
 BANDS = 10
 TICKS = 30
 CURVES = 4
 POINTS = 150
-"""Of all curves together: each has its share."""
-ANSWERING, LOST = "pods that answer", "requests lost per second"
-SAID = 160
-"""Letters of a text in a picture."""
+"""Most points in a diagram, shared equally among its curves."""
+ANSWERING, LOST = "pods that answer", "requests lost per second"  # Reports match these labels in stored results.
+MAX_TEXT = 160
+"""Most characters of a text in a diagram."""
 
 
 def timeline(replay: Replay, finding: Finding, rates: Mapping[str, float]) -> Timeline:
-    """Return the picture of a finding's run. ``rates``: requests per second of Services, where they are not the default."""
-    found = _Reader(replay.run, finding, rates).read(tuple(call_of(step) for step in replay.scenario.steps))
+    """Return the timeline of a finding. ``rates`` overrides the default requests per second, by Service."""
+    found = _TimelineBuilder(replay.run, finding, rates).read(tuple(call_of(step) for step in replay.scenario.steps))
     return msgspec.structs.replace(found, moments=moments(replay.run, finding.object, replay.sentences))
 
 
-class _Reader:
+class _TimelineBuilder:
     def __init__(self, run: Run, finding: Finding, rates: Mapping[str, float]) -> None:
         self._run = run
         self._about = finding.object
         self._rates = rates
         self._view = View(run.header.initial)
         self._lanes = Lanes(self._view, finding.object)
-        self._zero = next((mark.t for mark in run.marks("phase") if mark.data["name"] == "chaos"), 0.0)
-        self._violated = max(0.0, finding.t - self._zero)
+        self._chaos_s = next((mark.t for mark in run.marks("phase") if mark.data["name"] == "chaos"), 0.0)
+        self._violated = max(0.0, finding.t - self._chaos_s)
         self._down = "outage_s" in finding.figures
         self._faults: dict[int, Band] = {}
         self._ticks: list[Tick] = []
         self._points: dict[str, list[tuple[float, float]]] = {}
-        """Pods that answer, by workload."""
+        """Serving pods, by workload."""
         self._losses: dict[str, list[tuple[float, float]]] = {}
         """Requests lost per second, by Service (namespace/name)."""
         self._left_out: list[str] = []
         self._last = 0.0
-        """When something that the picture shows happened last."""
+        """Time of the last event in the diagram."""
 
     def read(self, steps: tuple[str, ...]) -> Timeline:
-        final = self._zero
+        final = self._chaos_s
         for entry in self._run.entries:
             final = entry.t
             if isinstance(entry, Write):
@@ -67,10 +67,10 @@ class _Reader:
             else:
                 self._mark(entry)
             self._view.apply(entry)
-        over = round(final - self._zero, 3)
-        self._violated = round(self._began(), 3)
-        seen = max(self._last, self._violated)
-        end = min(max(over, self._violated), seen + max(3.0, 0.08 * seen))
+        over = round(final - self._chaos_s, 3)
+        self._violated = round(self._violation_start(), 3)
+        last_event = max(self._last, self._violated)
+        end = min(max(over, self._violated), last_event + max(3.0, 0.08 * last_event))
         start = -max(1.0, 0.04 * end)
         hit = {name: None for band in self._faults.values() for name in band.lanes}
         lanes = self._lanes.lanes(hit, start, end)
@@ -82,33 +82,33 @@ class _Reader:
             violated_s=self._violated,
             lanes=lanes,
             bands=self._bands(end),
-            ticks=self._few_ticks(end),
+            ticks=self._merged_ticks(end),
             curves=self._curves(start, end),
             left_out=tuple(self._left_out),
         )
 
-    def _began(self) -> float:
-        """Return when it was first to be seen that the property is violated: its own time may be that of the fault."""
+    def _violation_start(self) -> float:
+        """Return when the violation became visible. The finding's own time may be that of the fault."""
         losses = self._losses.get(self._about.partition("/")[2], ()) if self._about.startswith("Service/") else ()
         points = self._points.get(self._about, ()) if self._down else ()
         bad = [t for t, lost in losses if lost] + [t for t, serving in points if not serving]
         return min((t for t in bad if t >= self._violated), default=self._violated)
 
-    # -- entries ---------------------------------------------------------------------------------------------------------
+    # -- entries -------------------------------------------------------------------------------------------------------
 
     def _write(self, entry: Write) -> None:
-        t = entry.t - self._zero
+        t = entry.t - self._chaos_s
         if entry.resource == "nodes":
             self._lanes.nodes.setdefault(entry.key, "")
             self._node(entry, t)
-        elif entry.resource == "pods" and self._lanes.mine(entry.obj):
+        elif entry.resource == "pods" and self._lanes.shows(entry.obj):
             if entry.type == "DELETED":
-                self._lanes.gone(t, entry.key)
+                self._lanes.remove(t, entry.key)
                 self._last = max(self._last, t)
-            elif self._lanes.saw(t, entry.key, entry.obj):
+            elif self._lanes.update(t, entry.key, entry.obj):
                 self._last = max(self._last, t)
             if t >= 0:
-                self._decided(entry, t)
+                self._pod_tick(entry, t)
 
     def _node(self, entry: Write, t: float) -> None:
         old = condition(entry.prev, "Ready") if entry.prev else None
@@ -117,32 +117,32 @@ class _Reader:
             return
         self._tick(
             t,
-            f"{entry.key} is {'Ready again' if new['status'] == 'True' else 'found not Ready'}",
+            f"{entry.key} is {'Ready again' if new['status'] == 'True' else 'marked not Ready'}",
             new["status"] != "True",
         )
 
-    def _decided(self, entry: Write, t: float) -> None:
+    def _pod_tick(self, entry: Write, t: float) -> None:
         name = entry.obj["metadata"]["name"]
         if entry.actor in ("kubelet", ""):
             return
         if entry.type == "ADDED":
-            self._tick(t, f"{entry.actor} makes {name}")
+            self._tick(t, f"{entry.actor} creates {name}")
         elif entry.type == "DELETED" or (
             entry.prev is not None and terminating(entry.obj) and not terminating(entry.prev)
         ):
             self._tick(t, f"{entry.actor} deletes {name}")
         elif entry.prev is not None and entry.obj["spec"].get("nodeName") and not entry.prev["spec"].get("nodeName"):
-            self._tick(t, f"{entry.actor} places {name} on {entry.obj['spec']['nodeName']}")
+            self._tick(t, f"{entry.actor} schedules {name} on {entry.obj['spec']['nodeName']}")
 
     def _tick(self, t: float, text: str, refused: bool = False) -> None:
-        self._ticks.append(Tick(t=round(t, 3), text=text[:SAID], refused=refused))
+        self._ticks.append(Tick(t=round(t, 3), text=text[:MAX_TEXT], refused=refused))
         self._last = max(self._last, t)
 
     def _mark(self, mark: Mark) -> None:
-        t, data = mark.t - self._zero, mark.data
+        t, data = mark.t - self._chaos_s, mark.data
         if mark.what == "fault":
             self._fault(data, t)
-        elif mark.what == "members" and self._lanes.concern.workload(data["workload"]):
+        elif mark.what == "members" and self._lanes.related.workload(data["workload"]):
             self._points.setdefault(data["workload"], []).append((t, float(data["serving"])))
             self._last = max(self._last, t)
         elif mark.what == "operation" and data["state"] in ("blocked", "refused", "given up") and t >= 0:
@@ -152,14 +152,14 @@ class _Reader:
                 else f"the {data['what']} of {data['target']}"
             )
             self._tick(t, f"{who} is {'given up' if data['state'] == 'given up' else 'refused'}", True)
-        elif mark.what == "traffic" and data["lost"] and self._lanes.concern.service(data["service"]):
+        elif mark.what == "traffic" and data["lost"] and self._lanes.related.service(data["service"]):
             rate = self._rates.get(data["service"], DEFAULT_RATE)
             self._losses.setdefault(data["service"], [])
             self._losses[data["service"]] += [
-                (data["start"] - self._zero, sum(data["lost"].values()) * rate),
-                (data["end"] - self._zero, 0.0),
+                (data["start"] - self._chaos_s, sum(data["lost"].values()) * rate),
+                (data["end"] - self._chaos_s, 0.0),
             ]
-            self._last = max(self._last, data["end"] - self._zero)
+            self._last = max(self._last, data["end"] - self._chaos_s)
 
     def _fault(self, data: dict[str, Any], t: float) -> None:
         step = int(data["step"])
@@ -173,7 +173,7 @@ class _Reader:
             )
             if before is None:
                 end = t if data["name"] in faults_with(Trait.KILLS_POD) else LONG
-                self._faults[step] = Band(label=f"{data['name']} of {target}"[:SAID], start=t, end=end, lanes=hit)
+                self._faults[step] = Band(label=f"{data['name']} of {target}"[:MAX_TEXT], start=t, end=end, lanes=hit)
             else:
                 more = f"{before.label.removesuffix(' …')} …"
                 self._faults[step] = msgspec.structs.replace(before, label=more, lanes=(*before.lanes, *hit))
@@ -181,7 +181,7 @@ class _Reader:
             self._faults[step] = msgspec.structs.replace(before, end=t)
         self._last = max(self._last, t)
 
-    # -- few enough ------------------------------------------------------------------------------------------------------
+    # -- reducing to the size of a diagram -----------------------------------------------------------------------------
 
     def _bands(self, end: float) -> tuple[Band, ...]:
         found = sorted(self._faults.values(), key=lambda band: (band.start, band.label))
@@ -194,16 +194,16 @@ class _Reader:
             for one in found[:BANDS]
         )
 
-    def _few_ticks(self, end: float) -> tuple[Tick, ...]:
-        """Return what happened close together as one tick."""
+    def _merged_ticks(self, end: float) -> tuple[Tick, ...]:
+        """Return the ticks, merging those that are close together."""
         near, out = end / TICKS, list[Tick]()
-        for bucket in _together(self._ticks, near):
+        for bucket in _group_ticks(self._ticks, near):
             texts = list(dict.fromkeys(one.text for one in bucket))
             more = f" and {len(texts) - 3} more" if len(texts) > 3 else ""
             out.append(
                 Tick(
                     t=bucket[0].t,
-                    text=f"{'; '.join(texts[:3])}{more}"[:SAID],
+                    text=f"{'; '.join(texts[:3])}{more}"[:MAX_TEXT],
                     refused=any(one.refused for one in bucket),
                 )
             )
@@ -212,7 +212,7 @@ class _Reader:
         return tuple(out)
 
     def _curves(self, start: float, end: float) -> tuple[Curve, ...]:
-        """Return what is counted over time: of the object at fault first, then of those that it shares its fate with, the worst first."""
+        """Return the curve of the object at fault, then those of related objects, the worst first."""
         found = [
             Curve(of=name, label=ANSWERING, points=tuple(_changes(points, end)))
             for name, points in self._points.items()
@@ -226,14 +226,15 @@ class _Reader:
         if len(found) > CURVES:
             self._left_out.append(f"{len(found) - CURVES} curves of other workloads and Services")
         shown = found[:CURVES]
-        return tuple(self._drawn(one, start, end, POINTS // len(shown)) for one in shown)
+        return tuple(self._downsample(one, start, end, POINTS // len(shown)) for one in shown)
 
-    def _drawn(self, curve: Curve, start: float, end: float, most: int) -> Curve:
-        """Return a curve with few enough points; of those too close together the worst is drawn."""
+    def _downsample(self, curve: Curve, start: float, end: float, most: int) -> Curve:
+        """Reduce a curve to about ``most`` points, keeping the worst of those that are close together."""
         points = list(curve.points)
         if len(points) > most:
             self._left_out.append(
-                f"changes of the curve of {curve.of} closer together than {end / most:.1f} s: the worst of them is drawn"
+                f"changes of the curve of {curve.of} closer together than {end / most:.1f} s: "
+                f"the worst of them is drawn"
             )
             worst = min if curve.label == ANSWERING else max
             points = [(at, worst(values)) for at, values in _bucketed(points, end / most)]
@@ -243,7 +244,7 @@ class _Reader:
 
 
 def _badness(curve: Curve) -> float:
-    """Return what sorts curves, the worst first: least of those that answer, most of those that are lost."""
+    """Return a sort key that puts the worst curve first: fewest serving pods, or most lost requests."""
     values = [value for _, value in curve.points]
     return min(values) if curve.label == ANSWERING else -max(values)
 
@@ -251,12 +252,12 @@ def _badness(curve: Curve) -> float:
 def timelines(
     findings: Sequence[Finding], replays: Mapping[str, Replay], rates: Mapping[str, float]
 ) -> dict[str, Timeline]:
-    """Return those of the worst findings that have a run, by fingerprint."""
+    """Return the timelines of the worst findings that have a run, by fingerprint."""
     shown = [one for one in findings if one.fingerprint in replays and not one.accepted][:TIMELINES]
     return {one.fingerprint: timeline(replays[one.fingerprint], one, rates) for one in shown}
 
 
-def _together(ticks: Sequence[Tick], near: float) -> Iterator[list[Tick]]:
+def _group_ticks(ticks: Sequence[Tick], near: float) -> Iterator[list[Tick]]:
     bucket: list[Tick] = []
     for one in ticks:
         if bucket and one.t - bucket[0].t > near:
@@ -268,7 +269,7 @@ def _together(ticks: Sequence[Tick], near: float) -> Iterator[list[Tick]]:
 
 
 def _changes(points: Sequence[tuple[float, float]], end: float) -> list[tuple[float, float]]:
-    """Return steps without those that change nothing, and of one moment only the last."""
+    """Drop points that do not change the value, and keep only the last point at each time."""
     out: list[tuple[float, float]] = []
     for t, value in points:
         if t > end:

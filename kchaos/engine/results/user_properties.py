@@ -1,4 +1,4 @@
-"""What a campaign says of the properties of users beside their findings: objects that are not there, what was never put to the test."""
+"""Reports how often user-defined properties were checked, violated or left undecided."""
 
 from __future__ import annotations
 
@@ -13,32 +13,32 @@ from kchaos.properties.user.declared import UNDECIDED
 
 
 def never_exercised(properties: Iterable[Property], examples: Sequence[Example]) -> Iterator[Note]:
-    """Say which properties no example put to the test: that they hold says nothing."""
-    met = dict.fromkeys(ident for one in examples for ident in one.exercised)
+    """Yield a warning for each property that no example checked, because its pass proves nothing."""
+    checked = dict.fromkeys(ident for one in examples for ident in one.exercised)
     undecided = dict.fromkeys(
         ident for one in examples for ident, violation in one.violations if violation.figures.get(UNDECIDED)
     )
     for prop in properties:
-        if prop.id not in met and prop.id not in undecided and examples:
-            text = f"{prop.id} was never exercised: in no example was there a moment to judge it ({prop.claim})"
+        if prop.id not in checked and prop.id not in undecided and examples:
+            text = f"{prop.id} was never exercised: no example reached a state in which it applies ({prop.claim})"
             yield Note(
                 "KC331",
                 "warning",
                 prop.file,
                 prop.line,
                 text,
-                "widen `when`, or choose faults that bring it about",
+                "widen `when`, or choose faults that lead to that state",
                 f"property/{prop.id}",
             )
 
 
 def undecided_in(findings: Iterable[Finding]) -> list[str]:
-    """Return in words what properties of users could not be told."""
+    """Return a message for each user-defined property that could not be decided."""
     return [f"{one.id}: {one.summary}" for one in findings if one.figures.get(UNDECIDED) and not one.accepted]
 
 
 def own_properties(properties: Iterable[Property], examples: Sequence[Example]) -> tuple[PropertyResult, ...]:
-    """Return the properties of users for the result."""
+    """Return the user-defined properties with their counts, for the result."""
     counts: dict[str, int] = {}
     broken: dict[str, int] = {}
     for one in examples:

@@ -1,4 +1,4 @@
-"""What is under test, and its boot: the objects are applied once to a fresh cluster, as helm would, until it comes to rest."""
+"""Boots the system under test: applies its objects to a fresh cluster, as helm would, and lets it settle."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ from kchaos.models.topology import Topology
 from kchaos.models.webhookbackends import backed
 
 QUIET_S = 30.0
-"""A cluster is at rest when nothing but upkeep has happened for this long (a silent node is noticed within 25 s)."""
+"""A cluster has settled after this long with only routine activity (a silent node is noticed within 25 s)."""
 BOOT_S = 900.0
 STILL_S = 240.0
-"""Nothing has changed for so long: what still waits tries again what is refused each time (a quota, an admission rule)."""
+"""After this long without a change, only retries remain that always fail (a quota, an admission rule)."""
 BACKENDS_S = 300.0
-"""Workloads that answer webhooks have this long to come up before the webhooks are configured."""
+"""Workloads that serve webhooks have this long to start before the webhooks are configured."""
 CONFIGURATIONS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 ANSWERING = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
-PODS_OF = (*ANSWERING, "Job", "CronJob")
+WORKLOAD_KINDS = (*ANSWERING, "Job", "CronJob")
 INSTALL_ORDER = (
     "Namespace",
     "NetworkPolicy",
@@ -68,7 +68,7 @@ INSTALL_ORDER = (
 
 
 class Refusal(NamedTuple):
-    """An object that the API server did not take."""
+    """An object that the API server rejected."""
 
     obj: Obj
     reason: str
@@ -76,7 +76,7 @@ class Refusal(NamedTuple):
 
 
 class System(NamedTuple):
-    """What is under test: objects in the order to apply them, on what, under which assumptions."""
+    """The system under test: objects in the order to apply them, a topology and assumptions."""
 
     objects: Sequence[Obj]
     topology: Topology
@@ -85,25 +85,26 @@ class System(NamedTuple):
     settings: Mapping[str, Any]
     context: Sequence[Obj] = ()
     digest: str = ""
-    """Of everything above: stands for the inputs in the header of a run."""
+    """Hash of the fields above. It identifies the inputs in the header of a run."""
     inputs: Mapping[str, Any] = {}
-    """What all of it was built from, as a scenario holds it."""
+    """The inputs that the system was built from, as stored in a scenario."""
     webhooks: Mapping[str, WebhookTable] = {}
     properties: Sequence[Property] = ()
-    """What users claim of it, beside the catalog."""
+    """User-defined properties, checked in addition to the catalog."""
 
 
 class Workload(NamedTuple):
-    """What the sweep must know of a workload."""
+    """The facts about a workload that the sweep needs."""
 
     replicas: int
     probed: bool
 
 
 class Boot(NamedTuple):
-    """A booted system: its image, what was refused, and the verdict on the boot itself.
+    """A booted system: its image, the rejected objects, and whether it settled.
 
-    ``services``: those that users send requests to; ``backing``: which workloads stand behind a Service; ``placed``: nodes with pods.
+    ``services`` are the Services that receive requests, ``backing`` the workloads behind each Service, and ``placed``
+    the nodes that have pods.
     """
 
     image: Image
@@ -124,23 +125,23 @@ def install_order(objects: Sequence[Obj]) -> list[Obj]:
 
 
 def staged(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:
-    """Return (what to apply first, webhook configurations, workloads that they may refuse).
+    """Split objects into (those to apply first, webhook configurations, workloads that webhooks may reject).
 
-    Whoever installs webhooks that fail closed first waits for their pods, or these would be refused too. Without webhooks that workloads
-    among the objects answer, everything is first.
+    The pods of a webhook that fails closed must run before it is configured, or it would reject them too. If none of
+    the objects serves a webhook, all are applied first.
     """
     configurations = [obj for obj in objects if obj["kind"] in CONFIGURATIONS]
     behind = backing_of(configurations, objects)
     if not behind:
         return list(objects), [], []
     kept = {id(obj) for obj in behind}
-    waits = [obj for obj in objects if id(obj) not in kept and (obj["kind"] in PODS_OF)]
-    apart = {id(obj) for obj in [*configurations, *waits]}
-    return [obj for obj in objects if id(obj) not in apart], configurations, waits
+    waits = [obj for obj in objects if id(obj) not in kept and (obj["kind"] in WORKLOAD_KINDS)]
+    deferred = {id(obj) for obj in [*configurations, *waits]}
+    return [obj for obj in objects if id(obj) not in deferred], configurations, waits
 
 
 def backing_of(configurations: Sequence[Obj], objects: Sequence[Obj]) -> list[Obj]:
-    """Return the workloads among ``objects`` that stand behind the Services of webhooks."""
+    """Return the workloads among ``objects`` that serve the webhooks."""
     places = {place_of(hook) for one in configurations for hook in one.get("webhooks") or ()}
     services = [
         obj
@@ -151,7 +152,7 @@ def backing_of(configurations: Sequence[Obj], objects: Sequence[Obj]) -> list[Ob
 
 
 def boot(system: System, seed: int = 0) -> Boot:
-    """Apply the objects to a fresh cluster and let it come to rest."""
+    """Apply the objects to a fresh cluster and let it settle."""
     cluster = Cluster(
         system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks
     )
@@ -193,7 +194,7 @@ def _boot(cluster: Cluster, system: System) -> Boot:
 
 
 def ready_counts(store: Store) -> dict[str, int]:
-    """Return how many pods of each workload are ready and stay."""
+    """Return how many pods of each workload are ready and not terminating."""
     counts: dict[str, int] = {}
     for pod in store.table("pods").values():
         if ready(pod) and not terminating(pod):
@@ -203,26 +204,31 @@ def ready_counts(store: Store) -> dict[str, int]:
 
 
 def _apply(cluster: Cluster, objects: Sequence[Obj]) -> list[Refusal]:
-    """Apply objects as ``kubectl apply`` does, namespaces first; what they need and nobody declares is made. Return what was refused."""
+    """Apply objects like ``kubectl apply`` and return the rejected ones.
+
+    Namespaces go first. Those that are used but not declared are created.
+    """
     refused: list[Refusal] = []
     spaces = [obj for obj in objects if obj["kind"] == "Namespace"]
     declared = {obj["metadata"].get("name") for obj in spaces}
     needed = [namespace(obj) for obj in objects if namespace(obj) and namespace(obj) not in declared]
-    lost: dict[str, ApiError] = {}
+    invalid: dict[str, ApiError] = {}
     for space in dict.fromkeys(needed):
         if cluster.control.store.get("namespaces", space) is None:
             try:
                 cluster.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": space}})
             except ApiError as error:
-                lost[space] = error  # no name for a namespace: nothing can be in it
+                invalid[space] = error  # an invalid name, so its objects are rejected too
     for obj in [*spaces, *(one for one in objects if one["kind"] != "Namespace")]:
         resource = by_kind(obj["apiVersion"], obj["kind"])
         if resource is None:
             continue
         space = obj["metadata"].get("namespace", "default") if resource.namespaced else ""
-        if space in lost:
-            says = lost[space].message.rpartition(" is invalid: ")[2]
-            refused.append(Refusal(obj, lost[space].reason, says.replace("metadata.name:", "metadata.namespace:", 1)))
+        if space in invalid:
+            detail = invalid[space].message.rpartition(" is invalid: ")[2]
+            refused.append(
+                Refusal(obj, invalid[space].reason, detail.replace("metadata.name:", "metadata.namespace:", 1))
+            )
             continue
         try:
             _create(cluster, resource.plural, space, obj)
@@ -233,27 +239,27 @@ def _apply(cluster: Cluster, objects: Sequence[Obj]) -> list[Refusal]:
 
 
 def _create(cluster: Cluster, plural: str, space: str, obj: Obj) -> None:
-    """Create one object. A namespace that is there already takes the labels; a node that is there stays as it is."""
-    there = (
+    """Create one object. An existing namespace gets the new labels; an existing node is left unchanged."""
+    existing = (
         cluster.control.store.get(plural, obj["metadata"].get("name", ""))
         if plural in ("namespaces", "nodes")
         else None
     )
-    if there is None:
+    if existing is None:
         body = mirror(obj, cluster.control.store.table("nodes")) if is_static(obj) else obj
         cluster.execute(Request("create", plural, space, body=body, identity=USER))
     elif plural == "namespaces":
-        meta = {**there["metadata"], "labels": {**labels(there), **labels(obj)}}
-        cluster.execute(Request("update", plural, "", meta["name"], body={**there, "metadata": meta}, identity=USER))
+        meta = {**existing["metadata"], "labels": {**labels(existing), **labels(obj)}}
+        cluster.execute(Request("update", plural, "", meta["name"], body={**existing, "metadata": meta}, identity=USER))
 
 
 def has_probe(pod: Obj) -> bool:
-    """Tell whether a pod has a readiness or liveness probe."""
+    """Return whether a pod has a readiness or liveness probe."""
     return any(c.get("readinessProbe") or c.get("livenessProbe") for c in get(pod, "spec", "containers", default=()))
 
 
 def _services(cluster: Cluster) -> tuple[tuple[str, ...], dict[str, tuple[str, ...]], dict[str, int]]:
-    """Return the Services that users send requests to, and which workloads stand behind each."""
+    """Return the Services that receive requests, and the workloads and number of pods behind each Service."""
     store = cluster.control.store
     found: list[str] = []
     backing: dict[str, tuple[str, ...]] = {}
@@ -271,13 +277,13 @@ def _services(cluster: Cluster) -> tuple[tuple[str, ...], dict[str, tuple[str, .
         ]
         backing[key] = tuple(dict.fromkeys(owners))
         pods_behind[key] = len(owners)
-        if spec.get("clusterIP") != "None" and owners and _lets_in(cluster, key):
+        if spec.get("clusterIP") != "None" and owners and _allows_traffic(cluster, key):
             found.append(key)
     return tuple(found), backing, pods_behind
 
 
-def _lets_in(cluster: Cluster, service: str) -> bool:
-    """Tell whether NetworkPolicies let anybody in to a Service's pods; if not, that is told of the files, and no request is sent."""
+def _allows_traffic(cluster: Cluster, service: str) -> bool:
+    """Return whether NetworkPolicies allow any traffic to a Service. If not, lint reports it and none is sent."""
     entries = [proxy.rules[service] for proxy in cluster.proxies.values() if service in proxy.rules]
     backends = list(dict.fromkeys(backend for entry in entries for _, backend in entry.spread))
     return not backends or any(not cluster.gate.closed(backend.pod, backend.ports) for backend in backends)

@@ -1,4 +1,4 @@
-"""What the author of a test sees of a cluster: objects as they are stored now. Reading changes nothing in the run."""
+"""A test's view of the objects currently stored in a cluster. Reading does not affect the run."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from kchaos.models.faults.targets import parts, pods_of
 
 
 class Seen:
-    """A cluster to look at. Objects are plain JSON trees that everyone shares: never change one."""
+    """A read-only view of a cluster. Objects are shared JSON trees: never modify them."""
 
     __slots__ = ("_cluster",)
 
@@ -30,11 +30,11 @@ class Seen:
         return sum(1 for pod in self.pods(workload) if ready(pod) and not terminating(pod))
 
     def pods(self, workload: str) -> list[Obj]:
-        """Return all pods of ``Kind/namespace/name``, by name. Raises InvalidScenario if nothing of that name has ever been there."""
+        """Return the pods of ``Kind/namespace/name``, sorted by name. Raises InvalidScenario if it never existed."""
         parts(workload)
         found = pods_of(self._cluster, workload)
-        if not found and not self._was_there(workload):
-            raise InvalidScenario(f"there is no {workload}, and never was", hint=self._near(workload))
+        if not found and not self._ever_existed(workload):
+            raise InvalidScenario(f"there is no {workload}, and never was", hint=self._hint(workload))
         return found
 
     def nodes(self) -> list[str]:
@@ -55,8 +55,8 @@ class Seen:
         table = self._cluster.control.store.table(resource.plural)
         return [obj for key, obj in sorted(table.items()) if not namespace or key.startswith(f"{namespace}/")]
 
-    def _was_there(self, target: str) -> bool:
-        """Tell whether an object is or was there: in the history's begin, or written since."""
+    def _ever_existed(self, target: str) -> bool:
+        """Return whether an object existed at any time in the run."""
         resource, space, name = place(target)
         key, history = f"{space}/{name}", self._cluster.recorder.so_far()
         if self.get(target) is not None or key in history.header.initial.get(resource.plural, {}):
@@ -65,7 +65,7 @@ class Seen:
             isinstance(one, Write) and one.resource == resource.plural and one.key == key for one in history.entries
         )
 
-    def _near(self, target: str) -> str:
+    def _hint(self, target: str) -> str:
         kind = target.partition("/")[0]
         names = [object_id(one) for one in self.list(kind)]
         near = similar(target, names) or names[:3]

@@ -1,4 +1,4 @@
-"""Figures of one run: how long each workload had nobody who answers or too few, and how many requests each Service lost. Never judged."""
+"""Measures outages, recovery times and lost requests in one run. These figures do not affect the verdict."""
 
 from __future__ import annotations
 
@@ -11,14 +11,17 @@ DEFAULT_RATE = 10.0
 
 
 class Back(NamedTuple):
-    """How long a workload had fewer pods that answer than when chaos began; ``when``: ``chaos``, ``healed`` (only then all were back) or ``never``."""
+    """How long a workload had fewer serving pods than when chaos began.
+
+    ``when`` says when it recovered: during ``chaos``, only once ``healed``, or ``never``.
+    """
 
     s: float
     when: str
 
 
 class Figures(NamedTuple):
-    """``outage_s`` by workload, ``lost`` requests by Service (namespace/name), ``back``: the longest time that each workload lacked pods."""
+    """Outage and longest recovery time (``back``) by workload, and ``lost`` requests by Service (namespace/name)."""
 
     outage_s: dict[str, float]
     lost: dict[str, float]
@@ -27,7 +30,7 @@ class Figures(NamedTuple):
 
 def measure(run: Run, rates: Mapping[str, float]) -> Figures:
     """Return the figures of chaos, healing and settling."""
-    members = _Members()
+    members = _ServingPods()
     lost: dict[str, float] = {}
     chaos_s: float | None = None
     last = 0.0
@@ -55,16 +58,16 @@ def measure(run: Run, rates: Mapping[str, float]) -> Figures:
     )
 
 
-class _Members:
-    """Follows how many pods of each workload answer."""
+class _ServingPods:
+    """Tracks how many pods of each workload serve requests."""
 
     def __init__(self) -> None:
         self._phase = ""
         self._serving: dict[str, int] = {}
         self._full: dict[str, int] = {}
-        """As of the begin of chaos."""
-        self._down: dict[str, float] = {}
-        self._lacks: dict[str, float] = {}
+        """Serving pods when chaos began."""
+        self._down_since: dict[str, float] = {}
+        self._degraded_since: dict[str, float] = {}
         self.outage: dict[str, float] = {}
         self.back: dict[str, Back] = {}
 
@@ -75,30 +78,30 @@ class _Members:
             self._full = dict(self._serving)
 
     def count(self, t: float, workload: str, count: int) -> None:
-        """Take a count over."""
+        """Record a workload's new number of serving pods."""
         before = self._serving.get(workload, 0)
         self._serving[workload] = count
         if self._phase in ("", "boot"):
             return
         if count == 0 and before > 0:
-            self._down[workload] = t
-        elif count > 0 and workload in self._down:
-            self.outage[workload] = self.outage.get(workload, 0.0) + t - self._down.pop(workload)
+            self._down_since[workload] = t
+        elif count > 0 and workload in self._down_since:
+            self.outage[workload] = self.outage.get(workload, 0.0) + t - self._down_since.pop(workload)
         full = self._full.get(workload, 0)
         if count < full:
-            self._lacks.setdefault(workload, t)
-        elif workload in self._lacks:
+            self._degraded_since.setdefault(workload, t)
+        elif workload in self._degraded_since:
             self._recovered(t, workload, "chaos" if self._phase == "chaos" else "healed")
 
     def _recovered(self, t: float, workload: str, when: str) -> None:
-        took = Back(round(t - self._lacks.pop(workload), 1), when)
+        took = Back(round(t - self._degraded_since.pop(workload), 1), when)
         known = self.back.get(workload)
         if known is None or took.s > known.s:
             self.back[workload] = took
 
     def finish(self, last: float) -> None:
-        """End the run: what lacks pods now lacks them for good."""
-        for workload, start in self._down.items():
+        """End the run. Workloads that still lack pods count as never recovered."""
+        for workload, start in self._down_since.items():
             self.outage[workload] = self.outage.get(workload, 0.0) + last - start
-        for workload in list(self._lacks):
+        for workload in list(self._degraded_since):
             self._recovered(last, workload, "never")

@@ -1,4 +1,4 @@
-"""A saved scenario as something that can run: what it says of noise, steps and their targets is checked before anything runs."""
+"""Validates the noise, objects, steps and targets of a saved scenario before it runs."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from kchaos.scenario import Nth, Scenario, Step, load, wrong
 from kchaos.sim.noise import Noise
 
 PLURALS = tuple(one.plural for kind in (*OWNERS, *CONFIGURATIONS) if (one := by_kind(None, kind)) is not None)
-"""Resources whose objects steps name."""
+"""Resources that steps can target."""
 EVENT = ("on", "verb", "resource", "subresource", "name", "namespace", "actor", "type", "key", "phase")
 
 
@@ -42,57 +42,57 @@ def load_system(path: Path) -> tuple[Scenario, System]:
 
 
 def checked(scenario: Scenario) -> System:
-    """Return the system of a scenario whose steps and noise make sense. Raises InvalidScenario."""
+    """Validate a scenario and return its system. Raises InvalidScenario."""
     try:
         msgspec.convert(scenario.noise, Noise)
     except msgspec.ValidationError as error:
         hint = "the type is quiet, seeded (with seed and p) or deviations"
         raise InvalidScenario(f"not a valid scenario: {wrong(error, 'noise')}", hint=hint) from error
     for name in ("objects", "context"):
-        _objects(f"inputs.{name}", scenario.inputs.get(name))
-    _nodes(scenario.topology)
+        _check_objects(f"inputs.{name}", scenario.inputs.get(name))
+    _check_topology(scenario.topology)
     system = of_scenario(scenario)
     check_steps(scenario.steps, system)
     return system
 
 
 def check_steps(steps: Sequence[Step], system: System) -> None:
-    """Raise InvalidScenario if a step makes no sense in a system: an unknown fault, argument or target."""
+    """Raise InvalidScenario if a step has an unknown fault, argument or target."""
     scope = scope_of(system)
     for index, step in enumerate(steps):
-        _step(f"steps[{index}]", step, scope)
-        if step.do == "apply":  # what one step applies, a later one may name
-            made = object_id(_applied(f"steps[{index}]", step), "default")
-            scope = {**scope, "workload": [*scope["workload"], made]}
+        _check_step(f"steps[{index}]", step, scope)
+        if step.do == "apply":  # later steps may target the applied object
+            created = object_id(_applied(f"steps[{index}]", step), "default")
+            scope = {**scope, "workload": [*scope["workload"], created]}
 
 
 def check_now(step: Step, system: System, store: Store) -> None:
-    """Raise InvalidScenario if a step makes no sense in a cluster as it is now: its target was neither given nor has been made since."""
+    """Validate a step in a running cluster, where it may also target objects created since the boot."""
     try:
         check_steps((step,), system)
     except InvalidScenario:
-        made = [obj for plural in PLURALS for _, obj in sorted(store.table(plural).items())]
+        created = [obj for plural in PLURALS for _, obj in sorted(store.table(plural).items())]
         try:
-            check_steps((step,), system._replace(objects=[*system.objects, *made]))
+            check_steps((step,), system._replace(objects=[*system.objects, *created]))
         except InvalidScenario as error:
             raise InvalidScenario(error.message.removeprefix("steps[0]: "), hint=error.hint) from None
 
 
-def _objects(where: str, found: Any) -> None:
+def _check_objects(where: str, found: Any) -> None:
     if not isinstance(found, list):
         raise InvalidScenario(
-            f"{where} must be a list of Kubernetes objects", hint="run `kchaos run` again to write it anew"
+            f"{where} must be a list of Kubernetes objects", hint="run `kchaos run` again to recreate it"
         )
     for index, obj in enumerate(found):
         at = f"{where}[{index}]"
         is_object = isinstance(obj, dict) and isinstance(obj.get("metadata"), dict)
         if not is_object or not all(isinstance(obj.get(key), str) and obj[key] for key in ("apiVersion", "kind")):
-            raise InvalidScenario(f"{at} is no Kubernetes object", hint="write apiVersion, kind and metadata")
+            raise InvalidScenario(f"{at} is not a Kubernetes object", hint="write apiVersion, kind and metadata")
         for one in [bad for bad in misfits(obj) if not bad.unknown] or unreadable(obj):
             raise InvalidScenario(f"{at}: {one.message}", hint=one.hint)
 
 
-def _nodes(topology: dict[str, Any]) -> None:
+def _check_topology(topology: dict[str, Any]) -> None:
     known = [field.name for field in msgspec.structs.fields(NodeSpec)]
     nodes = topology.get("nodes")
     for index, node in enumerate(nodes if isinstance(nodes, list) else ()):
@@ -104,7 +104,7 @@ def _nodes(topology: dict[str, Any]) -> None:
             raise InvalidScenario(f"topology.{name} is not known", hint="known: nodes, masters")
 
 
-def _step(where: str, step: Step, scope: Scope) -> None:
+def _check_step(where: str, step: Step, scope: Scope) -> None:
     kind = catalog().get(step.do)
     target = step.args.get("target")
     if not isinstance(target, str) or not target:
@@ -128,20 +128,20 @@ def _step(where: str, step: Step, scope: Scope) -> None:
 
 
 def _applied(where: str, step: Step) -> Obj:
-    """Return the object of a step that applies one, checked."""
+    """Validate and return the object of an ``apply`` step."""
     obj: Obj = step.args["object"]
-    _objects(f"{where}.args.object", [obj])
+    _check_objects(f"{where}.args.object", [obj])
     target = step.args["target"]
     if not obj["metadata"].get("name") or as_target(obj) != target:
         raise InvalidScenario(
-            f"{where}: args.target is {target}, but args.object is another",
+            f"{where}: args.target is {target}, but args.object is another object",
             hint="write the object's Kind/namespace/name",
         )
     return obj
 
 
 def scope_of(system: System) -> Scope:
-    """Return what targets of each sort exist in a system."""
+    """Return the valid targets in a system, by type of target."""
     return {
         **FIXED,
         "node": [node.name for node in system.topology.nodes],

@@ -1,7 +1,8 @@
-"""The Kubernetes backend of the engine: runs scenarios from a booted image.
+"""Runs scenarios on a simulated cluster that starts from a booted image.
 
-Phases: boot, chaos, heal, settle, final. A phase ends as soon as nothing but upkeep is left to happen. All runs are a :class:`Session`:
-:func:`run` drives it by the times of a scenario, a state machine by its rules; the same steps give the same run.
+The phases are boot, chaos, heal, settle and final. A phase ends as soon as only routine activity is left. Every run is
+a :class:`Session`: :func:`run` drives it by the times in a scenario, a state machine by its rules. The same steps give
+the same run.
 """
 
 from __future__ import annotations
@@ -18,9 +19,9 @@ from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
 from kchaos.errors import HarnessError
 from kchaos.history.record import Run
 from kchaos.history.view import View
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import is_true, phase
 from kchaos.models.api.request import Request
-from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event
 from kchaos.models.cluster import SOON_S, Cluster
 from kchaos.models.faults.catalog import catalog, faults_with
@@ -40,14 +41,14 @@ BACKOFF_S = 330.0
 """Longer than the longest back-off of a kubelet (MaxContainerBackOff and image back-off, 300 s)."""
 BEFORE_CHAOS_S = 8.0
 """Components start and elect their leaders before chaos begins."""
-LOOK_S = 1.0
-"""How often somebody looks at the cluster itself, while anything changes."""
+CHECK_INTERVAL_S = 1.0
+"""How often the ``look`` callback checks the cluster while it changes."""
 STEP_S = 5.0
-"""How often it is asked whether chaos is over."""
+"""How often to check whether the cluster has settled."""
 
 
 class Outcome(NamedTuple):
-    """One example: its run, what was violated, what each step came to."""
+    """One finished example: its run, its violations and the outcome of each step."""
 
     scenario: Scenario
     run: Run
@@ -55,21 +56,17 @@ class Outcome(NamedTuple):
     steps: list[dict[str, Any]]
     virtual_s: float
     exercised: tuple[str, ...] = ()
-    """Which properties of users were put to the test."""
+    """Ids of the user-defined properties that were checked."""
     deviations: Deviations = Deviations()
-    """What schedule noise did: the same run under these is the same run."""
+    """The choices that schedule noise made. Replaying them gives the same run."""
 
 
 Look = Callable[[Cluster, bool], Iterable[tuple[Property, Violation]]]
-"""Judges a cluster as it is; the second argument tells whether all is healed and at rest. It must change nothing."""
+"""Checks a cluster without changing it. The second argument is true at the end, after healing and settling."""
 
 
-def _id(job: Obj) -> str:
-    return f"Job/{job['metadata']['namespace']}/{job['metadata']['name']}"
-
-
-def _watch(cluster: Cluster, booted: Boot, settings: Mapping[str, Any]) -> None:
-    """Send requests to the Services, and to those headless ones of which it is said how clients look them up."""
+def _start_traffic(cluster: Cluster, booted: Boot, settings: Mapping[str, Any]) -> None:
+    """Send requests to the Services, including headless ones whose DNS caching is specified."""
     rates: Mapping[str, float] = settings.get("rates", {})
     looked_up: Mapping[str, float] = settings.get("looked_up", {})
     named = [service for service in looked_up if booted.backing.get(service)]
@@ -80,10 +77,11 @@ def _watch(cluster: Cluster, booted: Boot, settings: Mapping[str, Any]) -> None:
 
 
 class Session:
-    """One run under way: started from the image, advanced and disturbed step by step, and finished.
+    """A run in progress: it starts from the image, advances step by step, and is then finished.
 
-    Times are virtual seconds since chaos began. ``scenario`` gives seed, noise, budget and the steps to begin with; further ones can be
-    injected. ``look`` judges the cluster itself: every second in which anything was recorded, after each step, and at the end.
+    Times are virtual seconds since chaos began. ``scenario`` gives the seed, noise, budget and initial steps; more
+    steps can be injected. ``look`` checks the cluster in every second in which something was recorded, after each step,
+    and at the end.
     """
 
     def __init__(
@@ -99,7 +97,7 @@ class Session:
         self._system = system
         self._booted = booted
         self._look = look
-        self._looked = -1
+        self._checked_entries = -1
         self.cluster = Cluster(
             system.topology,
             seed=scenario.seed,
@@ -117,7 +115,9 @@ class Session:
             "ready_before": booted.ready_before,
             "noise": scenario.noise.get("type", "quiet") != "quiet",
         }
-        self._monitors = self._judged_by([*CATALOG.values(), *system.properties] if properties is None else properties)
+        self._monitors = self._attach_monitors(
+            [*CATALOG.values(), *system.properties] if properties is None else properties
+        )
         self._nemesis: Nemesis[Cluster] = Nemesis(
             self.cluster,
             catalog(),
@@ -131,7 +131,7 @@ class Session:
         self._start_s = 0.0
         self._begin()
 
-    def _judged_by(self, properties: Sequence[Property]) -> Monitors:
+    def _attach_monitors(self, properties: Sequence[Property]) -> Monitors:
         tables = self._booted.image.store.tables
         view = View({plural: table for plural, table in tables.items() if plural != "leases"})
         settings = {**self._system.settings, "backing": self._booted.backing, "pods_behind": self._booted.pods_behind}
@@ -141,7 +141,7 @@ class Session:
 
     def _begin(self) -> None:
         cluster = self.cluster
-        _watch(cluster, self._booted, self._system.settings)
+        _start_traffic(cluster, self._booted, self._system.settings)
         cluster.recorder.mark("phase", name="boot")
         cluster.run_for(BEFORE_CHAOS_S)
         cluster.traffic_changed()
@@ -159,7 +159,7 @@ class Session:
 
     @property
     def scenario(self) -> Scenario:
-        """Return what was done so far as a scenario; run, it is this run again."""
+        """Return a scenario that reproduces the run so far."""
         if self._followed:
             return self._scenario
         least = max(self._scenario.budget.chaos_at_least_s, self.t)
@@ -171,27 +171,32 @@ class Session:
     # -- driving -------------------------------------------------------------------------------------------------------
 
     def advance(self, to_s: float) -> None:
-        """Let time pass until ``to_s``; times that are over change nothing."""
+        """Advance time to ``to_s``. A time in the past has no effect."""
         while self.t < to_s:
-            at = to_s if self._look is None else min(to_s, (math.floor(self.t / LOOK_S) + 1) * LOOK_S)
+            at = (
+                to_s
+                if self._look is None
+                else min(to_s, (math.floor(self.t / CHECK_INTERVAL_S) + 1) * CHECK_INTERVAL_S)
+            )
             self.cluster.world.run(self._start_s + at)
             self.t = at
-            self._glance()
+            self._check_if_changed()
 
     def rest(self, at_most_s: float) -> None:
-        """Let time pass until nothing but upkeep happens, for ``at_most_s`` at the longest."""
+        """Advance time until the cluster settles, for at most ``at_most_s``."""
         end = self.t + at_most_s
         while self.t < end:
             self.advance(min(end, (math.floor(self.t / STEP_S) + 1) * STEP_S))
             if self.cluster.quiet(QUIET_S):
-                self.advance(min(end, self.t + SOON_S))  # what was due meanwhile may have begun something
+                self.advance(min(end, self.t + SOON_S))  # a timer that is due soon may start new work
                 if self.cluster.quiet(QUIET_S):
                     return
 
     def inject(self, step: Step) -> int:
-        """Do one step more: now, or when its event comes. Return its index.
+        """Add a step that fires now or at its event, and return its index.
 
-        The time in ``step.when`` is set to now. A step that waits for an event must come before any other and before time passes.
+        A time in ``step.when`` is replaced by the current time. A step that waits for an event must be added before any
+        other step and before time passes.
         """
         if isinstance(step.when, Nth):
             if self.t > 0:
@@ -206,7 +211,7 @@ class Session:
         return index
 
     def undo(self, index: int) -> None:
-        """Undo a step now. What was done at this instant comes first: a moment passes."""
+        """Undo a step. One millisecond passes first, so that it comes after everything done at this instant."""
         when = self._nemesis.steps[index].when
         self.advance(round(self.t + 0.001, 3))
         if isinstance(when, At):
@@ -218,17 +223,17 @@ class Session:
         return self._nemesis.evidence(index)
 
     def answered(self, index: int) -> bool:
-        """Tell whether nothing that a step asks as a user still waits for the API server's answer."""
+        """Return whether the API server has responded to all user requests of a step."""
         return all(one.answered for one in self._nemesis.injected(index) if isinstance(one, Asked))
 
     def follow(self) -> None:
-        """Do and undo the scenario's steps that have a time, each when it is due, as far as chaos may last."""
+        """Inject and undo the scenario's timed steps when they are due, up to the time limit for chaos."""
         self._followed = True
         due: list[tuple[float, int, int, int]] = []
         for index, step in enumerate(self._nemesis.steps):
             if isinstance(step.when, At):
                 due.append((step.when.s, 1, index, 0))
-                if step.for_s is not None:  # at one instant what is over goes first
+                if step.for_s is not None:  # at the same instant, undo comes before inject
                     due.append((round(step.when.s + step.for_s, 6), 0 if step.for_s else 1, index, 1))
         for at, _, index, over in sorted(due):
             if at > self._scenario.budget.chaos_s:
@@ -237,7 +242,7 @@ class Session:
             self._now(partial(self._nemesis.undo if over else self._nemesis.fire, index))
 
     def finish(self) -> Outcome:
-        """Let chaos run out, heal, let the cluster settle, and judge the whole."""
+        """Wait for chaos to end, heal, let the cluster settle, and check the whole run."""
         cluster, scenario = self.cluster, self.scenario
         self.advance(scenario.budget.chaos_at_least_s)
         self.rest(max(0.0, scenario.budget.chaos_s - self.t))
@@ -248,10 +253,8 @@ class Session:
         cluster.traffic_changed()
         cluster.recorder.mark("phase", name="settle")
         cluster.run_until_quiet(scenario.budget.settle_s, QUIET_S)
-        if (
-            not self._recovered()
-        ):  # a back-off may still run out: containers and images are tried again within five minutes
-            cluster.last_change_s = self._loop.time()  # of healing, which a kubelet that waits does not notice
+        if not self._recovered():  # a back-off may still expire: kubelets retry within five minutes
+            cluster.last_change_s = self._loop.time()  # count from healing, which a waiting kubelet misses
             cluster.run_until_quiet(scenario.budget.settle_s, BACKOFF_S)
         cluster.traffic.finish()
         cluster.audit_network()
@@ -260,30 +263,30 @@ class Session:
         self._facts["resized"] = self._targets(*faults_with(Trait.RESIZES))
         self._facts["at_rest"] = cluster.quiet(QUIET_S)
         cluster.recorder.mark("phase", name="final")
-        self._ask(True)
+        self._check(True)
         violations = self._monitors.finish(self._loop.time())
         cluster.recorder.describe(
             {**msgspec.to_builtins(scenario), "topology": {}, "inputs": {"digest": self._system.digest}}
         )
-        made = cluster.world.picker.made() if cluster.world.picker is not None else Deviations()
+        deviations = cluster.world.picker.made() if cluster.world.picker is not None else Deviations()
         finished = cluster.recorder.finish()
         found = attributed(one_cause(violations), finished)
         return Outcome(
-            scenario, finished, found, steps, self._loop.time() - self._began_s, self._monitors.exercised(), made
+            scenario, finished, found, steps, self._loop.time() - self._began_s, self._monitors.exercised(), deviations
         )
 
     def _recovered(self) -> bool:
-        """Tell whether every workload that nobody has resized has as many ready pods as before, and every Job that was made has ended."""
+        """Return whether all workloads that were not scaled have their pods back, and new Jobs ended or are running."""
         store = self.cluster.control.store
-        made = [
+        jobs = [
             store.get("jobs", job_of(target).partition("/")[2])
             for target in self.cluster.jobs
             if target not in self._booted.workloads
         ]
         counts = ready_counts(store)
         if any(
-            job is not None and not (is_true(job, "Complete") or is_true(job, "Failed") or counts.get(_id(job)))
-            for job in made
+            job is not None and not (is_true(job, "Complete") or is_true(job, "Failed") or counts.get(object_id(job)))
+            for job in jobs
         ):
             return False
         resized = self._targets(*faults_with(Trait.RESIZES))
@@ -292,35 +295,35 @@ class Session:
         )
 
     def _targets(self, *names: str) -> tuple[str, ...]:
-        """Return what steps of some names were done to."""
+        """Return the targets of the steps with these fault names."""
         return self._nemesis.targets(names)
 
     def close(self) -> None:
         """End the run."""
         self.cluster.close()
 
-    # -- below ---------------------------------------------------------------------------------------------------------
+    # -- internals -----------------------------------------------------------------------------------------------------
 
     def _now(self, callback: Callable[[], None]) -> None:
-        """Call inside the world, and let happen what follows at once."""
+        """Run a callback in the simulation, and everything that follows at the same instant."""
         self._loop.soon(callback, (), None)
         self.cluster.world.run(self._start_s + self.t)
-        self._glance()
+        self._check_if_changed()
 
-    def _glance(self) -> None:
-        if self._look is not None and len(self.cluster.recorder.entries) != self._looked:
-            self._looked = len(self.cluster.recorder.entries)
-            self._ask(False)
+    def _check_if_changed(self) -> None:
+        if self._look is not None and len(self.cluster.recorder.entries) != self._checked_entries:
+            self._checked_entries = len(self.cluster.recorder.entries)
+            self._check(False)
 
-    def _ask(self, at_end: bool) -> None:
-        """Let somebody look; what is broken is told once."""
-        told = {prop.id for prop, _ in self._monitors.violations}
+    def _check(self, at_end: bool) -> None:
+        """Call ``look`` and record violations of properties that have none yet."""
+        reported = {prop.id for prop, _ in self._monitors.violations}
         for prop, violation in self._look(self.cluster, at_end) if self._look is not None else ():
-            if prop.id not in told:
+            if prop.id not in reported:
                 self._monitors.violations.append((prop, violation))
 
     def _listen(self) -> None:
-        """Show requests and commits to the triggers."""
+        """Pass requests and commits to the triggers."""
         if self._listens:
             return
         self._listens = True
@@ -342,7 +345,7 @@ class Session:
 
         def on_commit(event: Event) -> None:
             if nemesis.listens:
-                told = {"phase": phase(event.obj)} if event.resource == "pods" else {}
+                extra = {"phase": phase(event.obj)} if event.resource == "pods" else {}
                 nemesis.observe(
                     {
                         "on": "commit",
@@ -350,7 +353,7 @@ class Session:
                         "resource": event.resource,
                         "key": event.key,
                         "actor": event.actor,
-                        **told,
+                        **extra,
                     }
                 )
 

@@ -1,4 +1,4 @@
-"""The inputs of a scenario as JSON, and the system they make: a replay builds exactly what the first run built."""
+"""Stores a scenario's inputs as JSON and builds the system from them, so that a replay gets the same system."""
 
 from __future__ import annotations
 
@@ -30,15 +30,15 @@ def inputs_of(
     kubernetes: str,
     declared: Sequence[Declared] | None = None,
 ) -> dict[str, Any]:
-    """Return the inputs of a scenario. ``declared``: the properties of users, else those of the settings."""
-    own = settings.declared() if declared is None else declared
+    """Return the inputs of a scenario. ``declared``, if given, replaces the properties in the settings."""
+    properties = settings.declared() if declared is None else declared
     return {
         "kubernetes": kubernetes,
         "objects": list(objects),
         "context": [*context, *assumed(objects, context)],
         "assumptions": {"defaults": settings.defaults, "workloads": settings.workloads},
         **({"webhooks": settings.webhooks} if settings.webhooks else {}),
-        **({PROPERTIES: msgspec.to_builtins(list(own))} if own else {}),
+        **({PROPERTIES: msgspec.to_builtins(list(properties))} if properties else {}),
     }
 
 
@@ -46,12 +46,12 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
     """Return the system of a scenario's topology and inputs. Raises InvalidScenario."""
     plain: dict[str, Any] = msgspec.json.decode(encode(dict(inputs)))
     try:
-        machines = msgspec.convert(msgspec.json.decode(encode(dict(topology))), Topology)
+        layout = msgspec.convert(msgspec.json.decode(encode(dict(topology))), Topology)
         raw = plain["assumptions"]
         settings = Settings(defaults=raw["defaults"], workloads=raw["workloads"], webhooks=plain.get("webhooks", {}))
         answers = settings.answers()
         base = settings.default()
-        table = {key: assume(base, own) for key, own in raw["workloads"].items()}
+        table = {key: assume(base, overrides) for key, overrides in raw["workloads"].items()}
         objects, context = plain["objects"], plain["context"]
         declared = msgspec.convert(plain.get(PROPERTIES, []), list[Declared])
     except (KeyError, TypeError, AttributeError, msgspec.ValidationError) as error:
@@ -63,34 +63,34 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
             else str(error)
         )
         raise InvalidScenario(
-            f"the scenario's inputs can't be used: {why}", hint="run `kchaos run` again to write it anew"
+            f"the scenario's inputs can't be used: {why}", hint="run `kchaos run` again to recreate it"
         ) from error
-    starts = {"*": base.start_s, **{key: own.start_s for key, own in table.items()}}
+    starts = {"*": base.start_s, **{key: overrides.start_s for key, overrides in table.items()}}
     expected = {**settings.expectations(), **_requests(objects, table, base), "start_s": starts}
     assumed = AssumptionTable(table, base)
     expected["calls"] = bool(assumed.calls)
-    run_by = {key: value for key, value in plain.items() if key != PROPERTIES}  # a run does not depend on who judges it
-    stamp = digest([run_by, msgspec.to_builtins(machines)])
-    own = [property_of(one) for one in declared]
+    hashed = {key: value for key, value in plain.items() if key != PROPERTIES}  # checks do not affect a run
+    stamp = digest([hashed, msgspec.to_builtins(layout)])
+    properties = [property_of(one) for one in declared]
     return System(
-        objects, machines, constants(plain["kubernetes"]), assumed, expected, context, stamp, plain, answers, own
+        objects, layout, constants(plain["kubernetes"]), assumed, expected, context, stamp, plain, answers, properties
     )
 
 
 def _requests(objects: Sequence[Obj], table: Mapping[str, Assumptions], base: Assumptions) -> dict[str, Any]:
-    """Return requests per second by Service, which Services' clients keep their connections, and which headless ones look-ups keep for long.
+    """Return each Service's request rate, which ones keep connections, and the DNS cache time of headless ones.
 
-    What is said of the Service's own name counts, else of a workload that it selects.
+    Settings under the Service's own name come first, then those of a workload that it selects.
     """
     rates: dict[str, float] = {}
     kept: list[str] = []
     looked_up: dict[str, float] = {}
-    told: list[tuple[str, Obj, Assumptions]] = []
+    specified: list[tuple[str, Obj, Assumptions]] = []
     for one in objects if table else ():
         space = one["metadata"].get("namespace", "default")
-        own = table.get(f"{space}/{one['metadata'].get('name', '')}")
-        if own is not None and (labels := get(one, "spec", "template", "metadata", "labels")):
-            told.append((space, labels, own))
+        overrides = table.get(f"{space}/{one['metadata'].get('name', '')}")
+        if overrides is not None and (labels := get(one, "spec", "template", "metadata", "labels")):
+            specified.append((space, labels, overrides))
     for one in objects:
         if one["kind"] != "Service":
             continue
@@ -99,7 +99,11 @@ def _requests(objects: Sequence[Obj], table: Mapping[str, Assumptions], base: As
         key = f"{space}/{meta.get('name', '')}"
         selector = get(one, "spec", "selector", default={})
         found = next(
-            (own for where, labels, own in reversed(told) if where == space and selector.items() <= labels.items()),
+            (
+                overrides
+                for where, labels, overrides in reversed(specified)
+                if where == space and selector.items() <= labels.items()
+            ),
             base,
         )
         found = table.get(key, found)

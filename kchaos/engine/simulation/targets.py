@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.boot import CONFIGURATIONS, Boot, System
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
@@ -28,7 +28,7 @@ FIXED = {
         "kubelet",
     ),
 }
-"""Targets of a sort that does not hang on the application: components, kinds whose watches go wrong, who asks."""
+"""Targets that do not depend on the application: components, watched resources and API clients."""
 
 
 def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster]) -> Iterator[str]:
@@ -53,7 +53,7 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
     elif kind.target == "workload":
         yield from (workload for workload in booted.workloads if _fits(kind.needs, workload, booted))
     elif system.topology.masters < kind.needs.masters:
-        return  # with one API server, its loss is network-partition's and apiserver-crash's question
+        return  # network-partition and apiserver-crash cover the loss of a single API server
     elif kind.target == "master":
         yield from (f"master-{i}" for i in range(system.topology.masters))
     elif kind.target == "client":
@@ -63,13 +63,12 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
     elif kind.target in FIXED:
         yield from FIXED[kind.target]
     else:
-        raise InvalidScenario(f"{name} has targets of a sort that the sweep does not know: {kind.target}")
+        raise InvalidScenario(f"{name} has a type of target that the sweep does not know: {kind.target}")
 
 
 def webhook_places(objects: Iterable[Obj]) -> list[str]:
     """Return the services (or URLs) behind the admission webhooks among some objects."""
-    kinds = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
-    hooks = (hook for obj in objects if obj["kind"] in kinds for hook in obj.get("webhooks") or ())
+    hooks = (hook for obj in objects if obj["kind"] in CONFIGURATIONS for hook in obj.get("webhooks") or ())
     return list(dict.fromkeys(place_of(hook) for hook in hooks))
 
 

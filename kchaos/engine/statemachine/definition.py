@@ -1,4 +1,4 @@
-"""What a ClusterMachine class is about, made once per class: its manifests read and booted, what may be done, what its author claims."""
+"""Prepares a ClusterMachine class once: boots its manifests and collects its faults and properties."""
 
 from __future__ import annotations
 
@@ -38,56 +38,56 @@ if TYPE_CHECKING:
     from kchaos.engine.statemachine.machine import ClusterMachine
 
 OWN_RULES = ("pod-kill",)
-"""What has a rule of its own, with a bundle of its targets, and would only be done twice as often."""
+"""Faults that have their own rule and bundle. In the menu as well, they would run twice as often."""
 
 
 class Claim(NamedTuple):
-    """One claim of a test's author: a method of the machine, as a property."""
+    """A user-defined property that is a method of the state machine."""
 
     function: Callable[[Any], None]
     property: Property
     at_end_only: bool
 
     def judge(self, machine: Any, now_s: float) -> Iterable[Violation]:
-        """Ask it; any failure but a failed assertion is an error of the test and is raised."""
+        """Call the method. A failed assertion is a violation; any other exception is a test error and propagates."""
         try:
             self.function(machine)
         except AssertionError as error:
-            yield Violation(t=now_s, object=self.property.id, summary=_words(error), root=self.property.id)
+            yield Violation(t=now_s, object=self.property.id, summary=_assertion_message(error), root=self.property.id)
 
 
-def _words(error: AssertionError) -> str:
-    """Return what an assertion says: its message, else the line of code that failed."""
-    said = str(error).strip().partition("\n")[0]
-    if said:
-        return said
+def _assertion_message(error: AssertionError) -> str:
+    """Return an assertion's message, or else the line of code that failed."""
+    text = str(error).strip().partition("\n")[0]
+    if text:
+        return text
     frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
     code = frames[-1].code_context if frames else None
     return code[0].strip() if code else "does not hold"
 
 
 class Unanswered(Exception):
-    """A claim can't be judged from a scenario alone: it raised something else than AssertionError."""
+    """A property cannot be checked from a scenario alone: it raised something other than AssertionError."""
 
     def __init__(self, claim: Claim, error: Exception) -> None:
         frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
         where = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
-        super().__init__(f"{claim.property.source} can't be judged{where}: {type(error).__name__}: {error}")
+        super().__init__(f"{claim.property.source} can't be checked{where}: {type(error).__name__}: {error}")
 
 
 class Subject(NamedTuple):
-    """A class of machines, ready to run."""
+    """A ClusterMachine class, ready to run."""
 
     name: str
     folder: Path
-    """Where its paths begin: the folder of the file it is written in."""
+    """The folder of the class's source file, which its paths are relative to."""
     system: System
     booted: Boot
     scenario: Scenario
-    """Without steps; with the inputs, so that it can be saved."""
+    """The base scenario: no steps, but with the inputs, so that it can be saved."""
     faults: tuple[str, ...]
     menu: tuple[Step, ...]
-    """What may be injected, except for what has a rule of its own."""
+    """The steps that may be injected, except those that have their own rule."""
     scaled: tuple[str, ...]
     """Workloads that have a number of replicas."""
     objects: tuple[Obj, ...]
@@ -96,9 +96,10 @@ class Subject(NamedTuple):
     fail_on: Severity
 
     def look(self, machine: Any, whole: bool = True) -> Look | None:
-        """Return what asks the author's claims of ``machine``; None if there are none.
+        """Return a callback that checks the user's properties on ``machine``, or None if there are none.
 
-        ``whole``: False for a machine that no rule has been applied to: what a claim raises beside AssertionError is then Unanswered.
+        Pass ``whole=False`` for an instance on which no rules ran. An exception in a property then means that it cannot
+        be checked from a scenario alone.
         """
         if not self.claims:
             return None
@@ -121,14 +122,14 @@ class Subject(NamedTuple):
         return ask
 
     def counts(self, prop: Property, violation: Violation) -> bool:
-        """Tell whether a violation fails the test: as severe as asked for, or undecided, and not accepted in kchaos.yaml."""
+        """Return whether a violation fails the test: severe enough or undecided, and not accepted in kchaos.yaml."""
         if violation.severity.rank > self.fail_on.rank and not undecided(violation):
             return False
         return not accepted_by(self.accepts, prop.id, violation)
 
 
 def accepted_by(accepts: Sequence[Accept], ident: str, violation: Violation) -> bool:
-    """Tell whether kchaos.yaml accepts a violation."""
+    """Return whether kchaos.yaml accepts a violation."""
     return bool(accepted(accepts, ident, prints(ident, violation), (violation.object,)))
 
 
@@ -139,10 +140,10 @@ def _severity(name: str) -> Severity:
 
 
 def subject_of(machine: type[ClusterMachine]) -> Subject:
-    """Return the subject of a class; it is made once. Raises InvalidScenario for what its author must mend."""
+    """Return the cached definition of a class. Raises InvalidScenario for mistakes in the class."""
     found: Subject | None = machine.__dict__.get("_kchaos_subject")
     if found is None:
-        found = _made(machine)
+        found = _build_definition(machine)
         machine._kchaos_subject = found
     return found
 
@@ -153,7 +154,7 @@ def folder_of(machine: type) -> Path:
     return Path(file).resolve().parent if file else Path.cwd()
 
 
-def _made(machine: type[ClusterMachine]) -> Subject:
+def _build_definition(machine: type[ClusterMachine]) -> Subject:
     name, folder = machine.__name__, folder_of(machine)
     where = Location(f"class {name}")
     if not machine.manifests:
@@ -163,7 +164,7 @@ def _made(machine: type[ClusterMachine]) -> Subject:
         Question(
             texts=texts_of(machine.manifests, folder, f"{name}.manifests"),
             context=texts_of(machine.context, folder, f"{name}.context"),
-            machines=_machines(machine, folder),
+            machines=_node_factory(machine, folder),
             settings=settings,
             seed=machine.seed or 0,
             kubernetes=settings.kubernetes or DEFAULT,
@@ -177,7 +178,7 @@ def _made(machine: type[ClusterMachine]) -> Subject:
         raise InvalidScenario(
             f"the API server refuses {refusal.obj['kind']} {meta.get('name', '')}: {refusal.message}", location=where
         )
-    names = _names(machine.faults)
+    names = _fault_names(machine.faults)
     system, booted = prepared.system, prepared.booted
     single = sweep(
         system, booted, [one for one in names if catalog().get(one).klass != KLASS and one not in OWN_RULES]
@@ -195,14 +196,14 @@ def _made(machine: type[ClusterMachine]) -> Subject:
         menu=tuple(steps[0] for steps in single if steps),
         scaled=tuple(one for one, kind in kinds.items() if kind in SCALED),
         objects=tuple(system.objects),
-        claims=tuple(_claims(machine)),
+        claims=tuple(_method_properties(machine)),
         accepts=settings.accept,
         fail_on=_severity(machine.fail_on),
     )
 
 
 def texts_of(manifests: Sequence[str] | str, folder: Path, name: str) -> list[Text]:
-    """Return texts for paths (from ``folder`` on; globs too) and for YAML itself, which has more than one line."""
+    """Read paths and globs relative to ``folder``. An item with several lines is taken as inline YAML."""
     out: list[Text] = []
     for index, one in enumerate([manifests] if isinstance(manifests, str) else manifests):
         if "\n" in one:
@@ -213,7 +214,7 @@ def texts_of(manifests: Sequence[str] | str, folder: Path, name: str) -> list[Te
     return out
 
 
-def _machines(machine: type[ClusterMachine], folder: Path) -> Callable[[Sequence[Obj]], Machines]:
+def _node_factory(machine: type[ClusterMachine], folder: Path) -> Callable[[Sequence[Obj]], Machines]:
     topology = machine.topology
     if isinstance(topology, str):
         found = of_file(folder / topology)
@@ -222,8 +223,8 @@ def _machines(machine: type[ClusterMachine], folder: Path) -> Callable[[Sequence
     return lambda objects: of_numbers(nodes, zones, objects)
 
 
-def _names(faults: Sequence[str] | None) -> list[str]:
-    """Return the faults that a class names, groups taken apart; those of level 1 if it names none."""
+def _fault_names(faults: Sequence[str] | None) -> list[str]:
+    """Return a class's faults with groups expanded. None gives the faults of level 1."""
     kinds = catalog()
     if faults is None:
         return choose(None, kinds)
@@ -236,15 +237,15 @@ def _names(faults: Sequence[str] | None) -> list[str]:
     return list(out)
 
 
-def _claims(machine: type[ClusterMachine]) -> Iterable[Claim]:
+def _method_properties(machine: type[ClusterMachine]) -> Iterable[Claim]:
     for name, function in inspect.getmembers(machine, inspect.isfunction):
         when = getattr(function, MARK, "")
         if when:
-            told = (inspect.getdoc(function) or name.replace("_", " ")).partition("\n")[0]
+            description = (inspect.getdoc(function) or name.replace("_", " ")).partition("\n")[0]
             prop = Property(
                 id=name,
                 name=name.replace("_", "-"),
-                claim=told,
+                claim=description,
                 source=f"{machine.__name__}.{name}",
                 guarantee=Guarantee.ALWAYS,
                 liveness=when == "eventually",

@@ -9,7 +9,7 @@ from kchaos.scenario import Scenario
 
 
 class Broken(AssertionError):
-    """Something that must hold does not: the property, how it was broken, and the scenario up to there."""
+    """A violated property, with the violation and the scenario up to that point."""
 
     def __init__(self, prop: Property, violation: Violation, scenario: Scenario) -> None:
         self.property = prop
@@ -20,5 +20,5 @@ class Broken(AssertionError):
 
 @lru_cache(maxsize=256)
 def type_for(ident: str) -> type[Broken]:
-    """Return an exception type of its own for each property: Hypothesis tells failures apart by type and place."""
+    """Return a separate exception type per property, as Hypothesis distinguishes failures by type and location."""
     return type(f"Broken_{ident}", (Broken,), {})

@@ -1,7 +1,7 @@
-"""ClusterMachine: a state machine over a simulated cluster, for tests. Hypothesis draws what is done; every run is a scenario.
+"""ClusterMachine: a Hypothesis state machine over a simulated cluster. Every run of it is a scenario.
 
-Rules are synchronous and drive the run (:class:`kchaos.engine.simulation.session.Session`). No precondition reads the cluster: they ask only
-what the class says, so that Hypothesis can repeat and shrink what it drew. Bundles hold names that rules have put there.
+Rules are synchronous and drive a :class:`kchaos.engine.simulation.session.Session`. Preconditions never read the
+cluster, so that Hypothesis can repeat and shrink its examples. Bundles hold names that rules have added.
 """
 
 from __future__ import annotations
@@ -46,13 +46,13 @@ from kchaos.scenario import Step
 __all__ = ["Broken", "ClusterMachine", "eventually", "invariant"]
 
 PACE_S = 1.0
-"""Time that passes after each step, so that something can come of it."""
+"""Time that passes after each step, so that it can take effect."""
 WAITS_S = (1.0, 10.0, 60.0, 240.0)
 """How long to wait: a moment, a probe or two, a grace period, until a lost node's pods are evicted."""
 REST_S = 600.0
 REPLICAS = (1, 2, 3, 4, 5)
 DONE_AT_ONCE = faults_with(Trait.AT_ONCE, without=Trait.RESIZES_UNTIL_HEALED)
-"""What leaves nothing to undo."""
+"""Faults that leave nothing to undo."""
 
 
 class _TestCase:
@@ -69,11 +69,9 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
         try:
             explore(machine, self.settings, self.kchaos_wish)
         except InvalidScenario as error:
-            raise error.with_traceback(
-                None
-            ) from None  # the author's mistake, not ours: nobody has to see where it was noticed
+            raise error.with_traceback(None) from None  # a mistake in the user's class: our traceback is no help
 
-    space = {
+    attributes = {
         "settings": None,
         "kchaos_machine": machine,
         "kchaos_wish": None,
@@ -81,40 +79,40 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
         "__doc__": machine.__doc__,
         "__module__": machine.__module__,
     }
-    return type(f"{machine.__name__}.TestCase", (unittest.TestCase,), space)
+    return type(f"{machine.__name__}.TestCase", (unittest.TestCase,), attributes)
 
 
 class ClusterMachine(RuleBasedStateMachine):
-    """Base of state machines over a simulated cluster. See docs/machine.md.
+    """Base class for state machines over a simulated cluster. See docs/machine.md.
 
-    A subclass says what is under test (``manifests``), what may be done to it (``faults``: names and groups of `kchaos faults`, user
-    operations included), and what its author claims (methods under :func:`invariant` and :func:`eventually`). The built-in properties
-    judge every run as well. ``Shop.TestCase`` is the test.
+    A subclass specifies its ``manifests``, its ``faults`` (names and groups from `kchaos faults`, including user
+    operations) and its properties (methods decorated with :func:`invariant` or :func:`eventually`). The built-in
+    properties are checked in every run too. ``Shop.TestCase`` is the test.
     """
 
     manifests: ClassVar[Sequence[str] | str] = ()
-    """Paths and globs, from the class's own file on, or YAML text."""
+    """Paths and globs relative to the class's file, or YAML text."""
     context: ClassVar[Sequence[str] | str] = ()
     """Objects that exist and are not under test, in the same form."""
     faults: ClassVar[Sequence[str] | None] = None
-    """What may be done; None: all faults of level 1, drain, rollouts and scaling included."""
+    """The faults to use. None means all faults of level 1, including drains, rollouts and scaling."""
     topology: ClassVar[tuple[int, int] | str | None] = None
-    """(nodes, zones), or a file as for --topology; None: three zones, and nodes enough for the requests."""
+    """(nodes, zones), or a file as for --topology. None means three zones and enough nodes for the requests."""
     config: ClassVar[str] = ""
     """A kchaos.yaml: assumptions, and findings that are accepted."""
     fail_on: ClassVar[str] = "error"
-    """From which severity on a built-in property fails the test; the author's own claims always do."""
+    """Lowest severity at which a built-in property fails the test. The class's own properties always do."""
     one_at_a_time: ClassVar[bool | None] = None
-    """Whether a fault is over before the next comes: True, False, or drawn for each example."""
+    """Whether each fault ends before the next starts. None chooses at random for each example."""
     seed: ClassVar[int | None] = None
-    """Of the cluster (None: 0) and of what is drawn (None: something else each time)."""
+    """Seed of the cluster and of the examples. None means 0 for the cluster and new examples each time."""
     examples: ClassVar[int] = 50
     steps: ClassVar[int] = DEFAULT_STEPS
-    """Rules in an example at most."""
+    """Most rules in one example."""
     shrinks: ClassVar[int] = 100
-    """Tries that Hypothesis, and after it kchaos' own shrinker, has to make a failure smaller."""
+    """Tries for shrinking a failure, first for Hypothesis and then again for the shrinker of kchaos."""
     corpus: ClassVar[str] = DEFAULT_CORPUS
-    """Folder for failures, from the current one on."""
+    """Folder for saved failures, relative to the current folder."""
 
     workloads: Bundle[str] = Bundle("workloads")
     nodes: Bundle[str] = Bundle("nodes")
@@ -125,26 +123,26 @@ class ClusterMachine(RuleBasedStateMachine):
 
     _kchaos_subject: ClassVar[Subject]
     _kchaos_idle: ClassVar[str] = ""
-    """Why the last search tested nothing, in words; empty if it did."""
+    """Why the last search tested nothing; empty if it tested something."""
     TestCase = _TestCase()  # type: ignore[assignment]  # Hypothesis' own property has a type of its own
 
     def __init__(self) -> None:
         super().__init__()
         self._subject = subject_of(type(self))
-        self._on_broken: Callable[[Broken], None] = _nobody
-        self._on_finished: Callable[[Outcome], None] = _nobody
-        self._apart = False
+        self._on_broken: Callable[[Broken], None] = _ignore
+        self._on_finished: Callable[[Outcome], None] = _ignore
+        self._sequential = False
         self._may_wait = not self._subject.faults
-        """Whether anything was done that is worth waiting for: Hypothesis leaves rules out of an example, and some would only wait."""
+        """Whether a step has run yet. Hypothesis disables rules at random, so some examples would only wait."""
         self._lasting: dict[int, None] = {}
-        self._felt_s = 0.0
-        self._outside = sys.exc_info()[1]
+        self._effects_end_s = 0.0
+        self._outer_exception = sys.exc_info()[1]
         self._judged = 0
         subject = self._subject
         self._session = Session(subject.system, subject.booted, subject.scenario, look=subject.look(self))
         self.cluster = Seen(self._session.cluster)
 
-    # -- what rules are made of ----------------------------------------------------------------------------------------
+    # -- building blocks for rules -------------------------------------------------------------------------------------
 
     @property
     def t(self) -> float:
@@ -152,30 +150,31 @@ class ClusterMachine(RuleBasedStateMachine):
         return self._session.t
 
     def do(self, what: str, target: str, **args: Any) -> int:
-        """Do one step now, and let a moment pass. Return its index, for :meth:`undo`. Raises InvalidScenario for an unknown one.
+        """Run one step, let a moment pass, and return its index for :meth:`undo`.
 
-        In an example in which things happen one at a time, what is under way is undone first, and is felt no more.
+        With ``one_at_a_time``, active steps are undone first and their effects are given time to end. Raises
+        InvalidScenario for an invalid step.
         """
         step = Step(do=catalog().get(what).name, args={"target": target, **args})
         check_now(step, self._subject.system, self._session.cluster.control.store)
-        if self._apart:
+        if self._sequential:
             for before in list(self._lasting):
                 self.undo(before)
-            self._session.advance(self._felt_s)
+            self._session.advance(self._effects_end_s)
         index = self._session.inject(step)
         self._may_wait = True
         if what not in DONE_AT_ONCE:
             self._lasting[index] = None
-        self._felt_s = math.ceil(self.t + FELT_S)
+        self._effects_end_s = math.ceil(self.t + FELT_S)
         self.sleep(PACE_S)
         return index
 
     def undo(self, index: int) -> None:
-        """Undo a step now, and let a moment pass; one that is undone already stays so."""
+        """Undo a step and let a moment pass. Do nothing if it is already undone."""
         if index in self._lasting:
             del self._lasting[index]
             self._session.undo(index)
-            self._felt_s = math.ceil(self.t + FELT_S)
+            self._effects_end_s = math.ceil(self.t + FELT_S)
             self.sleep(PACE_S)
 
     def sleep(self, seconds: float) -> None:
@@ -184,8 +183,8 @@ class ClusterMachine(RuleBasedStateMachine):
 
     @initialize(one_at_a_time=st.booleans())
     def manner(self, one_at_a_time: bool) -> None:
-        """Begin an example with many things at once, or with one after the other: for that more is claimed."""
-        self._apart = one_at_a_time if self.one_at_a_time is None else self.one_at_a_time
+        """Choose whether faults overlap in this example. Stricter properties apply if they do not."""
+        self._sequential = one_at_a_time if self.one_at_a_time is None else self.one_at_a_time
 
     # -- bundles -------------------------------------------------------------------------------------------------------
 
@@ -208,7 +207,7 @@ class ClusterMachine(RuleBasedStateMachine):
     @precondition(lambda self: "pod-kill" in self._subject.faults)
     @rule(target=pods, workload=workloads)
     def look_at(self, workload: str) -> MultipleResults[str]:
-        """Learn how many pods a workload has; each is named by its number, for generated names change with every step before."""
+        """Add a workload's pods to the bundle by number, because generated names depend on all earlier steps."""
         return multiple(*(f"pod-of({workload}, {number})" for number in range(1, len(self.cluster.pods(workload)) + 1)))
 
     # -- rules ---------------------------------------------------------------------------------------------------------
@@ -222,19 +221,19 @@ class ClusterMachine(RuleBasedStateMachine):
     @precondition(lambda self: self._may_wait)
     @rule()
     def rest(self) -> None:
-        """Wait until nothing but upkeep happens."""
+        """Wait until the cluster settles."""
         self._session.rest(REST_S)
 
     @precondition(lambda self: "drain" in self._subject.faults)
     @rule(target=under_way, node=nodes)
     def drain(self, node: str) -> int:
-        """Drain a node; to undo it is to uncordon it."""
+        """Drain a node. Undoing the step uncordons it."""
         return self.do("drain", node)
 
     @precondition(lambda self: "pod-kill" in self._subject.faults)
     @rule(pod=pods)
     def kill(self, pod: str) -> None:
-        """Delete a pod without grace."""
+        """Delete a pod without a grace period."""
         self.do("pod-kill", pod)
 
     @precondition(lambda self: bool(self._subject.menu))
@@ -247,7 +246,7 @@ class ClusterMachine(RuleBasedStateMachine):
     @precondition(lambda self: bool(self._subject.menu))
     @rule(step=st.runner().flatmap(lambda self: st.sampled_from(self._subject.menu)), seconds=st.sampled_from(WAITS_S))
     def inject_for(self, step: Step, seconds: float) -> None:
-        """The same for a while: inject, wait, undo."""
+        """Inject a fault, wait, and undo it."""
         index = self.do(step.do, **step.args)
         self.sleep(seconds)
         self.undo(index)
@@ -263,27 +262,27 @@ class ClusterMachine(RuleBasedStateMachine):
         replicas=st.sampled_from(REPLICAS),
     )
     def scale(self, workload: str, replicas: int) -> None:
-        """Give a workload another number of replicas, for good."""
+        """Permanently change a workload's number of replicas."""
         self.do("scale", workload, replicas=replicas)
 
     @precondition(lambda self: "apply" in self._subject.faults)
     @rule(obj=objects)
     def apply(self, obj: Obj | str) -> None:
-        """Apply an object (also YAML text), as kubectl does it."""
+        """Apply an object or YAML text, like kubectl."""
         for one in _objects(obj):
             self.do("apply", as_target(one), object=one)
 
     @precondition(lambda self: "delete" in self._subject.faults)
     @rule(obj=objects)
     def delete(self, obj: Obj | str) -> None:
-        """Delete an object; also by name, as ``Kind/namespace/name``."""
+        """Delete an object, given as itself or as ``Kind/namespace/name``."""
         self.do("delete", obj if isinstance(obj, str) else as_target(obj))
 
-    # -- judgement -----------------------------------------------------------------------------------------------------
+    # -- checks --------------------------------------------------------------------------------------------------------
 
     @after_each_rule()
     def nothing_is_broken(self) -> None:
-        """Fail if a property or a claim has been violated by now."""
+        """Fail if any property has been violated so far."""
         self._judge(self._session.violations)
 
     def _judge(self, violations: Sequence[tuple[Property, Violation]]) -> None:
@@ -297,9 +296,9 @@ class ClusterMachine(RuleBasedStateMachine):
                 raise broken
 
     def teardown(self) -> None:
-        """Heal everything, let the cluster settle, and judge the whole; after a failure, only end the run."""
+        """Heal everything, let the cluster settle, and check the whole run. After a failure, only end the run."""
         try:
-            if sys.exc_info()[1] is self._outside:
+            if sys.exc_info()[1] is self._outer_exception:
                 outcome = self._session.finish()
                 self._on_finished(outcome)
                 self._judge(outcome.violations)
@@ -307,12 +306,12 @@ class ClusterMachine(RuleBasedStateMachine):
             self._session.close()
 
 
-def _nobody(_: object) -> None:
-    """Nobody listens."""
+def _ignore(_: object) -> None:
+    """Do nothing. This is the default callback."""
 
 
 def _objects(obj: Obj | str) -> list[Obj]:
-    """Return the objects of YAML text; an object is itself."""
+    """Parse YAML text into objects, or wrap a single object in a list."""
     if not isinstance(obj, str):
         return [obj]
     loaded = load([Text("apply", obj.encode("utf-8"))])

@@ -1,4 +1,4 @@
-"""Saved failures: a scenario that anybody can replay, and a pytest file that fails as long as the problem is there."""
+"""`kchaos.replay`, which runs a saved scenario. Generated pytest files call it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from kchaos.scenario import load as load_scenario
 
 
 class Replayed(NamedTuple):
-    """What a saved scenario came to: violations in words, the story, the digest of the run."""
+    """The outcome of a replay: violation messages, the story and the digest of the run."""
 
     violations: tuple[str, ...]
     story: tuple[str, ...]
@@ -45,17 +45,20 @@ def replay(
     fail_on: str = "error",
     namespace: str = "default",
 ) -> Replayed:
-    """Run a saved scenario, on the application as it is now if that is named.
+    """Run a saved scenario, optionally on the current version of the application.
 
-    ``manifests``: paths and globs of its objects; ``machine``: instead ``path/test_shop.py::Shop``, whose manifests, claims and settings
-    count; neither: the objects that the scenario holds. ``config``: a kchaos.yaml. ``fail_on``: from which severity on a violation
-    counts. ``namespace``: of manifests that name none. Raises InvalidScenario for what can't run.
+    ``manifests`` are paths and globs of its objects. Alternatively, ``machine`` names a class
+    (``path/test_shop.py::Shop``) whose manifests, properties and settings are used. With neither, the objects saved in
+    the scenario are used.
+
+    ``config`` is a kchaos.yaml, ``fail_on`` the lowest severity that counts, and ``namespace`` the default for
+    manifests. Raises InvalidScenario if the scenario cannot run.
     """
     path = Path(scenario)
     accepts: Sequence[Accept] = ()
     least, look = Severity(fail_on), None
     if machine:
-        subject, look = _machine(str(machine))
+        subject, look = _load_machine(str(machine))
         found = msgspec.structs.replace(
             load_scenario(path), topology=subject.scenario.topology, inputs=subject.scenario.inputs
         )
@@ -65,7 +68,7 @@ def replay(
         if manifests or config:
             settings = load_settings(Path(config)) if config else Settings()
             accepts = settings.accept
-            found = _with(found, [str(one) for one in manifests], settings, bool(config), namespace)
+            found = _with_current_files(found, [str(one) for one in manifests], settings, bool(config), namespace)
             system = checked(found)
         else:
             found, system = load_system(path)
@@ -73,18 +76,18 @@ def replay(
     try:
         outcome = run(system, booted, found, look=look)
     except Unanswered as error:
-        hint = "let the claim look only at self.cluster, or delete the file"
+        hint = "make the property read only self.cluster, or delete the file"
         raise InvalidScenario(str(error), location=Location(str(path)), hint=hint) from None
     bad = [(p, v) for p, v in outcome.violations if v.severity.rank <= least.rank and not accepted_by(accepts, p.id, v)]
     bad.sort(key=lambda pair: (pair[1].severity.rank, pair[1].t))
-    words = tuple(f"{p.id} {v.object}: {v.summary}" if v.object != p.id else f"{p.id}: {v.summary}" for p, v in bad)
-    return Replayed(words, tuple(story(outcome.run, bad[0][1].object if bad else "")), outcome.run.digest)
+    messages = tuple(f"{p.id} {v.object}: {v.summary}" if v.object != p.id else f"{p.id}: {v.summary}" for p, v in bad)
+    return Replayed(messages, tuple(story(outcome.run, bad[0][1].object if bad else "")), outcome.run.digest)
 
 
-def _with(
+def _with_current_files(
     scenario: Scenario, manifests: Sequence[str], settings: Settings, configured: bool, namespace: str
 ) -> Scenario:
-    """Return a scenario with objects, and assumptions if there are any, as they are in files now."""
+    """Return the scenario with its objects and settings replaced by those in the current files."""
     inputs = dict(scenario.inputs)
     if manifests:
         loaded = load(texts_of(manifests, Path.cwd(), "manifests"), namespace)
@@ -93,17 +96,17 @@ def _with(
                 raise InvalidScenario(note.message, location=Location(note.file, note.line), hint=note.hint)
         inputs["objects"] = [one.obj for one in loaded.manifests]
     if configured:
-        made = inputs_of([], [], settings, "")
+        current = inputs_of([], [], settings, "")
         inputs.pop("webhooks", None)
-        inputs |= {name: made[name] for name in ("assumptions", "webhooks") if name in made}
+        inputs |= {name: current[name] for name in ("assumptions", "webhooks") if name in current}
         declared = {one.id: one for one in msgspec.convert(inputs.get(PROPERTIES, []), list[Declared])}
         declared |= {one.id: one for one in settings.declared()}
         inputs[PROPERTIES] = msgspec.to_builtins(list(declared.values()))
     return msgspec.structs.replace(scenario, inputs=inputs)
 
 
-def _machine(place: str) -> tuple[Subject, Look | None]:
-    """Return the subject of ``path/test_shop.py::Shop``, and what asks its claims."""
+def _load_machine(place: str) -> tuple[Subject, Look | None]:
+    """Load ``path/test_shop.py::Shop``. Return its definition and the callback that checks its properties."""
     file, _, name = place.partition("::")
     path = Path(file).resolve()
     hint = "write path/to/test_shop.py::Shop"

@@ -1,7 +1,7 @@
-"""From a ClusterMachine to a failure that anybody can run again: saved ones first, then the search, then the smallest scenario.
+"""Runs a ClusterMachine: replays saved failures, searches for new ones, then shrinks and saves them.
 
-Hypothesis shrinks the rules that it drew for a bounded number of tries; the scenario of the smallest failure is run by the engine, which
-must show the same, and is shrunk further by kchaos' own shrinker. What is left is saved as a scenario and as a pytest file.
+Hypothesis shrinks the rules for a limited number of tries. The engine then confirms the smallest failure as a scenario
+and shrinks it further. The result is saved as a scenario and as a pytest file.
 """
 
 from __future__ import annotations
@@ -44,32 +44,32 @@ SUFFIX = ".scenario.json"
 
 
 class Wish(NamedTuple):
-    """What whoever runs a test asks for instead of what its class says; None: as the class says."""
+    """Options of a test run that override those of the class. None keeps the class's value."""
 
     seed: int | None = None
-    """Of what is drawn."""
+    """Seed for generating examples."""
     examples: int | None = None
     seconds: float | None = None
-    """No further example is begun after so many seconds of real time."""
+    """No new example starts after this many seconds of real time."""
     corpus: Path | None = None
     replay: Path | None = None
     """Run only this saved failure."""
 
 
 class Failed(AssertionError):
-    """A ClusterMachine found something; the text tells all."""
+    """A ClusterMachine found a violation. The message is the full report."""
 
 
 class Stopped(KeyboardInterrupt):
-    """Somebody has stopped a search that had found something; the text tells it, and it is saved."""
+    """A search was interrupted after it found a violation. The failure is saved, and the message reports it."""
 
 
-class _Enough(BaseException):
-    """The tries to make a failure smaller are spent. Not an Exception: Hypothesis would take it for another failure."""
+class _BudgetSpent(BaseException):
+    """The time or the shrinking tries are spent. Not an Exception, which Hypothesis would count as a failure."""
 
 
 class _Search:
-    """What is known of the first failure's property: its smallest scenario so far."""
+    """The state of a search, with the smallest failure so far of the first violated property."""
 
     def __init__(self, tries: int, seconds: float | None) -> None:
         self._left = tries
@@ -78,25 +78,25 @@ class _Search:
         self.spent = False
         self.examples = 0
         self.steps = 0
-        self.did = False
+        self.injected = False
         """Whether any example did something to the application."""
         self.stopped = False
-        """Somebody waits for the end: what is known is saved as it is."""
+        """Whether the search was interrupted. The failure is then saved without further shrinking."""
 
     def begin(self) -> None:
-        """Begin one example more."""
+        """Count a new example, or end the search if its budget is spent."""
         over = self._until is not None and self.examples > 0 and time.monotonic() >= self._until
         if self.best is None and not over:
             self.examples += 1
         elif over or self._left <= 0:
             self.spent = True
-            raise _Enough
+            raise _BudgetSpent
         else:
             self._left -= 1
 
     def finished(self, outcome: Outcome) -> None:
-        """Take note of what an example in which nothing broke has done."""
-        self.did = self.did or bool(outcome.scenario.steps)
+        """Record whether a finished example had any steps."""
+        self.injected = self.injected or bool(outcome.scenario.steps)
 
     def take(self, broken: Broken) -> None:
         """Keep a failure if it is smaller."""
@@ -112,7 +112,7 @@ def _size(scenario: Scenario) -> tuple[int, float]:
 
 
 def search_with(make: Callable[[], ClusterMachine], settings: hypothesis.settings) -> None:
-    """Let Hypothesis run machines. Half of the rules are run at least: it likes to try to stop after a few, which shows nothing."""
+    """Run the state machine with at least half of its steps. Hypothesis often stops too early to find anything."""
     least = settings.stateful_step_count // 2
     run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do
 
@@ -120,26 +120,27 @@ def search_with(make: Callable[[], ClusterMachine], settings: hypothesis.setting
 def explore(
     machine: type[ClusterMachine], settings: hypothesis.settings | None = None, wish: Wish | None = None
 ) -> None:
-    """Run a machine's saved failures again, then search. Raises Failed with the whole story; InvalidScenario for the author's mistakes.
+    """Replay a state machine's saved failures, then search for new ones.
 
-    Ctrl-C and SIGTERM end the search: what it had found is saved and told by Stopped.
+    Raises Failed with the full report, or InvalidScenario for mistakes in the class. Ctrl-C and SIGTERM end the search;
+    a failure found by then is saved and raised as Stopped.
     """
     __tracebackhide__ = True
     wish = wish or Wish()
     subject = subject_of(machine)
     corpus = wish.corpus if wish.corpus is not None and machine.corpus == DEFAULT_CORPUS else Path(machine.corpus)
     folder = corpus / key_of(machine)
-    _again(machine, subject, [wish.replay] if wish.replay is not None else sorted(folder.glob(f"*{SUFFIX}")))
+    _replay_saved(machine, subject, [wish.replay] if wish.replay is not None else sorted(folder.glob(f"*{SUFFIX}")))
     if wish.replay is not None:
         return
     search = _Search(machine.shrinks, wish.seconds)
 
     def make() -> ClusterMachine:
         search.begin()
-        made = machine()
-        made._on_broken = search.take
-        made._on_finished = search.finished
-        return made
+        instance = machine()
+        instance._on_broken = search.take
+        instance._on_finished = search.finished
+        return instance
 
     seed = machine.seed if wish.seed is None else wish.seed
     if seed is not None:
@@ -148,33 +149,36 @@ def explore(
     try:
         with listening():
             search_with(make, ours if wish.examples is None else hypothesis.settings(ours, max_examples=wish.examples))
-    except (Broken, _Enough):
-        pass  # what was broken is kept in the search
+    except (Broken, _BudgetSpent):
+        pass  # the failure is in search.best
     except FlakyStrategyDefinition:
         if not search.spent:
-            raise  # else it is how Hypothesis takes that we left in the middle of an example
+            raise  # otherwise it only means that we stopped Hypothesis in the middle of an example
     except KeyboardInterrupt:
         if search.best is None:
             raise
         search.stopped = True
     if search.best is not None:
         with listening():
-            text = _failure(machine, subject, search, search.best, folder)
+            text = _report_failure(machine, subject, search, search.best, folder)
         raise (Stopped if search.stopped else Failed)(text) from None
     machine._kchaos_idle = ""
-    if subject.faults and not search.did:
-        machine._kchaos_idle = f"nothing was done to the application in {search.examples} example{'s' if search.examples != 1 else ''}: this tested nothing"
-        hint = f"the first steps of an example only look around: write steps = {DEFAULT_STEPS}"
+    if subject.faults and not search.injected:
+        machine._kchaos_idle = (
+            f"nothing was done to the application in {search.examples} example{'s' if search.examples != 1 else ''}: "
+            f"this tested nothing"
+        )
+        hint = f"the first steps of an example only set it up: write steps = {DEFAULT_STEPS}"
         warnings.warn(f"{subject.name}: {machine._kchaos_idle} ({hint})", stacklevel=2)
 
 
 def key_of(machine: type) -> str:
-    """Return what tells a class from all others, as the name of a folder: ``test_shop.Shop``."""
+    """Return a unique folder name for a class, such as ``test_shop.Shop``."""
     return re.sub(r"[^A-Za-z0-9._]+", "-", f"{machine.__module__}.{machine.__qualname__}")
 
 
-def _again(machine: type[ClusterMachine], subject: Subject, paths: Sequence[Path]) -> None:
-    """Run the failures that were saved before, on the application and the machines as they are now."""
+def _replay_saved(machine: type[ClusterMachine], subject: Subject, paths: Sequence[Path]) -> None:
+    """Replay saved failures on the current application and nodes."""
     __tracebackhide__ = True
     for path in paths:
         saved = load(path)
@@ -185,21 +189,22 @@ def _again(machine: type[ClusterMachine], subject: Subject, paths: Sequence[Path
                 subject.system, subject.booted, scenario, look=subject.look(machine.__new__(machine), whole=False)
             )
         except InvalidScenario as error:
-            hint = "delete the file if the application has no such thing any more"
+            hint = "delete the file if the application no longer has this target"
             raise InvalidScenario(error.message, location=Location(str(path)), hint=hint) from error
         except Unanswered as error:
             raise Failed(
-                f"{error}\n\nthat is: not from the saved failure {path}; delete it, or let the claim look only at self.cluster"
+                f"{error}\n\nwhile replaying the saved failure {path}; delete it, "
+                f"or make the property read only self.cluster"
             ) from None
         found = _worst(subject, outcome)
         if found is not None:
             same = path.name == _file_of(*found)
             text = [
-                f"{subject.name} {'is still broken' if same else 'breaks another way than before'}: {_title(*found)}"
+                f"{subject.name} {'is still broken' if same else 'fails differently than before'}: {_title(*found)}"
             ]
             if saved.topology != subject.scenario.topology:
-                text.append("on other machines than it was found on")
-            text += _told(outcome, found[1])
+                text.append("on different nodes than it was found on")
+            text += _story_lines(outcome, found[1])
             raise Failed(
                 "\n".join([*text, "", f"found before and saved: {path}", _command(machine, subject, found[0], path)])
             ) from None
@@ -210,27 +215,32 @@ def _worst(subject: Subject, outcome: Outcome) -> tuple[Property, Violation] | N
     return min(bad, key=lambda one: (one[1].severity.rank, one[1].t), default=None)
 
 
-def _failure(machine: type[ClusterMachine], subject: Subject, search: _Search, best: Broken, folder: Path) -> str:
-    """Confirm a failure, make it smaller, save it; return what to tell."""
+def _report_failure(
+    machine: type[ClusterMachine], subject: Subject, search: _Search, best: Broken, folder: Path
+) -> str:
+    """Confirm, shrink and save a failure, and return its report."""
     head = f"{subject.name} found after {search.examples} example{'s' if search.examples > 1 else ''}: "
     wanted = Wanted.of(best.property, best.violation)
-    own = any(claim.property.id == best.property.id for claim in subject.claims)
+    user_defined = any(claim.property.id == best.property.id for claim in subject.claims)
     scenario = msgspec.structs.replace(
-        best.scenario, name=f"{_who(subject.name)}: {_title(best.property, best.violation)}"[:300]
+        best.scenario, name=f"{_test_name(subject.name)}: {_title(best.property, best.violation)}"[:300]
     )
     look = subject.look(machine.__new__(machine))
     confirm = partial(run, subject.system, subject.booted, look=look)
     try:
         shown = wanted.best(confirm(scenario).violations) is not None
     except Exception as error:
-        if not own:
+        if not user_defined:
             raise
-        return _unsaid(head, best, f"it needs what the rules keep ({type(error).__name__}: {error})")
-    if not shown and own:
-        return _unsaid(head, best, "the same steps alone do not break it: it needs what the rules keep")
+        return _unsaved_report(head, best, f"it depends on state kept by the rules ({type(error).__name__}: {error})")
+    if not shown and user_defined:
+        return _unsaved_report(
+            head, best, "the same steps alone do not break it: it depends on state kept by the rules"
+        )
     if not shown:
         raise HarnessError(
-            f"{_title(best.property, best.violation)}, but the scenario of that run does not show it: please report this"
+            f"{_title(best.property, best.violation)}, but the scenario of that run does not show it: "
+            f"please report this"
         )
     systems = Systems()
     systems.add(scenario, subject.system, subject.booted)
@@ -240,39 +250,46 @@ def _failure(machine: type[ClusterMachine], subject: Subject, search: _Search, b
     smallest, search.stopped = found.scenario, search.stopped or found.stopped is not None
     outcome = confirm(smallest)
     prop, violation = next((p, v) for p, v in outcome.violations if wanted.best([(p, v)]) is not None)
-    case, problems = _case(machine, subject, smallest, prop, violation, own)
+    case, problems = _case(machine, subject, smallest, prop, violation, user_defined)
     places, more = write(case, folder)
     problems += more
-    lines = [head + _title(prop, violation), *_steps(smallest, search.steps), *_told(outcome, violation), ""]
+    lines = [head + _title(prop, violation), *_steps(smallest, search.steps), *_story_lines(outcome, violation), ""]
     lines += [f"warning: {problem}" for problem in problems]
     lines += [f"saved: {place}" for place in places]
     return "\n".join([*lines, _command(machine, subject, prop, *places)])
 
 
 def _case(
-    machine: type[ClusterMachine], subject: Subject, scenario: Scenario, prop: Property, violation: Violation, own: bool
+    machine: type[ClusterMachine],
+    subject: Subject,
+    scenario: Scenario,
+    prop: Property,
+    violation: Violation,
+    user_defined: bool,
 ) -> tuple[Saved, list[str]]:
-    """Return what to write of a failure, and in words what can't be."""
+    """Return the failure to save, and warnings about files that cannot be generated."""
     file = getattr(sys.modules.get(machine.__module__), "__file__", None)
     importable = file is not None and "." not in machine.__qualname__
     name = _file_of(prop, violation)
     manifests = [machine.manifests] if isinstance(machine.manifests, str) else machine.manifests
     written = () if any("\n" in one for one in manifests) else tuple(str(subject.folder / one) for one in manifests)
     case = Saved(
-        who=_who(subject.name),
+        who=_test_name(subject.name),
         scenario=scenario,
         prop=prop.name,
         claim=prop.claim,
         summary=violation.summary,
         scenario_file=name,
-        test_file="" if own and not importable else test_name_of(key_of(machine), name.removesuffix(SUFFIX)),
+        test_file="" if user_defined and not importable else test_name_of(key_of(machine), name.removesuffix(SUFFIX)),
         manifests=written,
         config=subject.folder / machine.config if machine.config else None,
         fail_on=subject.fail_on,
-        judge=(Path(file), machine.__qualname__) if own and importable and file is not None else None,
+        judge=(Path(file), machine.__qualname__) if user_defined and importable and file is not None else None,
     )
-    said = f"no pytest file: class {machine.__qualname__} is not at the top of a file, so that file can't import it"
-    return case, [said] if not case.test_file else []
+    warning = (
+        f"no pytest file: class {machine.__qualname__} is not at the top level of a module, so it can't be imported"
+    )
+    return case, [warning] if not case.test_file else []
 
 
 def _file_of(prop: Property, violation: Violation) -> str:
@@ -280,15 +297,15 @@ def _file_of(prop: Property, violation: Violation) -> str:
     return f"{prop.name}-{mark_of(prop.id, violation.root or violation.object)}{SUFFIX}"
 
 
-def _who(name: str) -> str:
-    """Return the test that runs now, as pytest knows it, else the class's name."""
+def _test_name(name: str) -> str:
+    """Return the id of the current pytest test, or else the class's name."""
     return os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" (")[0] or name
 
 
-def _unsaid(head: str, best: Broken, why: str) -> str:
-    """Return what to tell of a failure that no scenario can show."""
+def _unsaved_report(head: str, best: Broken, why: str) -> str:
+    """Return the report of a failure that no scenario can reproduce."""
     title = head + _title(best.property, best.violation)
-    note = f"not saved: {why}. A claim that looks only at self.cluster can be saved and replayed."
+    note = f"not saved: {why}. A property that reads only self.cluster can be saved and replayed."
     return "\n".join([title, *_steps(best.scenario, len(best.scenario.steps)), "", note])
 
 
@@ -308,23 +325,23 @@ def _steps(scenario: Scenario, before: int) -> list[str]:
     ]
 
 
-def _told(outcome: Outcome, violation: Violation) -> list[str]:
-    return ["", "how it came to that:", *(f"  {sentence}" for sentence in story(outcome.run, violation.object))]
+def _story_lines(outcome: Outcome, violation: Violation) -> list[str]:
+    return ["", "how it happened:", *(f"  {sentence}" for sentence in story(outcome.run, violation.object))]
 
 
 def _command(machine: type[ClusterMachine], subject: Subject, prop: Property, *places: Path) -> str:
-    """Return the command that shows a failure again, on the manifests as they are then: a claim of one's own is known to pytest only."""
-    own = any(claim.property.id == prop.id for claim in subject.claims)
+    """Return the command that reproduces a failure on the current manifests. A class's own property needs pytest."""
+    user_defined = any(claim.property.id == prop.id for claim in subject.claims)
     tests = [place for place in places if place.suffix == ".py"]
-    tests += [one for place in places for one in place.parent.glob(f"test_*_{_words(place)}.py") if not tests]
+    tests += [one for place in places for one in place.parent.glob(f"test_*_{_identifier(place)}.py") if not tests]
     scenarios = [place for place in places if place.suffix == ".json"]
-    if own and tests:
+    if user_defined and tests:
         return f"python -m pytest {tests[0]}"
-    return replay_command(str(scenarios[0]), _files(machine, subject)) if scenarios else ""
+    return replay_command(str(scenarios[0]), _input_options(machine, subject)) if scenarios else ""
 
 
-def _files(machine: type[ClusterMachine], subject: Subject) -> str:
-    """Return what `kchaos replay` takes to read a class's files."""
+def _input_options(machine: type[ClusterMachine], subject: Subject) -> str:
+    """Return the options that make `kchaos replay` read a class's files."""
 
     def found(names: Sequence[str] | str) -> tuple[str, ...]:
         listed = [names] if isinstance(names, str) else names
@@ -344,17 +361,18 @@ def _files(machine: type[ClusterMachine], subject: Subject) -> str:
     )
 
 
-def _words(scenario: Path) -> str:
+def _identifier(scenario: Path) -> str:
     return re.sub(r"\W+", "_", scenario.name.removesuffix(SUFFIX))
 
 
 def profile(machine: type[ClusterMachine], base: hypothesis.settings | None) -> hypothesis.settings:
-    """Return the Hypothesis settings of a run: our own, whatever profile is loaded.
+    """Return the Hypothesis settings for a run, independent of the loaded profile.
 
-    Under CI=1 Hypothesis loads a profile that draws the same examples each time and keeps no database; a search for chaos has to go on.
-    ``base``: what its author set as ``TestShop.settings``; number of examples and steps, phases and verbosity are taken from it.
+    Under CI=1, Hypothesis loads a profile that generates the same examples every time, but a chaos test should keep
+    trying new ones. ``base`` is the user's ``TestShop.settings``; it supplies the number of examples and steps, the
+    phases and the verbosity.
     """
-    own: dict[str, Any] = {
+    fixed: dict[str, Any] = {
         "derandomize": False,
         "database": None,
         "deadline": None,
@@ -363,6 +381,6 @@ def profile(machine: type[ClusterMachine], base: hypothesis.settings | None) -> 
         "suppress_health_check": list(hypothesis.HealthCheck),
     }
     if base is not None:
-        return hypothesis.settings(base, **own)
+        return hypothesis.settings(base, **fixed)
     phases = (hypothesis.Phase.generate, hypothesis.Phase.shrink)
-    return hypothesis.settings(max_examples=machine.examples, stateful_step_count=machine.steps, phases=phases, **own)
+    return hypothesis.settings(max_examples=machine.examples, stateful_step_count=machine.steps, phases=phases, **fixed)

@@ -1,4 +1,4 @@
-"""Lanes of a timeline: which pods of the object at fault were on which node, and in what state they were, as few as a picture needs."""
+"""Builds the lanes of a timeline: the node and state of each relevant pod over time."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ from kchaos.models.api.tree import Obj, get
 
 LANES = 8
 BARS = 10
-"""Pods on one lane."""
+"""Most pods on one lane."""
 PARTS = 16
-"""Stretches of one pod."""
+"""Most segments of one pod."""
 STRETCHES = 160
-"""Stretches of all pods together; each lane has its share of them."""
+"""Most segments in a diagram, shared equally among its lanes."""
 LONG = 1e9
-"""Seconds: before everything, or after it."""
+"""Seconds that stand for infinity."""
 
 
 class Lanes:
-    """Follows pods. ``about``: the object at fault, whose pods are shown; all pods are if it is neither a workload nor a Service."""
+    """Tracks the pods of the object ``about``, or all pods if it is neither a workload nor a Service."""
 
     def __init__(self, view: View, about: str) -> None:
-        self.concern = Concern(view, about)
+        self.related = Concern(view, about)
         self._open: dict[tuple[str, str], list[Part]] = {}
         self._bars: dict[str, list[Bar]] = {}
         self.nodes: dict[str, str] = {}
@@ -34,18 +34,18 @@ class Lanes:
         for name, node in view.table("nodes").items():
             self.nodes[name] = str(get(node, "metadata", "labels", default={}).get("topology.kubernetes.io/zone", ""))
         for key, pod in sorted(view.table("pods").items()):
-            self.saw(-LONG, key, pod)
-        others = sum(not self.mine(pod) for pod in view.table("pods").values())
+            self.update(-LONG, key, pod)
+        others = sum(not self.shows(pod) for pod in view.table("pods").values())
         if others:
             self.left_out.append(f"{others} pod{'s' if others > 1 else ''} of other objects")
 
-    def mine(self, pod: Obj) -> bool:
-        """Tell whether a pod is of the object that the finding is about."""
-        return self.concern.pod(pod)
+    def shows(self, pod: Obj) -> bool:
+        """Return whether a pod belongs to the object of the finding."""
+        return self.related.pod(pod)
 
-    def saw(self, now: float, key: str, pod: Obj) -> bool:
-        """Take a pod's state over: tell whether something else begins."""
-        if not self.mine(pod):
+    def update(self, now: float, key: str, pod: Obj) -> bool:
+        """Record a pod's state. Return whether a new segment starts."""
+        if not self.shows(pod):
             return False
         node = str(pod["spec"].get("nodeName") or UNPLACED)
         if node != UNPLACED and (key, UNPLACED) in self._open:
@@ -61,8 +61,8 @@ class Lanes:
             return False
         return True
 
-    def gone(self, now: float, key: str) -> None:
-        """Take over that a pod is deleted."""
+    def remove(self, now: float, key: str) -> None:
+        """Record that a pod was deleted."""
         for owner in [one for one in self._open if one[0] == key]:
             self._close(owner, now)
 
@@ -73,17 +73,17 @@ class Lanes:
             self._bars.setdefault(owner[1], []).append(Bar(pod=owner[0].partition("/")[2], parts=tuple(parts)))
 
     def lanes(self, hit: Collection[str], start: float, end: float) -> tuple[Lane, ...]:
-        """Return the lanes between two times. ``hit``: nodes that faults were done to, which are shown before others."""
+        """Return the lanes between two times. Nodes in ``hit`` were targets of faults and are preferred."""
         for owner in list(self._open):
             self._close(owner, end)
         names = [name for name in sorted(self.nodes, key=natural) if name in self._bars or name in hit]
         names.sort(key=lambda name: (name not in hit, name not in self._bars))
         kept = sorted(names[:LANES], key=natural) + ([UNPLACED] if UNPLACED in self._bars else [])
         if len(names) > LANES:
-            self.left_out.append(f"{len(names) - LANES} more nodes that have pods of it or were hit")
+            self.left_out.append(f"{len(names) - LANES} more nodes that run its pods or were hit")
         idle = len(self.nodes) - len(names)
         if idle:
-            self.left_out.append(f"{idle} node{'s' if idle > 1 else ''} without a part in it")
+            self.left_out.append(f"{idle} node{'s' if idle > 1 else ''} not involved")
         out = [self._lane(name, start, end, STRETCHES // len(kept)) for name in kept]
         more = sum(lane.more for lane in out)
         if more:
@@ -102,7 +102,7 @@ class Lanes:
             ]
             if len(parts) > PARTS:
                 parts = [*parts[: PARTS - 1], Part(parts[PARTS - 1].start, parts[-1].end, "changing")]
-                self.left_out.append(f"what {bar.pod} went through after its first {PARTS - 1} changes")
+                self.left_out.append(f"the states of {bar.pod} after its first {PARTS - 1} changes")
             if bars and share < len(parts):
                 break
             share -= len(parts)
@@ -122,7 +122,7 @@ def state_of(pod: Obj, was_ready: bool) -> str:
 
 
 def natural(name: str) -> tuple[str, int, str]:
-    """Return what sorts node-10 after node-9."""
+    """Return a sort key that puts node-10 after node-9."""
     head = name.rstrip("0123456789")
     tail = name[len(head) :]
     return head, int(tail) if tail and len(tail) < 10 else 0, name

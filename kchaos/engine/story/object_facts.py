@@ -1,6 +1,6 @@
-"""What a person wants to know of an object, in a few words: what is told when it changes.
+"""Summarizes an object as a few short facts, whose changes appear in stories.
 
-Values of Secrets, ConfigMaps and variables are never told; that they changed is.
+Values of Secrets, ConfigMaps and environment variables are never shown, only that they changed.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from kchaos.models.api.pods import condition, ended, is_true, phase, ready, term
 from kchaos.models.api.tree import Obj, get
 
 Facts = Mapping[str, str]
-"""Words by what they are of; the empty key is the object as a whole."""
+"""Short texts by label. The empty label describes the object as a whole."""
 OPAQUE = ("template", "data")
-"""Facts of which only a change is told."""
+"""Facts whose values are hidden: only a change is reported."""
 TOLD = (
     "nodes",
     "services",
@@ -34,17 +34,20 @@ TOLD = (
     "networkpolicies",
     "namespaces",
 )
-"""Resources that are told of, the most telling first."""
+"""The resources whose changes are reported, the most informative first."""
 
 
 def facts(resource: str, obj: Obj) -> Facts:
-    """Return what is to be known of an object. A resource that is not in :data:`TOLD` has nothing to tell."""
-    found = _OF.get(resource)
+    """Return the facts about an object; none for a resource that is not reported."""
+    found = _FACTS_BY_RESOURCE.get(resource)
     return found(obj) if found is not None else {}
 
 
 def pod_status(pod: Obj) -> str:
-    """Return a pod's status much as ``kubectl get pods`` prints it (pkg/printers/internalversion/printers.go: printPod), and whether it is ready."""
+    """Return a pod's status and readiness, much like ``kubectl get pods``.
+
+    See printPod in pkg/printers/internalversion/printers.go.
+    """
     if terminating(pod):
         return "Terminating"
     if get(pod, "status", "reason"):
@@ -54,15 +57,15 @@ def pod_status(pod: Obj) -> str:
         *get(pod, "status", "containerStatuses", default=()),
     ):
         state = one.get("state") or {}
-        said = (state.get("waiting") or {}).get("reason")
-        if said and said not in ("ContainerCreating", "PodInitializing"):
-            return str(said)
+        reason = (state.get("waiting") or {}).get("reason")
+        if reason and reason not in ("ContainerCreating", "PodInitializing"):
+            return str(reason)
         if not ended(pod) and state.get("terminated") and state["terminated"].get("exitCode"):
             return str(state["terminated"].get("reason") or "Error")
     if phase(pod) == "Running":
         return "Running" if ready(pod) else "Running, not ready"
     if phase(pod) == "Pending":
-        return f"starting on {pod['spec']['nodeName']}" if pod["spec"].get("nodeName") else "Pending, on no node"
+        return f"starting on {pod['spec']['nodeName']}" if pod["spec"].get("nodeName") else "Pending, not scheduled"
     return phase(pod)
 
 
@@ -87,14 +90,14 @@ def _node(node: Obj) -> Facts:
         if found is not None
         else "not reported",
         "scheduling": "off (cordoned)" if node["spec"].get("unschedulable") else "on",
-        "disk": "full (DiskPressure)" if is_true(node, "DiskPressure") else "has room",
+        "disk": "full (DiskPressure)" if is_true(node, "DiskPressure") else "has space",
         "taints": ", ".join(taints) or "none",
     }
 
 
 def _replicated(obj: Obj) -> Facts:
     wanted = get(obj, "spec", "replicas", default=1)
-    if obj.get("kind") == "ReplicaSet":  # how many are ready its Deployment says
+    if obj.get("kind") == "ReplicaSet":  # its Deployment reports how many are ready
         return {"replicas": str(wanted)}
     ready_ = f"{get(obj, 'status', 'readyReplicas', default=0)}/{wanted}"
     return {"replicas": str(wanted), "ready": ready_, "template": digest(get(obj, "spec", "template", default={}))}
@@ -113,24 +116,23 @@ def _job(obj: Obj) -> Facts:
     status = obj.get("status") or {}
     ends = [kind for kind in ("Complete", "Failed") if is_true(obj, kind)]
     counts = ", ".join(f"{status[name]} {name}" for name in ("active", "succeeded", "failed") if status.get(name))
-    return {"": ends[0] if ends else "runs", "pods": counts or "none"}
+    return {"": ends[0] if ends else "running", "pods": counts or "none"}
 
 
-def _budget(obj: Obj) -> Facts:
+def _pdb(obj: Obj) -> Facts:
     return {"evictions allowed": str(get(obj, "status", "disruptionsAllowed", default=0))}
 
 
 def _attachment(obj: Obj) -> Facts:
-    return {
-        "": f"{'attached to' if get(obj, 'status', 'attached', default=False) else 'on its way to'} {get(obj, 'spec', 'nodeName', default='')}"
-    }
+    state = "attached to" if get(obj, "status", "attached", default=False) else "attaching to"
+    return {"": f"{state} {get(obj, 'spec', 'nodeName', default='')}"}
 
 
 def _data(obj: Obj) -> Facts:
     return {"data": digest([obj.get("data"), obj.get("stringData"), obj.get("binaryData")])}
 
 
-_OF: dict[str, Callable[[Obj], Facts]] = {
+_FACTS_BY_RESOURCE: dict[str, Callable[[Obj], Facts]] = {
     "pods": _pod,
     "nodes": _node,
     "deployments": _replicated,
@@ -139,7 +141,7 @@ _OF: dict[str, Callable[[Obj], Facts]] = {
     "replicationcontrollers": _replicated,
     "daemonsets": _daemons,
     "jobs": _job,
-    "poddisruptionbudgets": _budget,
+    "poddisruptionbudgets": _pdb,
     "persistentvolumeclaims": lambda obj: {"": phase(obj)},
     "volumeattachments": _attachment,
     "configmaps": _data,

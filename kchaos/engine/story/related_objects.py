@@ -1,4 +1,4 @@
-"""What has to do with an object at fault: its pods, their nodes and owners, the Services and budgets that select them, their volumes."""
+"""Finds the objects related to a finding: pods, their nodes, owners and volumes, and matching Services and PDBs."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Replicatio
 
 
 class Concern:
-    """``about`` (``Kind/namespace/name``): a workload or a Service with a selector; with anything else everything has to do with it.
+    """Decides which objects are related to ``about`` (``Kind/namespace/name``).
 
-    Pods must be shown to it in the order of the run.
+    Everything is related unless that is a workload or a Service with a selector. Pass pods in the order of the run.
     """
 
     def __init__(self, view: View, about: str) -> None:
@@ -35,28 +35,28 @@ class Concern:
         self._claims: dict[str, None] = {}
 
     def workload(self, name: str) -> bool:
-        """Tell whether a workload has to do with it."""
+        """Return whether a workload is related."""
         return self._all or name in self._owners
 
     def pod(self, pod: Obj) -> bool:
-        """Tell whether a pod has to do with it, and learn from it."""
+        """Return whether a pod is related. If so, remember its owner, labels and PVCs."""
         if self._all:
             return True
         space, owner = namespace(pod), workload_of(self._context, pod)
         if self._selects is not None:
-            mine = space == self._place.partition("/")[0] and self._selects(labels(pod))
+            related = space == self._place.partition("/")[0] and self._selects(labels(pod))
         else:
-            mine = self._about in (owner, short_id(pod))
-        if mine:
+            related = self._about in (owner, short_id(pod))
+        if related:
             self._owners[owner] = None
             self._labels[f"{space}/{pod['metadata']['name']}"] = labels(pod)
             for volume in pod["spec"].get("volumes") or ():
                 if volume.get("persistentVolumeClaim"):
                     self._claims[f"{space}/{volume['persistentVolumeClaim'].get('claimName')}"] = None
-        return mine
+        return related
 
-    def of(self, resource: str, obj: Obj, nodes: Collection[str]) -> bool:
-        """Tell whether an object has to do with it. ``nodes``: those that do."""
+    def includes(self, resource: str, obj: Obj, nodes: Collection[str]) -> bool:
+        """Return whether an object is related. ``nodes`` are the related nodes."""
         if self._all or short_id(obj) in self._owners:
             return True
         space = namespace(obj)
@@ -81,7 +81,7 @@ class Concern:
         return False
 
     def service(self, key: str) -> bool:
-        """Tell whether a Service (namespace/name) has to do with it: it is the one, or it selects its pods."""
+        """Return whether a Service (namespace/name) is the object itself or selects its pods."""
         if self._all or self._about == f"Service/{key}":
             return True
         fits = from_map(get(self._view.get("services", key), "spec", "selector", default=None) or {})

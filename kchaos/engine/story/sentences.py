@@ -1,4 +1,4 @@
-"""A run as a story: numbered sentences that a tired person understands, in the order in which things happened."""
+"""Turns a run into a story: short numbered sentences in the order in which things happened."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
 from kchaos.engine.story.packets import Losses, failed_lookups, lost_paths
+from kchaos.engine.story.related_objects import WORKLOADS
 from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import condition, ready, terminating
@@ -16,7 +17,7 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.properties.common import workload_of
 
 LONGEST = 28
-"""Sentences of a story at most; the middle of a longer one is left out."""
+"""Most sentences in a story. The middle of a longer one is left out."""
 _WHO = {
     "kubelet": "the kubelet",
     "scheduler": "the scheduler",
@@ -29,7 +30,7 @@ _WHO = {
 
 
 class Sentence(NamedTuple):
-    """What happened ``t`` seconds after chaos began (negative: before). ``key``: repeated sentences of one key are told once."""
+    """An event ``t`` seconds after chaos began (negative: before). Neighbours with the same ``key`` are merged."""
 
     t: float
     text: str
@@ -37,19 +38,19 @@ class Sentence(NamedTuple):
 
 
 def sentences(run: Run, about: str = "") -> list[Sentence]:
-    """Return what a run's story says, at most :data:`LONGEST` sentences; ``about`` (``Kind/namespace/name``) leaves out what has nothing to do with it."""
-    told = _merge(list(_Teller(run, about).tell()))
-    if len(told) > LONGEST:
-        left = len(told) - LONGEST + 1
+    """Return the sentences of a run's story. ``about`` (``Kind/namespace/name``) limits them to one object."""
+    lines = _merge(list(_StoryBuilder(run, about).describe()))
+    if len(lines) > LONGEST:
+        left = len(lines) - LONGEST + 1
         half = LONGEST // 2
-        middle = Sentence(told[half].t, f"… {left} more things happen …")
-        told = [*told[:half], middle, *told[half + left :]]
-    return told
+        middle = Sentence(lines[half].t, f"… {left} more events …")
+        lines = [*lines[:half], middle, *lines[half + left :]]
+    return lines
 
 
-def numbered(told: Sequence[Sentence]) -> list[str]:
-    """Return sentences as they are read: ``3. 1.0 s: ready: web-1``."""
-    return [f"{index}. {_time(one.t)}: {one.text}" for index, one in enumerate(told, 1)]
+def numbered(lines: Sequence[Sentence]) -> list[str]:
+    """Format sentences with number and time: ``3. 1.0 s: ready: web-1``."""
+    return [f"{index}. {_time(one.t)}: {one.text}" for index, one in enumerate(lines, 1)]
 
 
 def story(run: Run, about: str = "") -> list[str]:
@@ -64,7 +65,7 @@ def _time(t: float) -> str:
 
 
 def _merge(sentences: list[Sentence]) -> list[Sentence]:
-    """Put sentences of one sort and moment together, and drop what was said already."""
+    """Merge consecutive sentences with the same key that are close in time, and drop repeats."""
     out: list[Sentence] = []
     for one in sentences:
         last = out[-1] if out else None
@@ -78,7 +79,7 @@ def _merge(sentences: list[Sentence]) -> list[Sentence]:
     return [Sentence(one.t, one.text.replace("|", " ").replace("  ", " ").strip(), one.key) for one in out]
 
 
-class _Teller:
+class _StoryBuilder:
     def __init__(self, run: Run, about: str) -> None:
         self._run = run
         self._about = about
@@ -87,21 +88,13 @@ class _Teller:
         self._chaos_s = next((m.t for m in run.marks("phase") if m.data["name"] == "chaos"), 0.0)
         self._end_s = run.entries[-1].t if run.entries else 0.0
         kind = about.partition("/")[0]
-        self._all = kind in ("", "Node", "Service", "Cluster") or kind not in (
-            "Deployment",
-            "StatefulSet",
-            "DaemonSet",
-            "ReplicaSet",
-            "ReplicationController",
-            "Job",
-            "Pod",
-        )
+        self._all = kind not in WORKLOADS
         self._kinds = catalog()
         self._serving: dict[str, int] = {}
         self._losses = Losses()
         self._refusals: dict[str, None] = {}
 
-    def tell(self) -> Iterator[Sentence]:
+    def describe(self) -> Iterator[Sentence]:
         yield from self._scene()
         for entry in self._run.entries:
             if isinstance(entry, Write):
@@ -110,12 +103,12 @@ class _Teller:
             else:
                 yield from self._mark(entry)
             self._view.apply(entry)
-        for text in self._losses.tell(self._zones()):
-            yield Sentence(self._end_s - self._chaos_s, f"in all, {text}")
+        for text in self._losses.describe(self._zones()):
+            yield Sentence(self._end_s - self._chaos_s, f"in total, {text}")
 
     # -- the scene -----------------------------------------------------------------------------------------------------
 
-    def _mine(self, pod: Obj) -> bool:
+    def _is_relevant(self, pod: Obj) -> bool:
         if self._all:
             return True
         owner = workload_of(self._context, pod)
@@ -137,7 +130,7 @@ class _Teller:
         zones = self._zones()
         places = []
         for _, pod in sorted(self._view.table("pods").items()):
-            if self._mine(pod):
+            if self._is_relevant(pod):
                 node = pod["spec"].get("nodeName")
                 at = f"on {node} ({zones.get(node, '')})" if node else "on no node"
                 places.append(f"{pod['metadata']['name']} {at}" + ("" if ready(pod) else ", not ready"))
@@ -145,7 +138,8 @@ class _Teller:
             more = f" and {len(places) - 8} more" if len(places) > 8 else ""
             yield Sentence(
                 -1.0,
-                f"{_words(self._about)} has {len(places)} pod{'s' if len(places) > 1 else ''}: {'; '.join(places[:8])}{more}",
+                f"{_display_name(self._about)} has {len(places)} pod{'s' if len(places) > 1 else ''}: "
+                f"{'; '.join(places[:8])}{more}",
             )
 
     # -- marks ---------------------------------------------------------------------------------------------------------
@@ -168,9 +162,9 @@ class _Teller:
                 and (count == 0 or before == 0 or not self._all)
             ):
                 text = (
-                    f"nobody of {_words(workload)} answers any more"
+                    f"no pod of {_display_name(workload)} serves requests any more"
                     if count == 0
-                    else f"{count} of {_words(workload)} answer{'s' if count == 1 else ''}"
+                    else f"{_display_name(workload)} has {count} serving pod{'' if count == 1 else 's'}"
                 )
                 yield Sentence(t, text)
         elif (
@@ -179,14 +173,14 @@ class _Teller:
             and data["reason"] in ("FailedCreate", "FailedAttachVolume", "ProvisioningFailed")
             and t >= 0
         ):
-            said = f"{data['reason']} {data['kind']} {_GENERATED.sub('-…', data['message'])}"
-            if said not in self._refusals and self._concerns(data):
-                self._refusals[said] = None
+            event = f"{data['reason']} {data['kind']} {_GENERATED.sub('-…', data['message'])}"
+            if event not in self._refusals and self._concerns(data):
+                self._refusals[event] = None
                 yield Sentence(
                     t,
                     f"{data['by']} reports {data['reason']} for {data['kind']} {data['name']}: {data['message'][:200]}",
                 )
-        elif mark.what == "traffic" and t >= 0 and self._traffic(data["service"]):
+        elif mark.what == "traffic" and t >= 0 and self._reports_traffic(data["service"]):
             self._losses.add(data, self._chaos_s)
         elif mark.what == "corruption":
             yield Sentence(t, _corruption(data))
@@ -201,25 +195,26 @@ class _Teller:
             if held:
                 yield Sentence(
                     t,
-                    f"{data['name']} of {data['args'].get('target', '')} held up {held} messages to and from the control plane until it was over",
+                    f"{data['name']} of {data['args'].get('target', '')} delayed {held} messages to and from the "
+                    f"control plane until it was over",
                 )
 
     def _call(self, data: dict[str, Any], t: float) -> Iterator[Sentence]:
-        """Tell how the API server answers a pod, once for each sort of answer."""
-        asked = f"{data['verb']} {data['resource']}{' ' * bool(data['name'])}{data['name']}"
+        """Describe the API server's response to a pod, once for each type of response."""
+        request = f"{data['verb']} {data['resource']}{' ' * bool(data['name'])}{data['name']}"
         pod = self._view.get("pods", data["pod"])
-        if self._all or (pod is not None and self._mine(pod)):
+        if self._all or (pod is not None and self._is_relevant(pod)):
             how = {
-                "answered": "is answered again",
-                "unanswered": "gets no answer",
+                "answered": "succeeds again",
+                "unanswered": "gets no response",
                 "forbidden": "is forbidden",
-                "unauthorized": "is not known",
+                "unauthorized": "is unauthorized",
                 "refused": "is refused at admission",
                 "missing": "finds nothing",
             }[data["state"]]
-            yield Sentence(t, f"{asked} {how}:|{data['pod'].partition('/')[2]}", f"call {asked} {how}")
+            yield Sentence(t, f"{request} {how}:|{data['pod'].partition('/')[2]}", f"call {request} {how}")
 
-    def _traffic(self, service: str) -> bool:
+    def _reports_traffic(self, service: str) -> bool:
         return self._about in ("", "Cluster", f"Service/{service}") or self._about.startswith("Node/")
 
     def _concerns(self, data: dict[str, Any]) -> bool:
@@ -229,7 +224,7 @@ class _Teller:
         name = data["name"]
         if data["action"] == "injected":
             summary = self._kinds.get(name).summary if name in self._kinds else name
-            yield Sentence(t, f"{name} of {_target(data)}: {summary}{_set(data['args'])}")
+            yield Sentence(t, f"{name} of {_target(data)}: {summary}{_format_arguments(data['args'])}")
         elif data["action"] == "unresolved":
             yield Sentence(t, f"{name} of {data['args'].get('target', '')} does nothing: {data['why']}")
         elif data["action"] == "healed" and not self._kinds.get(name).operation:
@@ -238,15 +233,15 @@ class _Teller:
     def _operation(self, data: dict[str, Any], t: float) -> Iterator[Sentence]:
         what, target, state = data["what"], data["target"], data["state"]
         if state == "listed" and ("--force" in data["command"] or "--delete-emptydir-data" in data["command"]):
-            yield Sentence(t, f"some of its pods go only because the command says so: {data['command']}")
+            yield Sentence(t, f"some of its pods are removed only because of the command's flags: {data['command']}")
         elif state == "blocked":
-            yield Sentence(t, f"the eviction of {data['pod']} is refused, and asked for again every 5 s: {data['why']}")
+            yield Sentence(t, f"the eviction of {data['pod']} is refused, and retried every 5 s: {data['why']}")
         elif state == "done":
             yield Sentence(t, f"the {what} of {target} is done")
         elif state == "given up":
             yield Sentence(t, f"the {what} of {target} is given up with {data['left']} pods left on it")
         elif state == "reverted":
-            yield Sentence(t, f"the template of {_words(target)} is put back to what it was")
+            yield Sentence(t, f"the template of {_display_name(target)} is restored")
         elif state == "refused":
             yield Sentence(t, f"the {what} of {target} is refused: {data['why']}")
 
@@ -256,7 +251,7 @@ class _Teller:
         t = entry.t - self._chaos_s
         if entry.resource == "nodes":
             yield from self._node(entry, t)
-        elif entry.resource == "pods" and self._mine(entry.obj):
+        elif entry.resource == "pods" and self._is_relevant(entry.obj):
             yield from self._pod(entry, t)
 
     def _node(self, entry: Write, t: float) -> Iterator[Sentence]:
@@ -274,9 +269,9 @@ class _Teller:
             and "True" in (full["status"], was["status"])
         ):
             pressed = (
-                "is under DiskPressure: its kubelet evicts pods and takes no others"
+                "is under DiskPressure: its kubelet evicts pods and admits no new ones"
                 if full["status"] == "True"
-                else "has room on its disk again"
+                else "has free disk space again"
             )
             yield Sentence(t, f"{name} {pressed}")
         before = get(entry.prev, "spec", "unschedulable", default=False) if entry.prev else False
@@ -294,15 +289,15 @@ class _Teller:
             _WHO.get(entry.actor, f"the {entry.actor}" if "controller" in entry.actor else entry.actor),
         )
         if entry.type == "ADDED":
-            yield Sentence(t, f"{who} makes|{name}", f"make {who}")
+            yield Sentence(t, f"{who} creates|{name}", f"make {who}")
         elif entry.type == "DELETED":
             yield Sentence(t, f"gone:|{name}", "gone")
         elif old is not None:
             if terminating(pod) and not terminating(old):
                 grace = pod["metadata"].get("deletionGracePeriodSeconds", 0)
-                yield Sentence(t, f"{who} deletes with a grace of {grace} s:|{name}", f"delete {who}")
+                yield Sentence(t, f"{who} deletes with a grace period of {grace} s:|{name}", f"delete {who}")
             if pod["spec"].get("nodeName") and not old["spec"].get("nodeName"):
-                yield Sentence(t, f"{who} places|{name} on {pod['spec']['nodeName']}", f"place {who}")
+                yield Sentence(t, f"{who} schedules|{name} on {pod['spec']['nodeName']}", f"place {who}")
             if get(pod, "status", "reason") == "Evicted" and get(old, "status", "reason") != "Evicted":
                 refused = str(get(pod, "status", "message", default="")).startswith("Pod was rejected")
                 yield Sentence(t, f"the kubelet {'refuses' if refused else 'evicts'}:|{name}", f"evict {refused}")
@@ -331,31 +326,31 @@ class _Teller:
 
 
 _GENERATED = re.compile(r"-[bcdfghjklmnpqrstvwxz2456789]{5}\b")
-"""The end of a generated name: what was told of one pod is not told again of the next."""
+"""The suffix of a generated name. It is masked so that the same message is not repeated for each pod."""
 
 
-def _words(workload: str) -> str:
+def _display_name(workload: str) -> str:
     kind, _, rest = workload.partition("/")
     return f"{kind} {rest}"
 
 
 def _corruption(data: dict[str, Any]) -> str:
-    """Say which stored field changed, or who made it right again."""
+    """Describe which stored field was corrupted, or how it was repaired."""
     field, state = data["field"], data["state"]
     if state == "begun":
         return f"in the store, {field} is {data['after']} instead of {data['before']}"
     if state == "repaired":
-        return f"{data['by']} writes {field} anew"
-    return f"{field} is put back to what it was" if state == "restored" else f"gone with its object: {field}"
+        return f"{data['by']} rewrites {field}"
+    return f"{field} is restored" if state == "restored" else f"deleted with its object: {field}"
 
 
 def _target(data: dict[str, Any]) -> str:
-    """Return a fault's target; of a symbolic one the name, and in brackets what it is."""
+    """Return a fault's target. For a symbolic target, add its description in brackets."""
     target = str(data["args"].get("target", ""))
     return f"{target} ({data['words']})" if data.get("words") else target
 
 
-def _set(args: dict[str, Any]) -> str:
+def _format_arguments(args: dict[str, Any]) -> str:
     """Return the arguments that a step sets, in brackets."""
     given = ", ".join(
         f"{name} {value}" for name, value in args.items() if name != "target" and not isinstance(value, dict)

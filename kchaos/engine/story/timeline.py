@@ -1,7 +1,7 @@
-"""A run as a picture's data: lanes of nodes with the pods on them, bands of faults, curves, and the moment of the violation.
+"""The data of a timeline diagram: lanes of nodes and pods, bands of faults, curves and the time of the violation.
 
-Times are virtual seconds since chaos began. It is small whatever the run was: what is too much for a picture is put together or left
-out, and ``left_out`` says so. ``engine/results/timelines.py`` makes it; reports draw it; ``kchaos run --json`` has it.
+Times are virtual seconds since chaos began. The data stays small for any run: details are merged or omitted, and
+``left_out`` says which. ``engine/results/timelines.py`` builds it, the result stores it, and reports draw it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,11 @@ CONTROL = "control plane"
 
 
 class Part(msgspec.Struct, frozen=True, array_like=True):
-    """A stretch of a pod's life: ``pending`` (on no node), ``starting``, ``ready``, ``unready``, ``terminating``, ``ended`` or, put together, ``changing``."""
+    """A period in which a pod had one state.
+
+    States are ``pending`` (not scheduled), ``starting``, ``ready``, ``unready``, ``terminating``, ``ended``, and
+    ``changing`` for several merged periods.
+    """
 
     start: float
     end: float
@@ -29,7 +33,7 @@ class Bar(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Lane(msgspec.Struct, frozen=True, kw_only=True):
-    """One node; ``more``: pods on it that are left out."""
+    """One node and its pods. ``more`` counts the pods that are left out."""
 
     name: str
     zone: str = ""
@@ -38,7 +42,7 @@ class Lane(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Band(msgspec.Struct, frozen=True, kw_only=True):
-    """A fault from its injection until it was healed. ``lanes``: the nodes that it was done to, none if it was something else."""
+    """A fault from injection to healing. ``lanes`` lists the nodes that it targeted, if any."""
 
     label: str
     start: float
@@ -47,7 +51,7 @@ class Band(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Tick(msgspec.Struct, frozen=True, kw_only=True):
-    """What the control plane did or told; ``refused``: what it would not do."""
+    """An action or report of the control plane. ``refused`` marks a refusal or failure."""
 
     t: float
     text: str
@@ -55,7 +59,7 @@ class Tick(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Curve(msgspec.Struct, frozen=True, kw_only=True):
-    """Steps of (time, value): each value holds until the next time. ``of``: the workload or Service; ``label``: what is counted."""
+    """A step function of [time, value] points. ``of`` is the workload or Service, ``label`` what is counted."""
 
     of: str
     label: str
@@ -63,13 +67,13 @@ class Curve(msgspec.Struct, frozen=True, kw_only=True):
 
 
 THERE = "there"
-"""Of an object whose state is not told: that it exists."""
+"""The state of an object for which only its existence is reported."""
 SAME = "same"
-"""Of something of which only a change is told."""
+"""The ``before`` of a change whose values are hidden."""
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True):
-    """What is different at an object, or alike at several; without ``before`` it is new, without ``after`` it is gone."""
+    """A change to one or more objects. An empty ``before`` means created, an empty ``after`` deleted."""
 
     what: str
     before: str = ""
@@ -86,8 +90,11 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Place(msgspec.Struct, frozen=True, kw_only=True):
-    """A node at a moment. ``state``: empty if all is well, ``off``, ``cut`` (from others), ``hit`` (by another fault), ``notready`` or ``cordoned``;
-    ``says``: the same in words. ``pods``: how many of the object's pods there are in which state."""
+    """A node at one moment, with the relevant ``pods`` counted by state.
+
+    ``state`` is empty for a healthy node, else ``off``, ``cut`` (from other nodes), ``hit`` (by another fault),
+    ``notready`` or ``cordoned``. ``says`` is its label.
+    """
 
     name: str
     zone: str = ""
@@ -97,9 +104,10 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Moment(msgspec.Struct, frozen=True, kw_only=True):
-    """Sentences of a story that belong together (``first`` to ``last``, from 1; 0: none), what they changed, and how all stands then.
+    """A group of story sentences, with the object changes and node states at that time.
 
-    ``more``: changes that are left out; ``elsewhere``: nodes that are.
+    ``first`` and ``last`` number the sentences from 1; 0 means none. ``more`` counts the changes that are left out, and
+    ``elsewhere`` the nodes.
     """
 
     t: float
@@ -112,15 +120,29 @@ class Moment(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Timeline(msgspec.Struct, frozen=True, kw_only=True):
-    """The smallest scenario that shows a finding, as steps in words, and its run."""
+    """Diagram data for the smallest scenario of a finding. Times are virtual seconds since chaos began."""
 
     steps: tuple[str, ...]
+    """Description of each step."""
     start_s: float
+    """Start of the diagram."""
     end_s: float
+    """End of the diagram."""
     violated_s: float
+    """When the violation became visible."""
     lanes: tuple[Lane, ...] = ()
+    """Nodes. Their ``bars`` are pods, each with ``parts`` as [start, end, state]."""
     bands: tuple[Band, ...] = ()
+    """Faults, from injection to healing."""
     ticks: tuple[Tick, ...] = ()
+    """Actions of the control plane."""
     curves: tuple[Curve, ...] = ()
+    """Serving pods and lost requests over time: ``of`` which object, a ``label`` and ``points``."""
     moments: tuple[Moment, ...] = ()
+    """Parts of the story.
+
+    Each has sentences ``first`` to ``last``, ``changes`` of objects (``what``, ``before``, ``after``) and ``places``:
+    nodes with their ``state`` and ``pods``.
+    """
     left_out: tuple[str, ...] = ()
+    """What was merged or omitted to keep the diagram small."""

@@ -1,0 +1,42 @@
+"""Chooses the operations and faults of the trigger sweep from ``--faults``."""
+
+from __future__ import annotations
+
+import msgspec
+
+from kchaos.engine.campaign.sweep import Sweep, choose, sweep
+from kchaos.engine.campaign.write_sweep import operations
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.faults.catalog import catalog
+from kchaos.scenario import At, Step
+
+
+def plan_triggers(system: System, booted: Boot, selection: str | None) -> Sweep:
+    """Return the trigger sweep: the steps that cause events, and the faults to fire at those events.
+
+    Chosen faults of level 1 (operations, crashes, lost nodes) cause events; the other chosen faults fire at them. The
+    defaults are the operations of the write sweep, and all faults that can matter.
+    """
+    kinds = catalog()
+    chosen = choose(selection, kinds) if selection is not None else None
+    causes = [name for name in chosen or () if kinds.get(name).level1]
+    faults = tuple(name for name in chosen or () if name not in causes)
+    steps = operations(system, booted, causes or None)
+    names = ["scale-up"] if not causes or "scale-up" in causes else []
+    steps += [
+        Step(do="scale-up", args={**step.args, "by": 2})  # two new pods at once compete for resources
+        for step in sweep(system, booted, names).singles
+        if step.args["target"].startswith("StatefulSet/")
+    ]
+    drains = (
+        [step for (step,) in sweep(system, booted, ["drain"]).level1[1:3]]
+        if any(step.do == "drain" for step in steps)
+        else []
+    )
+    two = [(drains[0], msgspec.structs.replace(drains[1], when=At(1.0)))] if len(drains) == 2 else []  # a common case
+    return Sweep(
+        ((), *((step,) for step in steps), *two),
+        (),
+        triggers=True,
+        at_events=None if chosen is None or (causes and not faults) else faults,
+    )
