@@ -1,4 +1,4 @@
-"""Verdicts compose by the worst; exit codes have a precedence; fingerprints stay."""
+"""The precedence of verdicts and exit codes, and the stability of fingerprints."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from kchaos.scenario import At, Nth, Scenario, Step, load
 
 
 def test_unknown_is_never_green() -> None:
-    """Pass of nothing is unknown; fail beats unknown beats pass."""
+    """Fail beats unknown, which beats pass. No verdicts at all give unknown."""
     assert compose([]) is Verdict.UNKNOWN
     assert compose([Verdict.PASS, Verdict.UNKNOWN]) is Verdict.UNKNOWN
     assert compose([Verdict.PASS, Verdict.UNKNOWN, Verdict.FAIL]) is Verdict.FAIL
@@ -60,7 +60,7 @@ def test_scenarios_round_trip(tmp_path: Path) -> None:
     ],
 )
 def test_bad_scenarios_are_refused(tmp_path: Path, text: str, words: str) -> None:
-    """With the reason, never with a traceback."""
+    """The error gives the reason."""
     path = tmp_path / "s.json"
     path.write_text(text, encoding="utf-8")
     with pytest.raises(InvalidScenario, match=words):

@@ -23,14 +23,14 @@ EXPECTED = {
 
 
 LEVEL1 = BudgetOption(1, level1=True)
-"""Single faults and operations, no pairs, nothing drawn."""
+"""Single faults and operations, without pairs or random scenarios."""
 BUDGETS = [pytest.param(LEVEL1, id="level 1"), pytest.param(BudgetOption(), marks=pytest.mark.soak, id="all")]
 
 
 @pytest.mark.parametrize("budget", BUDGETS)
 @pytest.mark.parametrize("name", sorted(EXPECTED))
 def test_the_situation_is_found(name: str, budget: BudgetOption) -> None:
-    """The rule, its severity and the words that matter are there, with the file and line of the object and a story."""
+    """The finding has the expected rule, severity and text, a file and line, and a story."""
     ident, severity, words = EXPECTED[name]
     result = ask([SITUATIONS / f"{name}.yaml"], budget=budget).result
     found = [f for f in result.findings if f.id == ident and words in f.summary]
@@ -51,8 +51,8 @@ def test_the_healthy_twin_passes(name: str, budget: BudgetOption) -> None:
     assert result.examples.level1_done == result.examples.level1 > 20
 
 
-def test_a_bad_rollout_that_is_undone_before_it_is_taken_does_no_harm() -> None:
-    """While no API server answers the bad template waits; healing undoes it before it arrives, and it stays undone."""
+def test_a_bad_rollout_undone_before_it_arrives_does_no_harm() -> None:
+    """The bad template waits while no API server responds. Healing cancels it, and it stays undone."""
     text = (SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8")
     system = system_of(text)
     system = system._replace(topology=msgspec.structs.replace(system.topology, masters=3))

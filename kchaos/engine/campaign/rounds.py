@@ -26,7 +26,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.scenario import Scenario, Step
 
 DEFAULT_PAIRS = 40
-DEFAULT_DRAWN = 20
+DEFAULT_RANDOM = 20
 DEFAULT_TRIGGERED = 400
 ROUND = 20
 """Pairs or random scenarios per round."""
@@ -196,7 +196,7 @@ def _shares(plan: Sweep, budget: BudgetOption, space: Space | None) -> tuple[int
     if budget.seconds is not None:
         return pairs, ENDLESS if draws else 0
     if budget.examples is None:
-        return min(DEFAULT_PAIRS, pairs), DEFAULT_DRAWN if draws else 0
+        return min(DEFAULT_PAIRS, pairs), DEFAULT_RANDOM if draws else 0
     left = max(0, budget.examples - len(plan.level1))
     # Half each, pairs first. If one side cannot use its half, the other gets the rest.
     first = min(pairs, left - left // 2 if draws else left)

@@ -19,11 +19,11 @@ from kchaos.engine.support.workers import WorkerGone, Workers
 
 AUTO = 0
 """A value for ``jobs``: use up to one process per CPU, once enough work is left to justify starting them."""
-WORTH_S = 4.0
+MIN_PARALLEL_WORK_S = 4.0
 """Seconds of remaining work that justify workers. Each needs one or two seconds to load and boot the cluster."""
-TRIED = 5
+SAMPLE_SIZE = 5
 """Examples to time before estimating the remaining work."""
-EACH = 10
+MIN_EXAMPLES_PER_WORKER = 10
 """Minimum number of examples per process."""
 
 Work = tuple[int, Case]
@@ -39,7 +39,7 @@ class Runner(Protocol):
         """Stop any worker processes."""
 
 
-class Alone:
+class LocalRunner:
     """Runs examples in this process."""
 
     def __init__(self, system: System, booted: Boot, seed: int) -> None:
@@ -57,14 +57,14 @@ class Alone:
 def _prepare(first: tuple[System, int]) -> Callable[[Work], Example]:
     """Boot in a worker process and return the function that runs one example there."""
     system, seed = first
-    local = Alone(system, boot(system, seed), seed)
+    local = LocalRunner(system, boot(system, seed), seed)
     return lambda work: next(iter(local.answers(iter([work]))))
 
 
-class Together:
+class ParallelRunner:
     """Runs examples in ``jobs`` workers. If they cannot start or one dies, this process runs the rest."""
 
-    def __init__(self, local: Alone, system: System, seed: int, jobs: int) -> None:
+    def __init__(self, local: LocalRunner, system: System, seed: int, jobs: int) -> None:
         self._local = local
         self._workers: Workers | None = None
         with suppress(OSError, WorkerGone):  # out of processes or memory: run everything here
@@ -96,13 +96,13 @@ class Together:
             self._workers = None
 
 
-class Growing:
+class AdaptiveRunner:
     """Starts in this process and adds workers once enough work is ``left`` (examples, seconds)."""
 
     def __init__(self, system: System, booted: Boot, seed: int, left: Callable[[], tuple[float, float]]) -> None:
-        self._local = Alone(system, booted, seed)
-        self._parallel: Together | None = None
-        self._start: Callable[[int], Together] = partial(Together, self._local, system, seed)
+        self._local = LocalRunner(system, booted, seed)
+        self._parallel: ParallelRunner | None = None
+        self._start: Callable[[int], ParallelRunner] = partial(ParallelRunner, self._local, system, seed)
         self._left = left
         self._max_workers = processors()
         self._ran, self._took_s = 0, 0.0
@@ -122,12 +122,12 @@ class Growing:
 
     def _useful_workers(self) -> int:
         """Return how many processes the remaining work justifies."""
-        if self._max_workers <= 1 or self._ran < TRIED:
+        if self._max_workers <= 1 or self._ran < SAMPLE_SIZE:
             return 1
         examples, seconds = self._left()
         return (
-            min(self._max_workers, int(examples / EACH))
-            if min(seconds, examples * self._took_s / self._ran) >= WORTH_S
+            min(self._max_workers, int(examples / MIN_EXAMPLES_PER_WORKER))
+            if min(seconds, examples * self._took_s / self._ran) >= MIN_PARALLEL_WORK_S
             else 1
         )
 
@@ -140,6 +140,6 @@ class Growing:
 def runner(system: System, booted: Boot, seed: int, jobs: int, left: Callable[[], tuple[float, float]]) -> Runner:
     """Return a runner for ``jobs`` processes or :data:`AUTO`. ``left`` gives the most examples and seconds left."""
     if jobs == AUTO:
-        return Growing(system, booted, seed, left)
-    local = Alone(system, booted, seed)
-    return local if jobs == 1 else Together(local, system, seed, jobs)
+        return AdaptiveRunner(system, booted, seed, left)
+    local = LocalRunner(system, booted, seed)
+    return local if jobs == 1 else ParallelRunner(local, system, seed, jobs)

@@ -19,9 +19,9 @@ ONCE = {"every": 1, "n": 1}
 """Arguments that make a request fault hit only the next request."""
 SHORT_S = 5.0
 """Duration of watch and cache faults: longer than one event's effects, shorter than the node grace period."""
-OLD_VIEWS = ("events-held", "stale-apiserver")
+STALE_VIEW_FAULTS = ("events-held", "stale-apiserver")
 """Faults that make a component's cache stale for a while."""
-BLOWS = ("request-failed-after-commit", "answer-lost", "request-conflict", "leader-crash", "watch-expired")
+RETRY_FAULTS = ("request-failed-after-commit", "answer-lost", "request-conflict", "leader-crash", "watch-expired")
 """Faults that make a component retry or relist from such a cache."""
 HELD_S = 20.0
 """Longer than a component takes to restart."""
@@ -123,8 +123,8 @@ def together(event_types: Sequence[Word]) -> Iterator[tuple[Step, Step]]:
     """Yield two faults per event: a stale view, and a reason to act on it. Most cache races need both."""
     for n, event_type in _events(event_types):
         found = {name: (args, for_s) for name, args, for_s in faults_at(event_type)}
-        for view in OLD_VIEWS:
-            for retry in BLOWS:
+        for view in STALE_VIEW_FAULTS:
+            for retry in RETRY_FAULTS:
                 if view in found and retry in found:
                     first, second = (
                         Step(do=name, args=found[name][0], when=event_type.nth(n), for_s=found[name][1])

@@ -163,7 +163,7 @@ def fewer_objects(scenario: Scenario) -> Iterator[Scenario]:
                 yield _with_inputs(scenario, **{field: list(left)})
 
 
-def fewer_machines(scenario: Scenario) -> Iterator[Scenario]:
+def fewer_nodes(scenario: Scenario) -> Iterator[Scenario]:
     """Yield the scenario with one master, then with fewer nodes."""
     if scenario.topology.get("masters", 1) > 1:
         yield msgspec.structs.replace(scenario, topology={**scenario.topology, "masters": 1})
@@ -183,5 +183,5 @@ def fewer_replicas(scenario: Scenario) -> Iterator[Scenario]:
                 yield _with_inputs(scenario, objects=[*objects[:index], smaller, *objects[index + 1 :]])
 
 
-SYSTEM: tuple[Pass, ...] = (fewer_objects, fewer_machines, fewer_replicas)
+SYSTEM: tuple[Pass, ...] = (fewer_objects, fewer_nodes, fewer_replicas)
 """The passes over the system."""

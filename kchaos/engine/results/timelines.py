@@ -234,7 +234,7 @@ class _TimelineBuilder:
         if len(points) > most:
             self._left_out.append(
                 f"changes of the curve of {curve.of} closer together than {end / most:.1f} s: "
-                f"the worst of them is drawn"
+                "the worst of them is drawn"
             )
             worst = min if curve.label == ANSWERING else max
             points = [(at, worst(values)) for at, values in _bucketed(points, end / most)]

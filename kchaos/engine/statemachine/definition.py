@@ -66,7 +66,7 @@ def _assertion_message(error: AssertionError) -> str:
     return code[0].strip() if code else "does not hold"
 
 
-class Unanswered(Exception):
+class NotCheckable(Exception):
     """A property cannot be checked from a scenario alone: it raised something other than AssertionError."""
 
     def __init__(self, claim: Claim, error: Exception) -> None:
@@ -117,7 +117,7 @@ class Subject(NamedTuple):
                     except Exception as error:
                         if whole:
                             raise
-                        raise Unanswered(claim, error) from None
+                        raise NotCheckable(claim, error) from None
 
         return ask
 

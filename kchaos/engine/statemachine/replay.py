@@ -16,7 +16,7 @@ from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.scenario_checks import checked, load_system
 from kchaos.engine.simulation.session import Look, run
 from kchaos.engine.simulation.system import PROPERTIES, inputs_of
-from kchaos.engine.statemachine.definition import Subject, Unanswered, accepted_by, subject_of, texts_of
+from kchaos.engine.statemachine.definition import NotCheckable, Subject, accepted_by, subject_of, texts_of
 from kchaos.engine.story.sentences import story
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.load import load
@@ -75,7 +75,7 @@ def replay(
         booted = boot(system, found.seed)
     try:
         outcome = run(system, booted, found, look=look)
-    except Unanswered as error:
+    except NotCheckable as error:
         hint = "make the property read only self.cluster, or delete the file"
         raise InvalidScenario(str(error), location=Location(str(path)), hint=hint) from None
     bad = [(p, v) for p, v in outcome.violations if v.severity.rank <= least.rank and not accepted_by(accepts, p.id, v)]

@@ -28,7 +28,7 @@ from kchaos.engine.results.replay_command import again, replay_command
 from kchaos.engine.results.saved_failure import Saved, mark_of, test_name_of, write
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import Outcome, run
-from kchaos.engine.statemachine.definition import Subject, Unanswered, subject_of
+from kchaos.engine.statemachine.definition import NotCheckable, Subject, subject_of
 from kchaos.engine.statemachine.failure import Broken
 from kchaos.engine.story.sentences import story
 from kchaos.engine.support.signals import listening
@@ -166,7 +166,7 @@ def explore(
     if subject.faults and not search.injected:
         machine._kchaos_idle = (
             f"nothing was done to the application in {search.examples} example{'s' if search.examples != 1 else ''}: "
-            f"this tested nothing"
+            "this tested nothing"
         )
         hint = f"the first steps of an example only set it up: write steps = {DEFAULT_STEPS}"
         warnings.warn(f"{subject.name}: {machine._kchaos_idle} ({hint})", stacklevel=2)
@@ -191,10 +191,10 @@ def _replay_saved(machine: type[ClusterMachine], subject: Subject, paths: Sequen
         except InvalidScenario as error:
             hint = "delete the file if the application no longer has this target"
             raise InvalidScenario(error.message, location=Location(str(path)), hint=hint) from error
-        except Unanswered as error:
+        except NotCheckable as error:
             raise Failed(
                 f"{error}\n\nwhile replaying the saved failure {path}; delete it, "
-                f"or make the property read only self.cluster"
+                "or make the property read only self.cluster"
             ) from None
         found = _worst(subject, outcome)
         if found is not None:
@@ -240,7 +240,7 @@ def _report_failure(
     if not shown:
         raise HarnessError(
             f"{_title(best.property, best.violation)}, but the scenario of that run does not show it: "
-            f"please report this"
+            "please report this"
         )
     systems = Systems()
     systems.add(scenario, subject.system, subject.booted)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from kchaos.engine.story.related_objects import Concern
+from kchaos.engine.story.related_objects import RelatedObjects
 from kchaos.engine.story.timeline import UNPLACED, Bar, Lane, Part
 from kchaos.history.view import View
 from kchaos.models.api.pods import ended, ready, terminating
@@ -25,7 +25,7 @@ class Lanes:
     """Tracks the pods of the object ``about``, or all pods if it is neither a workload nor a Service."""
 
     def __init__(self, view: View, about: str) -> None:
-        self.related = Concern(view, about)
+        self.related = RelatedObjects(view, about)
         self._open: dict[tuple[str, str], list[Part]] = {}
         self._bars: dict[str, list[Bar]] = {}
         self.nodes: dict[str, str] = {}

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kchaos.engine.story.lanes import natural, state_of
 from kchaos.engine.story.object_facts import OPAQUE, TOLD, Facts, endpoints, facts
-from kchaos.engine.story.related_objects import Concern
+from kchaos.engine.story.related_objects import RelatedObjects
 from kchaos.engine.story.sentences import Sentence
 from kchaos.engine.story.timeline import SAME, THERE, UNPLACED, Change, Moment, Place
 from kchaos.history.record import Entry, Mark, Run, Write
@@ -85,7 +85,7 @@ def _until(one: _Group, after: _Group) -> float:
 class _Reader:
     def __init__(self, view: View, about: str) -> None:
         self._view = view
-        self._related = Concern(view, about)
+        self._related = RelatedObjects(view, about)
         self._first: dict[tuple[str, str], Obj | None] = {}
         """Objects that changed since the last snapshot, as they were then."""
         self._faults: dict[int, tuple[str, tuple[str, ...]]] = {}

@@ -26,7 +26,7 @@ Zones = Mapping[str, str]
 """The zone of each node."""
 
 
-def nodes_words(nodes: Sequence[str], zones: Zones) -> str:
+def describe_nodes(nodes: Sequence[str], zones: Zones) -> str:
     """Describe a list of nodes, naming a zone if all of its nodes are included."""
     left = list(nodes)
     words: list[str] = []
@@ -55,7 +55,8 @@ def lost_paths(lost: Iterable[Sequence[str]], zones: Zones) -> Iterator[str]:
                 for why in dict.fromkeys(reasons)
             ]
             between = (
-                f"packets between pods on {nodes_words(here, zones)} and pods on {nodes_words(there, zones)} are lost"
+                f"packets between pods on {describe_nodes(here, zones)} and pods on {describe_nodes(there, zones)} "
+                "are lost"
             )
             yield f"{between}: {_merge_reasons(list(dict.fromkeys(whys)), here, there)}"
     if not by:
@@ -100,7 +101,7 @@ def _merge_reasons(whys: Sequence[str], here: Sequence[str], there: Sequence[str
     first, second = (here, there) if forth else (there, here)
     return (
         f"the links from {', '.join(first[:LISTED])} to {', '.join(second[:LISTED])} are cut, "
-        f"so neither requests nor responses pass"
+        "so neither requests nor responses pass"
     )
 
 
@@ -156,7 +157,7 @@ class Losses:
             if count >= 0.5:
                 to.setdefault(target, {})[source] = count
         parts = [
-            f"{sum(table.values()):.0f} from {nodes_words(sorted(table), zones)} to its pods on {target}"
+            f"{sum(table.values()):.0f} from {describe_nodes(sorted(table), zones)} to its pods on {target}"
             for target, table in sorted(to.items())
         ]
         return f" ({'; '.join(parts[:3])}{'; …' if len(parts) > 3 else ''})" if parts else ""
@@ -178,5 +179,5 @@ def failed_lookups(data: Mapping[str, Any]) -> str:
         return "DNS lookups succeed again: the dead DNS replica was removed from its Service"
     return (
         f"{dead} of {of} DNS replicas does not respond: {100 * data['lost']:.0f} % of lookups fail because both "
-        f"attempts reach it"
+        "attempts reach it"
     )

@@ -15,7 +15,7 @@ from kchaos.properties.common import workload_of
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job", "Pod")
 
 
-class Concern:
+class RelatedObjects:
     """Decides which objects are related to ``about`` (``Kind/namespace/name``).
 
     Everything is related unless that is a workload or a Service with a selector. Pass pods in the order of the run.

@@ -1,4 +1,4 @@
-"""Two ends are compared by role, and it is said in which fields they differ."""
+"""End states are compared by role, and the differing fields are reported."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ def role(*shapes: object) -> list[str]:
         ),
     ],
 )
-def test_in_what_they_differ(wanted: list[str], got: list[str], says: str) -> None:
-    """How many, or the fields of the first that is not the same."""
+def test_differences_are_described(wanted: list[str], got: list[str], says: str) -> None:
+    """The text gives the counts, or the fields of the first object that differs."""
     assert different({"pods x": wanted}, {"pods x": got} if got else {}) == (f"pods x ({says})",)
 
 
-def test_equal_ends() -> None:
-    """In whatever order their objects are."""
+def test_equal_end_states() -> None:
+    """The order of objects does not matter."""
     assert different({"pods x": role({"a": 1}, {"a": 2})}, {"pods x": role({"a": 2}, {"a": 1})}) == ()

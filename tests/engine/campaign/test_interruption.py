@@ -1,4 +1,4 @@
-"""Campaigns that end early, and the processes that work for them."""
+"""Interrupted campaigns and their worker processes."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from functools import cache
+from typing import Any
 
 import pytest
 
@@ -20,11 +21,11 @@ from kchaos.engine.support.signals import Terminated
 from kchaos.engine.support.workers import Workers
 from kchaos.errors import HarnessError
 from kchaos.models.manifests.load import Text
-from kchaos.reports.columns import headline
+from kchaos.reports.summary import headline
 from tests.support import ROOT, SITUATIONS
 
 
-class Impatient(Listener):
+class Interrupter(Listener):
     """Interrupts when that many examples ran."""
 
     def __init__(self, after: int, error: KeyboardInterrupt) -> None:
@@ -37,15 +38,15 @@ class Impatient(Listener):
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), Terminated()], ids=["ctrl-c", "sigterm"])
 @pytest.mark.parametrize(("after", "says"), [(3, "UNKNOWN (interrupted): level 1"), (25, "PASS (interrupted): ")])
-def test_what_is_known_is_kept_and_said_to_be_cut_short(after: int, says: str, error: KeyboardInterrupt) -> None:
-    """After level 1 too: a pass of less than was planned is no plain pass."""
+def test_partial_result_is_kept_and_marked_interrupted(after: int, says: str, error: KeyboardInterrupt) -> None:
+    """Even after level 1 is complete, a pass says that it was interrupted."""
     file = SITUATIONS / "one-replica.healthy.yaml"
     question = Question(
         texts=[Text(file.name, file.read_bytes())],
         machines=lambda objects: of_numbers(None, None, objects),
         budget=BudgetOption(30),
     )
-    answer = execute(question, Impatient(after, error))
+    answer = execute(question, Interrupter(after, error))
     assert answer.result.examples.interrupted and answer.result.examples.run == after
     assert answer.terminated == isinstance(error, Terminated)
     assert headline(answer.result).startswith(says)
@@ -57,12 +58,12 @@ def double(first: int) -> Callable[[int], int]:
 
 
 def failing(first: int) -> Callable[[int], int]:
-    """Prepare a worker that divides by its questions."""
+    """Prepare a worker that divides by its input."""
     return lambda question: first // question
 
 
 def dying(first: int) -> Callable[[int], int]:
-    """Prepare a worker that the system ends, as it does when memory is short."""
+    """Prepare a worker that dies, as if killed for lack of memory."""
 
     def answer(question: int) -> int:
         if question == first:
@@ -73,7 +74,7 @@ def dying(first: int) -> Callable[[int], int]:
 
 
 def answers(prepare: Callable[[int], Callable[[int], int]], first: int, questions: Iterator[int]) -> list[int]:
-    """Return what two processes answer."""
+    """Return the results of two workers."""
     workers = Workers(2, prepare, first)
     try:
         return list(workers.answers(questions))
@@ -86,18 +87,18 @@ def test_answers_come_in_order() -> None:
     assert answers(double, 7, iter(())) == []
 
 
-def test_a_failure_in_a_worker_is_told() -> None:
+def test_a_failure_in_a_worker_is_reported() -> None:
     with pytest.raises(HarnessError, match="ZeroDivisionError"):
         answers(failing, 10, iter([5, 2, 0, 1]))
 
 
-def test_a_worker_that_dies_is_told() -> None:
+def test_a_worker_that_dies_is_reported() -> None:
     with pytest.raises(HarnessError, match=r"ended by itself \(exit code 9\)"):
         answers(dying, 3, iter(range(6)))
 
 
-def test_questions_are_drawn_as_they_are_needed() -> None:
-    """Not all of a long plan at once."""
+def test_work_is_consumed_lazily() -> None:
+    """Workers do not read a long plan all at once."""
     drawn: list[int] = []
 
     def questions() -> Iterator[int]:
@@ -147,10 +148,8 @@ with listening():
 @pytest.mark.skipif(sys.platform == "win32", reason="signals are POSIX")
 @pytest.mark.parametrize("where", ["destructor", "weak reference"])
 @pytest.mark.parametrize(("number", "name"), [(signal.SIGINT, "KeyboardInterrupt"), (signal.SIGTERM, "Terminated")])
-def test_a_signal_that_comes_while_an_object_is_destroyed_is_heard_all_the_same(
-    number: signal.Signals, name: str, where: str
-) -> None:
-    """Python drops what a destructor raises; connections are often closed in one."""
+def test_signal_in_a_destructor_is_not_lost(number: signal.Signals, name: str, where: str) -> None:
+    """Python ignores exceptions in destructors, where connections are often closed."""
     command = [sys.executable, "-c", LOST, str(int(number)), where]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, encoding="utf-8", timeout=30, check=False)
     assert (done.stdout.split(), done.stderr, done.returncode) == (["lost", name], "", 0)
@@ -159,8 +158,8 @@ def test_a_signal_that_comes_while_an_object_is_destroyed_is_heard_all_the_same(
 PAIR = SITUATIONS / "one-replica.yaml"
 
 
-class Keeping(Listener):
-    """Notes what is known before stories are told."""
+class Collector(Listener):
+    """Collects the partial results."""
 
     def __init__(self) -> None:
         self.seen: list[Known] = []
@@ -171,10 +170,10 @@ class Keeping(Listener):
 
 @cache
 def undisturbed() -> Answer:
-    return execute(asked())
+    return execute(drain_request())
 
 
-def asked(**more: object) -> Question:
+def drain_request(**more: Any) -> Question:
     texts = [Text(PAIR.name, PAIR.read_bytes())]
     return Question(
         texts,
@@ -183,24 +182,24 @@ def asked(**more: object) -> Question:
         fail_on=Severity.WARNING,
         budget=BudgetOption(6),
         **more,
-    )  # type: ignore[arg-type]
+    )
 
 
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), Terminated()], ids=["ctrl-c", "sigterm"])
 @pytest.mark.parametrize(
     "where", ["findings.replays.sentences", "findings.replays.shrink_scenario", "pipeline.timelines", "pipeline.flips"]
 )
-def test_what_was_found_stays_when_the_telling_is_stopped(
+def test_findings_survive_a_late_interruption(
     where: str, error: KeyboardInterrupt, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """While stories are told, scenarios shrunk, pictures made: each finding keeps a scenario, and what is to be kept is kept."""
+    """An interruption during stories, shrinking or diagrams keeps all scenarios and corpus entries."""
     whole = undisturbed()
 
     def stop(*_: object, **__: object) -> None:
         raise error
 
     monkeypatch.setattr(f"kchaos.engine.{where}", stop)
-    answer = execute(asked())
+    answer = execute(drain_request())
     assert [one.fingerprint for one in answer.result.findings] == [one.fingerprint for one in whole.result.findings]
     assert answer.result.verdict == whole.result.verdict == "fail"
     assert answer.result.examples.interrupted and answer.terminated == isinstance(error, Terminated)
@@ -211,15 +210,15 @@ def test_what_was_found_stays_when_the_telling_is_stopped(
     assert answer.corpus.keys() == whole.corpus.keys() != set()
 
 
-def test_a_killed_run_leaves_what_was_known(monkeypatch: pytest.MonkeyPatch) -> None:
-    """SIGKILL asks nobody: in a long campaign, and before stories are told, all that is known is handed over."""
+def test_partial_results_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    """SIGKILL cannot be handled, so results are reported during a campaign and before the stories are built."""
     monkeypatch.setattr(campaigns, "KEEP_S", 0.0)
     monkeypatch.setattr("kchaos.engine.pipeline.WORTH_KEEPING_S", 0.0)
-    keeping = Keeping()
-    whole = execute(asked(), keeping)
-    assert [one.result.examples.run for one in keeping.seen] == [1, 2, 3, 4, 5, 6, 6]
-    assert [one.result.examples.interrupted for one in keeping.seen] == [True] * 6 + [False]
-    last = keeping.seen[-1]
+    collector = Collector()
+    whole = execute(drain_request(), collector)
+    assert [one.result.examples.run for one in collector.seen] == [1, 2, 3, 4, 5, 6, 6]
+    assert [one.result.examples.interrupted for one in collector.seen] == [True] * 6 + [False]
+    last = collector.seen[-1]
     assert [one.fingerprint for one in last.result.findings] == [one.fingerprint for one in whole.result.findings]
     assert {one.replay for one in last.result.findings} == {f"{name}.scenario.json" for name in last.scenarios} != set()
 
@@ -249,8 +248,8 @@ except BaseException as error:
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="signals are POSIX")
-def test_signals_right_after_the_first_are_the_same_wish() -> None:
-    """Pressed twice, or sent by a CI system one after the other: what is known can still be written."""
+def test_repeated_signals_count_as_one() -> None:
+    """Results can still be written after a double Ctrl-C, or several signals from a CI system."""
     done = subprocess.run(
         [sys.executable, "-c", TWICE],
         cwd=ROOT,

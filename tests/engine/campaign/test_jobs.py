@@ -1,4 +1,4 @@
-"""Jobs: what became of them is the answer, and faults meet their pods when they are made anew."""
+"""Jobs are checked by their outcome, and recreated so that faults can hit their pods."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.history.record import Write
-from kchaos.reports.columns import headline
+from kchaos.reports.summary import headline
 from kchaos.scenario import Scenario
 from tests.engine.lint.test_manifests import APP, result_of
 from tests.support import one, step, system_of
@@ -42,17 +42,17 @@ QUOTA = "---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: none}\nspec:
     ],
 )
 def test_a_job_that_completes(text: str) -> None:
-    """A pass, and what was done is said; one with a name is made anew, and faults meet its pods."""
+    """It passes with a note. A Job with a fixed name is also recreated under faults."""
     result = result_of(text, "drain,pod-kill")
     assert (result.verdict, result.exit_code, [f.id for f in result.findings]) == ("pass", 0, [])
-    anew = "generateName" not in text
-    ending = "; made anew, faults met their pods" if anew else "; faults are injected only into what keeps running"
+    recreated = "generateName" not in text
+    ending = "; made anew, faults met their pods" if recreated else "; faults are injected only into what keeps running"
     assert [n.message.endswith(" completed" + ending) for n in result.notes] == [True]
-    assert result.examples.level1 == (4 if anew else 1)
+    assert result.examples.level1 == (4 if recreated else 1)
 
 
-def test_jobs_beside_what_keeps_running() -> None:
-    """One remark on all of them."""
+def test_jobs_next_to_a_deployment() -> None:
+    """One note covers all the Jobs."""
     result = result_of(APP + "---\n" + JOB + "---\n" + JOB.replace("migrate", "seed"), "pod-kill")
     assert [n.message for n in result.notes] == ["Jobs migrate, seed completed; made anew, faults met their pods"]
 
@@ -77,7 +77,7 @@ def test_jobs_beside_what_keeps_running() -> None:
     ],
 )
 def test_a_job_that_does_not_complete(text: str, settings: Settings, ident: str, says: str) -> None:
-    """An error with its cause, at the Job."""
+    """The error gives the cause and points to the Job."""
     result = result_of(text, settings=settings)
     assert (result.verdict, result.exit_code) == ("fail", 1)
     assert [(f.id, f.severity.value, f.line) for f in result.findings] == [(ident, "error", 1)]
@@ -96,15 +96,15 @@ def test_a_job_that_does_not_complete(text: str, settings: Settings, ident: str,
         (JOB.replace("backoffLimit: 1", "suspend: true"), "Job migrate is suspended"),
     ],
 )
-def test_what_starts_nothing(text: str, says: str) -> None:
-    """Unknown, with the reason."""
+def test_suspended_jobs(text: str, says: str) -> None:
+    """The verdict is unknown, with a reason."""
     result = result_of(text)
     assert (result.verdict, result.exit_code) == ("unknown", 3)
     assert result.reasons[0].startswith(says) and says in headline(result)
 
 
-def test_each_fault_meets_a_running_pod() -> None:
-    """Of a Job and of a CronJob's: every fault that is tried does something."""
+def test_each_fault_hits_a_running_pod() -> None:
+    """Every fault has an effect, both on a Job and on a CronJob."""
     system = system_of(JOB + "---\n" + CRON)
     booted = boot(system)
     scenarios = [steps for steps in sweep(system, booted).level1 if len(steps) > 1]
@@ -116,7 +116,7 @@ def test_each_fault_meets_a_running_pod() -> None:
 
 
 def test_a_run_of_a_cronjob() -> None:
-    """Named after it, owned by it, not counted as one of its schedule."""
+    """The Job is named after the CronJob, owned by it, and marked as manual."""
     system = system_of(CRON)
     outcome = one(system, step("run-job", "CronJob/default/nightly"))
     made = [
@@ -129,8 +129,8 @@ def test_a_run_of_a_cronjob() -> None:
     assert [ref["kind"] for ref in made[0]["metadata"]["ownerReferences"]] == ["CronJob"]
 
 
-def test_a_job_that_one_fault_fails_for_good() -> None:
-    """A warning with what to change, at its line; with one more try it completes."""
+def test_a_job_that_one_fault_fails_permanently() -> None:
+    """It gets a warning with advice. With one retry, it completes."""
     result = result_of(JOB.replace("backoffLimit: 1", "backoffLimit: 0"), "pod-kill,drain")
     assert [(f.id, f.severity.value, f.line, f.object) for f in result.findings] == [
         ("KC209", "warning", 1, "Job/default/migrate")
@@ -146,7 +146,7 @@ def test_a_cronjob_is_named_not_its_job() -> None:
 
 
 def test_a_job_may_take_as_long_as_it_needs() -> None:
-    """Two hours are not waited for: it starts again after a lost node and a drain, and that is all there is to say."""
+    """The run does not wait two hours for it. It only has to restart after a lost node and a drain."""
     result = result_of(
         JOB.replace("backoffLimit: 1", ""),
         "node-power-loss,drain",
@@ -169,7 +169,7 @@ def test_a_job_may_take_as_long_as_it_needs() -> None:
     ],
 )
 def test_run_s_under_the_name_of_a_cron_job(run_s: float, limit: str, says: str) -> None:
-    """It is used for the pods of its Jobs; one that can't end in time is an error without any fault, and no other is."""
+    """It applies to the pods of its Jobs. Only a Job that must miss its deadline is an error without a fault."""
     text = CRON.replace("jobTemplate: {spec: {", "jobTemplate: {spec: {" + limit)
     result = result_of(text, "drain", "12", settings=Settings(workloads={"default/nightly": {"run_s": run_s}}))
     assert [(f.id, f.severity.value) for f in result.findings] == ([("KC209", "error")] if says else [])
@@ -177,7 +177,7 @@ def test_run_s_under_the_name_of_a_cron_job(run_s: float, limit: str, says: str)
     assert not [n for n in result.notes if n.rule == "KC315"]
 
 
-def test_a_cron_job_s_run_by_hand_has_a_name_too() -> None:
-    """What is said of NAME-run counts for it."""
+def test_settings_for_the_manual_run_of_a_cron_job() -> None:
+    """Settings for NAME-run apply to it."""
     result = result_of(CRON, "drain", "12", settings=Settings(workloads={"default/nightly-run": {"run_s": 7}}))
     assert (result.verdict, [n.rule for n in result.notes]) == ("pass", [])

@@ -1,4 +1,4 @@
-"""What campaigns draw: reproducible, sensible, varied, and led by what has not been exercised yet."""
+"""Random scenarios are reproducible, valid, varied and guided by coverage."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ def prepared() -> tuple[System, Boot, Space]:
     return system, booted, whole._replace(words={"rollout": vocabulary(run(system, booted, rollout).run)})
 
 
-def test_a_seed_draws_the_same_everywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Under CI too, where Hypothesis has a profile of its own; and nothing is written to the folder."""
+def test_a_seed_generates_the_same_everywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """This also holds under the CI profile of Hypothesis, and no files are written."""
     monkeypatch.chdir(tmp_path)
     strategy = st.lists(
         st.tuples(
@@ -50,8 +50,8 @@ def test_a_seed_draws_the_same_everywhere(tmp_path: Path, monkeypatch: pytest.Mo
     assert list(tmp_path.iterdir()) == []
 
 
-def test_every_drawn_scenario_makes_sense() -> None:
-    """Known faults on targets that are there, a dozen steps at most, of few kinds; with a rollout, many of them at its events."""
+def test_every_random_scenario_is_valid() -> None:
+    """Steps are valid, few, and of few kinds. With a rollout, many fire at its events."""
     system, _, whole = prepared()
     found = draw_scenarios(whole, 200, "sense")
     for one in found:
@@ -65,15 +65,15 @@ def test_every_drawn_scenario_makes_sense() -> None:
     assert len({one.scenario.digest(): None for one in found}) > 190
 
 
-def test_every_kind_is_drawn() -> None:
-    """Swarm omission leaves kinds out of a scenario, never out of a campaign."""
+def test_every_kind_is_generated() -> None:
+    """Swarm testing leaves kinds out of a scenario, but never out of a campaign."""
     _, _, whole = prepared()
     drawn = Counter(step.do for one in draw_scenarios(whole, 300, "kinds") for step in one.scenario.steps)
     assert set(whole.targets) - set(drawn) == set()
 
 
-def test_what_never_bit_is_drawn_more_often() -> None:
-    """A kind that never bit is drawn at least twice as often as where all have bitten, or none."""
+def test_kinds_without_effect_are_preferred() -> None:
+    """The only kind without an effect so far is chosen at least twice as often as with equal weights."""
     few = prepared()[2]
     few = few._replace(targets={name: few.targets[name] for name in [*list(few.targets)[:11], "clock-drift"]})
 
@@ -86,8 +86,8 @@ def test_what_never_bit_is_drawn_more_often() -> None:
     assert drawn({**often, "clock-drift": 0}) >= 2 * max(drawn(often), drawn({}))
 
 
-def test_what_showed_something_new_is_varied() -> None:
-    """Many scenarios of the next round share all steps but one with a scenario of the pool."""
+def test_scenarios_in_the_pool_are_mutated() -> None:
+    """Many new scenarios share all steps but one with a scenario in the pool."""
     system, _, whole = prepared()
     pool = draw_scenarios(whole, 3, "pool")
     varied = draw_scenarios(whole, 100, "next", pool=pool)
@@ -99,8 +99,8 @@ def test_what_showed_something_new_is_varied() -> None:
     assert near > 25
 
 
-def test_coverage_counts_what_bit() -> None:
-    """Inert faults count for nothing; pairs are of faults that bit in one run; a transition is new once."""
+def test_coverage_counts_only_effective_faults() -> None:
+    """Inert faults do not count, a pair needs both effects in one run, and a transition is new only once."""
     coverage = Coverage(["drain", "rollout", "pod-kill"])
     line = {"drain": "bit", "rollout": "bit", "pod-kill": "inert"}
     report = [{"name": name, "status": status} for name, status in line.items()]
@@ -111,13 +111,13 @@ def test_coverage_counts_what_bit() -> None:
     assert summary.never == ("pod-kill",) and summary.by_component == {"a": 1}
 
 
-def test_transitions_tell_decisions_apart() -> None:
-    """A rolling restart: the Deployment controller makes a ReplicaSet and scales two; the ReplicaSet controller makes and deletes pods."""
+def test_transitions_distinguish_decisions() -> None:
+    """A rollout creates and scales ReplicaSets, and creates and deletes pods."""
     system, booted, _ = prepared()
     found = transitions(
         run(system, booted, Scenario(steps=(Step(do="rollout", args={"target": "Deployment/default/api"}),))).run
     )
-    told = " ".join(found)
+    joined = " ".join(found)
     for decision in (
         "create replicasets",
         "update replicasets",
@@ -125,12 +125,12 @@ def test_transitions_tell_decisions_apart() -> None:
         "delete pods",
         "update deployments/status",
     ):
-        assert f"> {decision}" in told
+        assert f"> {decision}" in joined
     assert list(found) == sorted(set(found))
 
 
 def test_one_process_or_two(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Rounds that are led by what was exercised are the same under -j 2; level 1 comes first, then pairs and drawn scenarios in turn."""
+    """Coverage-guided rounds are the same under -j 2, and level 1 comes first."""
     monkeypatch.setattr("kchaos.engine.campaign.rounds.ROUND", 4)
     system = system_of((SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8"))
     booted = boot(system)

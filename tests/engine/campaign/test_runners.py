@@ -1,4 +1,4 @@
-"""Who runs the examples: the number of processes follows from the machine and the work, and changes nothing in what is found."""
+"""The number of processes depends on the CPUs and the work, and does not affect the findings."""
 
 from __future__ import annotations
 
@@ -25,21 +25,21 @@ def group(folder: Path, **files: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("said", "allowed"), [("max 100000", 8), ("150000 100000", 2), ("50000 100000", 1), ("1600000 100000", 8)]
+    ("limit", "allowed"), [("max 100000", 8), ("150000 100000", 2), ("50000 100000", 1), ("1600000 100000", 8)]
 )
 def test_a_container_limits_the_processors(
-    said: str, allowed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    limit: str, allowed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Also a group above the own one, and in both versions of control groups."""
+    """Limits of parent groups count too, in cgroup v1 and v2."""
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: set(range(8)), raising=False)
-    (own := tmp_path / "own").write_text("0::/a/b\n")
+    (cgroup := tmp_path / "own").write_text("0::/a/b\n")
     group(tmp_path / "v2" / "a" / "b", cpu__max="max 100000")
-    group(tmp_path / "v2" / "a", cpu__max=said)
-    assert processors(tmp_path / "v2", own) == allowed
-    own.write_text("5:memory:/x\n4:cpu,cpuacct:/a\n")
-    quota, _, period = said.partition(" ")
+    group(tmp_path / "v2" / "a", cpu__max=limit)
+    assert processors(tmp_path / "v2", cgroup) == allowed
+    cgroup.write_text("5:memory:/x\n4:cpu,cpuacct:/a\n")
+    quota, _, period = limit.partition(" ")
     group(tmp_path / "v1" / "cpu" / "a", cpu__cfs_quota_us=quota.replace("max", "-1"), cpu__cfs_period_us=period)
-    assert processors(tmp_path / "v1", own) == allowed
+    assert processors(tmp_path / "v1", cgroup) == allowed
     assert processors(tmp_path / "none", tmp_path / "none") == 8
 
 
@@ -52,8 +52,8 @@ def ran(jobs: int) -> Done:
 alone = cache(partial(ran, 1))
 
 
-def test_more_processes_are_started_once_it_pays(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Not for a small run; with as many processors as there are, never on one; the answers are those of one process."""
+def test_workers_start_when_enough_work_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
+    """None start for a small run or on one CPU. The results equal those of one process."""
     started: list[int] = []
 
     class Counted(workers.Workers):
@@ -63,11 +63,11 @@ def test_more_processes_are_started_once_it_pays(monkeypatch: pytest.MonkeyPatch
 
     monkeypatch.setattr(runners, "Workers", Counted)
     monkeypatch.setattr(runners, "processors", lambda: 2)
-    monkeypatch.setattr(runners, "WORTH_S", 10**9)
+    monkeypatch.setattr(runners, "MIN_PARALLEL_WORK_S", 10**9)
     assert ran(AUTO) == alone()
     assert started == []
-    monkeypatch.setattr(runners, "WORTH_S", 0)
-    monkeypatch.setattr(runners, "EACH", 3)
+    monkeypatch.setattr(runners, "MIN_PARALLEL_WORK_S", 0)
+    monkeypatch.setattr(runners, "MIN_EXAMPLES_PER_WORKER", 3)
     together = ran(AUTO)
     assert started == [2]
     assert together == alone()
@@ -75,8 +75,8 @@ def test_more_processes_are_started_once_it_pays(monkeypatch: pytest.MonkeyPatch
     assert ran(AUTO) == alone() and started == [2]
 
 
-def test_where_no_process_can_be_started_this_one_does_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A limit on processes, or a sandbox."""
+def test_runs_locally_if_workers_cannot_start(monkeypatch: pytest.MonkeyPatch) -> None:
+    """This happens under a process limit or in a sandbox."""
 
     def refused(*_: object) -> None:
         raise BlockingIOError(11, "Resource temporarily unavailable")
@@ -85,8 +85,8 @@ def test_where_no_process_can_be_started_this_one_does_it(monkeypatch: pytest.Mo
     assert ran(2) == alone()
 
 
-def test_what_a_lost_process_had_to_do_is_done_here(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The system ends one when memory is short."""
+def test_work_of_a_dead_worker_runs_locally(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The system may kill a worker when memory is short."""
     real = workers.Workers.answers
 
     def answers(self, questions):  # type: ignore[no-untyped-def]

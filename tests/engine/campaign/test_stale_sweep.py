@@ -1,4 +1,4 @@
-"""The stale-view sweep covers every write twice, and finds a controller whose deletes are not tied to what it saw."""
+"""The stale-view sweep covers every write twice, and finds a controller that deletes without preconditions."""
 
 from __future__ import annotations
 
@@ -42,15 +42,15 @@ def booted() -> tuple[System, Boot]:
         ("drain", "node-1", 10),
     ],
 )
-def test_every_write_may_be_unseen(do: str, target: str, at_least: int) -> None:
-    """Kept or restarted into, no old view changes the end, destroys what is wanted or violates safety."""
+def test_stale_view_at_every_write_is_safe(do: str, target: str, at_least: int) -> None:
+    """No stale view changes the end state, deletes a needed object or violates safety."""
     found = list(sweep_writes(*booted(), Step(do=do, args={"target": target}), stale))
     assert len(found) >= at_least
     assert [one.case.words for one in found if not one.fired or one.wrong] == []
 
 
 def test_deletes_by_name_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Restarted into an old view it takes the pod that replaced the one it means: that destroys what a fresh view would keep."""
+    """After a restart into a stale view, the controller deletes the replacement of the pod that it meant."""
 
     async def by_name(self: StatefulSetController, owner: Obj, pod: Obj) -> None:
         await self.api.delete("pods", namespace(pod), name(pod))
@@ -66,7 +66,7 @@ def test_deletes_by_name_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_an_undisturbed_run_destroys_nothing_of_a_replicaset() -> None:
-    """What a rollout takes away is not wanted any more when it goes; against itself a run destroys nothing at all."""
+    """A rollout deletes only pods that are no longer needed, and a run does not differ from itself."""
     from tests.support import one, step
 
     run = one(booted()[0], step("rollout", "Deployment/default/api"), booted=booted()[1]).run
@@ -77,7 +77,7 @@ def test_an_undisturbed_run_destroys_nothing_of_a_replicaset() -> None:
 
 
 def test_the_command(capfd: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Two or three cases a write, all of them told in the document."""
+    """The JSON output reports two or three cases per write."""
     monkeypatch.chdir(tmp_path)
     path = str(SITUATIONS / "stuck-after-bad-template.healthy.yaml")
     assert run_cli(["run", path, "--sweep", "stale", "--faults", "scale-down", "--json"]) == 0

@@ -1,4 +1,4 @@
-"""`kchaos run --sweep triggers` finds races that faults at times do not, and hands back the operation and the one fault that it takes."""
+"""`kchaos run --sweep triggers` finds races that timed faults miss, and shrinks them to two steps."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from tests.races.planted import RACES, Race
 from tests.support import ask
 
 FOUND = [race for race in RACES if race.name == "replicaset-waits-for-what-failed"]
-"""All are in tests/races."""
+"""tests/races covers all of them."""
 
 
 @pytest.mark.parametrize("race", FOUND, ids=[race.name for race in FOUND])
 def test_the_sweep_finds_a_planted_race(race: Race, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Operation and fault are all that is left; the failure is kept, and every event of the operation had its turn."""
+    """Every event is tried, and the saved failure has only the operation and one fault."""
     file = tmp_path / "web.yaml"
     file.write_text(race.text, encoding="utf-8")
     race.plant(monkeypatch)
@@ -31,7 +31,7 @@ def test_the_sweep_finds_a_planted_race(race: Race, tmp_path: Path, monkeypatch:
 
 
 def test_a_sweep_in_which_nothing_was_tried_is_unknown(tmp_path: Path) -> None:
-    """No fault at any event, for want of budget or of faults that matter there: nothing is known, and the reason says so."""
+    """If the budget or the chosen faults leave nothing to try, the reason says so."""
     file = tmp_path / "web.yaml"
     file.write_text(FOUND[0].text, encoding="utf-8")
     for faults, budget in (("rollout,leader-crash", "2"), ("rollout,clock-skew", None)):

@@ -1,4 +1,4 @@
-"""The vocabulary of a run is what really happens in it, so that every triggered fault fires."""
+"""The events collected from a run really occur, so every triggered fault fires."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.support import one, step, system_of
     ("do", "target"), [("rollout", "Deployment/default/api"), ("scale-down", "StatefulSet/default/store")]
 )
 def test_every_triggered_fault_fires(do: str, target: str) -> None:
-    """Each word's last event comes about when the same operation is disturbed at it: nothing is disarmed at healing."""
+    """A fault at the last event of each type fires before healing would disarm it."""
     system = system_of(TEXT)
     booted = boot(system)
     operation = step(do, target)
@@ -33,7 +33,7 @@ def test_every_triggered_fault_fires(do: str, target: str) -> None:
 
 
 def test_the_sweep_is_every_fault_at_every_event() -> None:
-    """As many steps as events times faults that fit; only the faults that are asked for."""
+    """There is one step per event and requested fault that fits it."""
     system = system_of(TEXT)
     words = vocabulary(one(system, step("scale-down", "StatefulSet/default/store")).run)
     crashes = list(triggered(words, ["leader-crash"]))

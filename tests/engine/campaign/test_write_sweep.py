@@ -1,4 +1,4 @@
-"""The sweep over writes covers every write and finds a controller that does not look at what is there when it starts."""
+"""The write sweep covers every write, and finds a controller that ignores existing objects when it starts."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def booted() -> tuple[System, Boot]:
     ],
 )
 def test_every_write_can_be_the_last(do: str, target: str, at_least: int) -> None:
-    """All crashes come about, all end states are the undisturbed one, nothing of safety is violated."""
+    """Every crash fires, and none changes the end state or violates safety."""
     found = list(sweep_writes(*booted(), Step(do=do, args={"target": target})))
     assert len(found) >= at_least
     assert [one.case.words for one in found if not one.fired or one.wrong] == []

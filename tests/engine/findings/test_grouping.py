@@ -1,4 +1,4 @@
-"""One cause is one finding, whatever faults show it; what was stored or accepted when it was several goes on to fit."""
+"""One cause is one finding under any fault, and older fingerprints of its parts still match."""
 
 from __future__ import annotations
 
@@ -43,15 +43,15 @@ def found() -> Result:
     return execute(question).result
 
 
-def test_the_longest_outage_stands_for_all(found: Result) -> None:
-    """Also what only two faults at once show is no remark of its own."""
+def test_the_longest_outage_represents_all(found: Result) -> None:
+    """Outages under pairs of faults do not get a separate finding either."""
     (one,) = found.findings
     assert one.summary.startswith("its only pod was away for 3") and "during node-" in one.summary
     assert "; also during drain (" in one.summary and "pod-kill (" in one.summary
 
 
 def stored(now: Result, *prints: str) -> Result:
-    """Return a result of an earlier version: the same as several findings."""
+    """Return the result as an older version stored it, with the finding split into several."""
     return msgspec.structs.replace(
         now, findings=tuple(msgspec.structs.replace(now.findings[0], fingerprint=one, earlier=()) for one in prints)
     )
@@ -59,7 +59,7 @@ def stored(now: Result, *prints: str) -> Result:
 
 @pytest.mark.parametrize(("prints", "known"), [((UNPLANNED, PLANNED), True), ((PLANNED,), False)])
 def test_an_older_baseline(found: Result, prints: tuple[str, ...], known: bool) -> None:
-    """It knows the finding if it has all parts of it; none of them counts as mended."""
+    """The finding is known if the baseline has all its parts. No part counts as fixed."""
     before = stored(found, *prints)
     now = against(found, before, "before.json")
     assert [one.known for one in now.findings] == [known]
@@ -85,8 +85,8 @@ def test_each_object_may_be_accepted_alone(names: tuple[str, ...], reason: str) 
     assert accepted(accepts, "KC202", ("0123456789abcdef",), ("Deployment/d/web", "Deployment/d/api")) == reason
 
 
-def test_shards_tell_the_same(found: Result) -> None:
-    """One has seen the longest outage, the other the rest."""
+def test_merged_shards_give_the_same_summary(found: Result) -> None:
+    """One shard saw the longest outage, and the other saw the rest."""
     (one,) = found.findings
     rest = one.figures["others"]
     first = msgspec.structs.replace(
@@ -106,8 +106,8 @@ def test_shards_tell_the_same(found: Result) -> None:
     assert merged.summary == one.summary and set(merged.earlier) == set(one.earlier)
 
 
-def test_other_faults_in_words() -> None:
-    """One of each sort, what has no end first; of many only how many."""
+def test_description_of_other_faults() -> None:
+    """One fault is listed per weakness, unbounded outages first. Long lists end with a count."""
     outages = [("node-pause", 90.0), ("drain", 6.0), ("pod-kill", 5.0), ("oom-kill", 7.0), ("rollout", None)]
     rest = others(outages, "node-power-loss")
     assert rest == {"rollout": None, "drain": 6.0, "oom-kill": 7.0} and list(rest) == ["rollout", "oom-kill", "drain"]

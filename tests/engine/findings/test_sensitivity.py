@@ -1,4 +1,4 @@
-"""Which assumptions flip the verdict: scenarios that decide, run again with one of them changed."""
+"""The deciding scenarios are rerun with one assumption changed at a time."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from kchaos.engine.results.merge_shards import merge
 from tests.support import SITUATIONS, ask
 
 
-def asked(**options: Any) -> Answer:
-    """Return the answer for a workload of one pod, drained; all changes have room, which by rights takes a campaign of hundreds of examples."""
+def run_drain(**options: Any) -> Answer:
+    """Drain a workload of one pod, with as many reruns as a campaign of hundreds of examples would allow."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("kchaos.engine.pipeline.tries_of", lambda *_: TRIES)
         return ask([SITUATIONS / "one-replica.yaml"], budget="6", faults="drain", **options)
@@ -26,25 +26,25 @@ def asked(**options: Any) -> Answer:
 
 @cache
 def drained() -> Answer:
-    """Return the answer where the pod takes ten seconds to start: it is away for six of them."""
-    return asked(settings=Settings(defaults={"start_s": 10}))
+    """Return the run in which the pod takes ten seconds to start."""
+    return run_drain(settings=Settings(defaults={"start_s": 10}))
 
 
-def of(answer: Answer, assumption: str) -> dict[str, Tried]:
-    """Return what came of the changes of one assumption, by value."""
+def changes_of(answer: Answer, assumption: str) -> dict[str, Tried]:
+    """Return the effects of changing one assumption, by value."""
     return {one.value: one for one in answer.result.flips.tried if one.assumption == assumption}
 
 
-def test_a_warning_that_hangs_on_an_expectation() -> None:
-    """An outage of the only pod is none if a minute is borne; a pod that starts slower is away for longer."""
+def test_a_warning_that_depends_on_an_expectation() -> None:
+    """The warning disappears if a minute of outage is tolerated. A slower start makes the outage longer."""
     answer = drained()
     found = answer.result.flips
     assert found.scenarios and found.scenarios[0].startswith("KC202 Deployment/")
-    (minute,) = of(answer, "outage_s").values()
+    (minute,) = changes_of(answer, "outage_s").values()
     assert (
         minute.was == "0" and minute.value == "60" and minute.flips and minute.mended[0].startswith("KC202 Deployment/")
     )
-    slower, faster = of(answer, "start_s")["20"], of(answer, "start_s")["5"]
+    slower, faster = changes_of(answer, "start_s")["20"], changes_of(answer, "start_s")["5"]
     assert (
         not slower.flips
         and not faster.flips
@@ -55,24 +55,24 @@ def test_a_warning_that_hangs_on_an_expectation() -> None:
 
 
 def test_a_verdict_that_flips() -> None:
-    """With warnings that fail, one that appears makes the verdict fail; where it fails already that is no news."""
-    passes = asked(settings=Settings(defaults={"start_s": 10, "outage_s": 8}), fail_on=Severity.WARNING)
-    longer = of(passes, "start_s")["20"]
+    """With --fail-on warning, a new warning flips a pass. A verdict that already fails does not flip."""
+    passes = run_drain(settings=Settings(defaults={"start_s": 10, "outage_s": 8}), fail_on=Severity.WARNING)
+    longer = changes_of(passes, "start_s")["20"]
     assert (
         passes.result.verdict == "pass"
         and longer.new
         and longer.new[0].startswith("warning KC202")
         and longer.verdict == "fail"
     )
-    fails = asked(fail_on=Severity.WARNING)
+    fails = run_drain(fail_on=Severity.WARNING)
     assert fails.result.verdict == "fail" and not any(one.verdict for one in fails.result.flips.tried)
 
 
-def test_workloads_of_their_own() -> None:
-    """What is said of a workload is changed alike, and told: its pod is away for 30 s more."""
-    answer = asked(settings=Settings(workloads={"default/worker": {"start_s": 30}}))
-    (told,) = of(answer, "start_s")["10 (and alike in 1 workload)"].figures
-    before, _, after = told.partition(" → ")
+def test_workload_overrides_change_too() -> None:
+    """The workload's own start time is doubled, so its pod is down for 30 s longer."""
+    answer = run_drain(settings=Settings(workloads={"default/worker": {"start_s": 30}}))
+    (change,) = changes_of(answer, "start_s")["10 (and likewise in 1 workload)"].figures
+    before, _, after = change.partition(" → ")
     assert int(after.partition(" ")[0]) - int(before) == 30
 
 
@@ -92,13 +92,13 @@ def test_it_is_bounded(examples: int, budget: int | None, tries: int) -> None:
 
 
 def test_nothing_is_tried_within_a_small_budget() -> None:
-    """Nor said."""
+    """The result lists no changes."""
     assert not ask([SITUATIONS / "one-replica.yaml"], budget="4", faults="drain").result.flips.tried
 
 
 def test_shards() -> None:
-    """Together they have what each tried, and say nothing of the verdict."""
-    parts = [asked(shard=Shard(n, 2)).result for n in (1, 2)]
+    """The merged result has the changes of all shards, without verdicts."""
+    parts = [run_drain(shard=Shard(n, 2)).result for n in (1, 2)]
     merged = merge(parts).flips
     assert merged.tried
     assert {one.assumption for part in parts for one in part.flips.tried} == {one.assumption for one in merged.tried}

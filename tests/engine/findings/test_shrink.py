@@ -1,4 +1,4 @@
-"""The shrinker reaches the expected few steps, whatever is planted, and never returns what does not fail."""
+"""The shrinker keeps only the necessary steps, and its result always fails."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def steps(*names: str) -> tuple[Step, ...]:
 
 
 def planted(*needed: str) -> Callable[[Scenario], Answer]:
-    """Fails when all of some steps are there, in that order."""
+    """Return a trial that fails if the scenario has all these steps in this order."""
 
     def attempt(scenario: Scenario) -> Answer:
         names = iter([step.do for step in scenario.steps])
@@ -88,7 +88,7 @@ def test_steps_can_be_left_alone() -> None:
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
-    """A drain that a budget blocks for ever, under eight other things: the drain alone is left, on a smaller cluster with less in it."""
+    """A drain blocked by a PDB, among eight other steps, shrinks to the drain alone on a smaller system."""
     text = (SITUATIONS / "budget-blocks-drain.yaml").read_text(encoding="utf-8")
     other = (SITUATIONS / "endpoint-race.healthy.yaml").read_text(encoding="utf-8")
     system = system_of(text + "---\n" + other)
@@ -143,7 +143,7 @@ spec: {minAvailable: 2, selector: {matchLabels: {app: db}}}
 
 
 def test_the_smaller_system_fails_for_the_same_reason() -> None:
-    """Two drains at once on three nodes exhaust a budget that is right; with two replicas it would be wrong, which is another matter."""
+    """Two drains on three nodes exhaust a correct PDB. With two replicas, the PDB itself would be the cause."""
     objects = [one.obj for one in loaded(THREE).manifests]
     system = system_of(THREE, nodes=3, zones=1)
     drains = tuple(Step(do="drain", args={"target": f"node-{i}"}, when=At(float(i))) for i in (1, 2))

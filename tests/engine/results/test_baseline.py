@@ -1,4 +1,4 @@
-"""Held against an earlier result: only what is new decides; what is gone is mended only if it was tried again."""
+"""With a baseline, only new findings fail, and a finding counts as fixed only if it was tried again."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.baseline import against
 from kchaos.engine.results.result import BaselineResult, Counts, FaultResult, Result
-from kchaos.reports.columns import headline
 from kchaos.reports.junit import junit
 from kchaos.reports.markdown import markdown
+from kchaos.reports.summary import headline
 
 
 def finding(
@@ -64,15 +64,15 @@ def test_only_new_findings_decide() -> None:
     assert [(one.object[-1], one.known) for one in more.findings] == [("3", False), ("1", True), ("2", True)]
 
 
-def test_the_bar_of_the_run_counts() -> None:
-    """A new warning fails with --fail-on warning only."""
+def test_fail_on_applies_to_new_findings() -> None:
+    """A new warning fails only with --fail-on warning."""
     now = result(finding(1, Severity.WARNING))
     assert against(now, result(), "").verdict == "pass"
     assert against(msgspec.structs.replace(now, fail_on="warning"), result(), "").verdict == "fail"
 
 
-def test_doubts_stay() -> None:
-    """What could not be answered may hide something new."""
+def test_unknown_stays_unknown() -> None:
+    """An undecided check may hide a new finding."""
     before = result(finding(1))
     found = against(result(finding(1), reasons=("why",)), before, "")
     assert (found.verdict, found.exit_code) == ("unknown", 3)
@@ -91,19 +91,19 @@ def test_doubts_stay() -> None:
         (finding(1, fault="drain of a then drain of b"), result(seed=1), False),
     ],
 )
-def test_mended_is_what_was_tried_again(gone: Finding, now: Result, mended: bool) -> None:
-    """A fault that was left out, or a shorter run, mends nothing."""
+def test_fixed_only_if_tried_again(gone: Finding, now: Result, mended: bool) -> None:
+    """Leaving out a fault or running fewer examples fixes nothing."""
     assert [one.fingerprint for one in compared(against(now, result(gone), "")).mended] == [gone.fingerprint] * mended
 
 
-def test_reports_say_it() -> None:
-    """In the headline, in Markdown; known findings are no failures in JUnit."""
+def test_reports_show_known_and_fixed_findings() -> None:
+    """The headline and Markdown count them, and known findings are not failures in JUnit."""
     before = result(finding(1), finding(2))
     found = against(result(finding(1)), before, "before.json")
-    assert headline(found).startswith("PASS: no new finding (1 known, 1 mended) in 9 examples")
-    assert "1 known (in the baseline)" in (page := markdown(found)) and "1 mended" in page
+    assert headline(found).startswith("PASS: no new finding (1 known, 1 fixed) in 9 examples")
+    assert "1 known (in the baseline)" in (page := markdown(found)) and "1 fixed" in page
     assert b"<failure" not in junit(found) and b'message="known: in the baseline">error: Deployment/d/1' in junit(found)
     assert headline(against(result(finding(1), finding(3)), before, "")).startswith(
-        "FAIL: 1 new error (1 known, 1 mended)"
+        "FAIL: 1 new error (1 known, 1 fixed)"
     )
     assert json.loads(found.to_json())["baseline"]["mended"][0]["object"] == "Deployment/d/2"

@@ -1,4 +1,4 @@
-"""Two results side by side: what is new, mended, still there or not tried again; which cells and figures changed."""
+"""A comparison lists new, fixed, remaining and untried findings, and the changed cells and figures."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ def of(**fields: Any) -> Result:
 
 
 def test_findings() -> None:
-    """By fingerprint; one that is gone is mended only if what showed it was tried again."""
+    """Findings match by fingerprint. One that is gone is fixed only if it was tried again."""
     elsewhere = msgspec.structs.replace(
         finding("d", 4), fault="zone-power-loss of zone-a"
-    )  # a fault that this run has not
+    )  # the new run does not have this fault
     worse = msgspec.structs.replace(finding("b", 2), summary="b was away for longer")
     found = compared(
         of(findings=(finding("a", 1), worse)), of(findings=(finding("b", 2), finding("c", 3), elsewhere)), "old.json"
@@ -36,11 +36,11 @@ def test_findings() -> None:
     assert [(one.fingerprint, one.summary) for one in found.still] == [("0000000000000002", "b was away")]
     assert [one.fingerprint for one in found.mended] == ["0000000000000003"]
     assert [one.fingerprint for one in found.untried] == ["0000000000000004"]
-    assert found.words() == "1 new, 1 mended, 1 still there, 1 not tried again"
+    assert found.words() == "1 new, 1 fixed, 1 still there, 1 not tried again"
 
 
 def test_cells() -> None:
-    """Those that began or ceased to hold; not those that were never exercised in one of the two."""
+    """Cells that started or stopped holding are listed, unless one of the runs did not exercise them."""
 
     def matrix(node: int, zone: int, *violated: str) -> Matrix:
         bad = {name: Violated(examples=1, first="x") for name in violated}
@@ -54,7 +54,7 @@ def test_cells() -> None:
 
 
 def test_figures() -> None:
-    """Outage and lost requests of faults that bit in both, the largest change first."""
+    """Faults that had an effect in both runs are compared, the largest change first."""
 
     def workload(**cells: Cell) -> WorkloadResult:
         return WorkloadResult(workload="Deployment/d/web", replicas=1, ready=1, faults=cells)
@@ -79,8 +79,8 @@ def test_figures() -> None:
     ]
 
 
-def test_what_it_was_made_of() -> None:
-    """Options and files; files are the same below whatever folder they are in."""
+def test_differing_options_and_files() -> None:
+    """Files match whatever folder the application is in."""
     before = of(inputs={"/a/b/web.yaml": "1", "/a/b/db/sts.yaml": "2", "/a/b/old.yaml": "3"}, seed=1)
     now = of(inputs={"k8s/web.yaml": "1", "k8s/db/sts.yaml": "9", "k8s/new.yaml": "3"}, seed=2)
     found = compared(now, before, "old").comparison
@@ -88,14 +88,14 @@ def test_what_it_was_made_of() -> None:
         "seed: 1 → 2",
         "changed files: db/sts.yaml",
         "new files: new.yaml",
-        "gone files: old.yaml",
+        "removed files: old.yaml",
     )
     same = compared(now, now, "old").comparison
     assert same is not None and same.differs == ()
 
 
 def test_another_application() -> None:
-    """It says which workloads there are."""
+    """The error names a workload of each result."""
     other = of(workloads=(WorkloadResult(workload="Deployment/d/other", replicas=1, ready=1),))
     with pytest.raises(
         InvalidScenario, match=r"no workload is in both results: here Deployment/a/a, in old\.json Deployment/d/other"
@@ -104,13 +104,13 @@ def test_another_application() -> None:
 
 
 def test_the_command(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """A situation and its cure: the finding is mended, the cell of drains turned; a file that is none is told."""
+    """The healthy twin shows the finding as fixed. A file that is not a result is rejected."""
     files = []
     for name in ("budget-blocks-drain", "budget-blocks-drain.healthy"):
         files.append(tmp_path / f"{name}.json")
         files[-1].write_bytes(ask([SITUATIONS / f"{name}.yaml"], faults="drain", budget="4").result.to_json())
     assert run_cli(["report", "--before", str(files[0]), str(files[1]), "--out", str(tmp_path)]) == 0
-    assert "0 new" in (printed := capfd.readouterr().out) and "mended" in printed and "(fail then, pass now)" in printed
+    assert "0 new" in (printed := capfd.readouterr().out) and "fixed" in printed and "(fail then, pass now)" in printed
     page = (tmp_path / "report.html").read_text(encoding="utf-8")
     assert "Since the earlier run" in page and "never ends" in page
     (tmp_path / "none.json").write_text("{}", encoding="utf-8")

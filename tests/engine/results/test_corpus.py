@@ -1,4 +1,4 @@
-"""A failure is kept, tried first the next time, and passes once it is mended; what can't be read or does not fit is told."""
+"""A failure is saved, replayed first, and passes once it is fixed. Unusable corpus files are reported."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def ask(capfd: pytest.CaptureFixture[str], *more: str) -> tuple[int, dict]:
-    """Drain a node, and little else; a failure may be made smaller as after a long run."""
+    """Run a few drains, with the shrinking budget of a long run."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("kchaos.engine.pipeline.SHRINKING", 4)
         code = run_cli(["run", "shop.yaml", "--faults", "drain", "--budget", "4", "--json", *more])
@@ -29,7 +29,7 @@ def ask(capfd: pytest.CaptureFixture[str], *more: str) -> tuple[int, dict]:
 
 
 def test_a_failure_is_kept_and_tried_first(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The same digest with and without it; it is small, and replays alone; the mended input passes it."""
+    """The saved failure is small, replays alone, does not change the digest, and passes on the fixed input."""
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")
     code, first = ask(capfd)
     kept = sorted((folder / "kchaos-corpus" / "shop").iterdir())
@@ -37,11 +37,11 @@ def test_a_failure_is_kept_and_tried_first(folder: Path, capfd: pytest.CaptureFi
     document = json.loads(kept[0].read_text(encoding="utf-8"))
     assert [step["do"] for step in document["steps"]] == ["drain"] and len(document["topology"]["nodes"]) < 6
 
-    mine = json.dumps({**document, "name": "what people call it"})
-    kept[0].write_text(mine, encoding="utf-8")
+    edited = json.dumps({**document, "name": "what people call it"})
+    kept[0].write_text(edited, encoding="utf-8")
     code, second = ask(capfd)
     assert code == 1 and second["digest"] == first["digest"]
-    assert kept[0].read_text(encoding="utf-8") == mine, "what is kept already stays as it is"
+    assert kept[0].read_text(encoding="utf-8") == edited, "what is kept already stays as it is"
     assert second["examples"]["corpus"] == second["corpus"]["replayed"] == len(kept)
     assert [one["fingerprint"] for one in second["findings"]] == [one["fingerprint"] for one in first["findings"]]
     assert sorted((folder / "kchaos-corpus" / "shop").iterdir()) == kept
@@ -49,9 +49,9 @@ def test_a_failure_is_kept_and_tried_first(folder: Path, capfd: pytest.CaptureFi
     assert run_cli(["replay", str(kept[0])]) == 1
     (folder / "shop.yaml").write_text(GOOD, encoding="utf-8")
     capfd.readouterr()
-    code, mended = ask(capfd)
-    assert code == 0 and mended["examples"]["corpus"] == len(kept)
-    assert second["corpus"]["mended"] == [] and [Path(one).name for one in mended["corpus"]["mended"]] == [
+    code, fixed = ask(capfd)
+    assert code == 0 and fixed["examples"]["corpus"] == len(kept)
+    assert second["corpus"]["mended"] == [] and [Path(one).name for one in fixed["corpus"]["mended"]] == [
         one.name for one in kept
     ]
 
@@ -64,8 +64,8 @@ def test_no_corpus_is_written_when_none_is_wanted(folder: Path, capfd: pytest.Ca
     assert list((folder / "mine" / "shop").iterdir())
 
 
-def test_what_does_not_fit_is_told(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """A broken file is a warning with its name, a file about objects that are gone is counted; neither stops the run."""
+def test_unusable_files_are_reported(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """A broken file and a file about removed objects each give a warning, and the run continues."""
     (folder / "shop.yaml").write_text(GOOD, encoding="utf-8")
     place = folder / "kchaos-corpus" / "shop"
     place.mkdir(parents=True)
@@ -77,17 +77,17 @@ def test_what_does_not_fit_is_told(folder: Path, capfd: pytest.CaptureFixture[st
     }
     (place / "KC204-00000000.scenario.json").write_text(json.dumps(gone), encoding="utf-8")
     code = run_cli(["run", "shop.yaml", "--faults", "drain", "--budget", "4", "--json"])
-    said = capfd.readouterr()
-    document = json.loads(said.out)
-    assert code == 0 and "KC203-00000000.scenario.json" in said.err
-    assert "KC204-00000000.scenario.json: steps[0]: no workload Deployment/default/gone" in said.err
+    output = capfd.readouterr()
+    document = json.loads(output.out)
+    assert code == 0 and "KC203-00000000.scenario.json" in output.err
+    assert "KC204-00000000.scenario.json: steps[0]: no workload Deployment/default/gone" in output.err
     assert document["corpus"]["replayed"] == 0 and [Path(file).name for file in document["corpus"]["other"]] == [
         "KC204-00000000.scenario.json"
     ]
 
 
 def test_a_scenario_is_shrunk_by_command(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """A pair that fails becomes one drain on a small cluster; a scenario that violates nothing is refused with the reason."""
+    """A failing pair shrinks to one drain. A scenario that does not violate the rule is rejected."""
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")
     run_cli(["run", "shop.yaml", "--faults", "drain", "--corpus", "none", "--quiet", "--budget", "4"])
     saved = next((folder / ".kchaos" / "shop").glob("KC203-*.scenario.json"))
@@ -96,15 +96,15 @@ def test_a_scenario_is_shrunk_by_command(folder: Path, capfd: pytest.CaptureFixt
     saved.write_text(json.dumps(document), encoding="utf-8")
     capfd.readouterr()
     assert run_cli(["shrink", str(saved), "-o", "small.scenario.json"]) == 1
-    said = capfd.readouterr().out
-    assert "2 steps to 1" in said and "kchaos replay small.scenario.json" in said
+    output = capfd.readouterr().out
+    assert "2 steps to 1" in output and "kchaos replay small.scenario.json" in output
     assert run_cli(["replay", "small.scenario.json"]) == 1
     assert run_cli(["shrink", str(saved), "--rule", "KC204"]) == 2
     assert "violates nothing of KC204" in capfd.readouterr().err
 
 
-def test_where_it_goes_is_looked_at_first(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """A folder, or a file in no folder, is refused before the search."""
+def test_output_path_is_checked_first(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """A folder, or a path in a missing folder, is rejected before the search."""
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")
     run_cli(["run", "shop.yaml", "--faults", "drain", "--corpus", "none", "--quiet", "--budget", "9"])
     saved = next((folder / ".kchaos" / "shop").glob("KC203-*.scenario.json"))

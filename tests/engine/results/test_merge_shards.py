@@ -1,4 +1,4 @@
-"""Shards: disjoint parts that are the whole together, the same every time; their results merge to the result of the whole."""
+"""Shards split a campaign reproducibly, and their results merge into the result of the whole."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from kchaos.engine.campaign.sweep import space, sweep
 from kchaos.engine.environment.nodes import of_numbers
 from kchaos.engine.pipeline import Question, execute
 from kchaos.engine.results.merge_shards import merge
-from kchaos.engine.results.result import Result
+from kchaos.engine.results.result import CoverageResult, FaultResult, Result
 from kchaos.engine.simulation.boot import boot
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.load import Text
-from kchaos.reports.columns import headline
+from kchaos.reports.summary import headline, inert_faults, untried_faults
 from tests.support import SITUATIONS, system_of
 
 FILE = SITUATIONS / "one-replica.yaml"
@@ -48,14 +48,14 @@ def thirds() -> list[Result]:
 
 
 @pytest.mark.parametrize("text", ["0/4", "5/4", "1", "1/", "a/b", "-1/4", "1/4/2", "1/1001", ""])
-def test_what_is_no_shard(text: str) -> None:
-    """It says what to write instead."""
+def test_invalid_shards(text: str) -> None:
+    """Malformed and out-of-range values are rejected."""
     with pytest.raises(InvalidScenario, match="not a shard"):
         Shard.parse(text)
 
 
-def test_parts_are_the_whole() -> None:
-    """Of any length, by any number of shards: disjoint, all of it, and no part larger by more than one."""
+def test_parts_cover_the_whole() -> None:
+    """Parts are disjoint, complete, and differ in size by at most one."""
     for of in (1, 2, 3, 7):
         for length in range(20):
             parts = [Shard(n, of).part(range(length)) for n in range(1, of + 1)]
@@ -64,7 +64,7 @@ def test_parts_are_the_whole() -> None:
 
 
 def test_shards_run_what_one_process_would() -> None:
-    """Level 1 and pairs are the same set; each shard draws as many as its part, others than the other shards do."""
+    """Level 1 and pairs are the same set. Each shard generates its own share of random scenarios."""
     system = system_of((SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8"))
     booted = boot(system)
     plan = sweep(system, booted, ["drain", "rollout", "pod-kill"])
@@ -89,7 +89,7 @@ def test_shards_run_what_one_process_would() -> None:
 
 
 def test_a_shard_alone_is_not_unknown(thirds: list[Result]) -> None:
-    """It has run all of its part, and says which."""
+    """It ran all of its part, and the headline names the shard."""
     for number, one in enumerate(thirds, 1):
         assert not one.reasons and one.examples.level1_done == one.examples.level1
         assert f" (shard {number}/3): " in headline(one)
@@ -120,8 +120,8 @@ def test_merged_shards_are_the_whole(thirds: list[Result]) -> None:
     assert json.loads(merged.to_json()) == json.loads(merge(shards).to_json())
 
 
-def test_merged_shards_add_up_what_they_judged(thirds: list[Result]) -> None:
-    """Of each class of faults as many examples as all shards had; every picture that a shard drew is there."""
+def test_merging_adds_up_matrices_and_timelines(thirds: list[Result]) -> None:
+    """Counts are summed by class of faults, and every shard's timelines are kept."""
     whole = merge(thirds)
     for name, count in whole.matrix.classes.items():
         assert count == sum(one.matrix.classes[name] for one in thirds)
@@ -139,17 +139,17 @@ def test_merged_shards_add_up_what_they_judged(thirds: list[Result]) -> None:
 
 
 def test_a_missing_shard_is_unknown(thirds: list[Result]) -> None:
-    """Unless what is there fails: never a pass."""
+    """The result can still fail, but it cannot pass."""
     clean = [msgspec.structs.replace(one, findings=(), verdict="pass", exit_code=0) for one in thirds]
     assert merge(clean).verdict == "pass"
     found = merge(clean[:2])
     assert (found.verdict, found.exit_code) == ("unknown", 3)
-    assert found.reasons == ("shard 3/3 is missing: what it would have run is not known",)
+    assert found.reasons == ("shard 3/3 is missing: its results are unknown",)
     assert merge(thirds[:2]).verdict == "fail"
 
 
 def test_an_unfinished_shard_is_unknown(thirds: list[Result]) -> None:
-    """It is told which."""
+    """The reason names the shard."""
     clean = [msgspec.structs.replace(one, findings=()) for one in thirds]
     counts = msgspec.structs.replace(clean[1].examples, level1_done=0)
     found = merge([clean[0], msgspec.structs.replace(clean[1], examples=counts, reasons=("unfinished",)), clean[2]])
@@ -159,8 +159,8 @@ def test_an_unfinished_shard_is_unknown(thirds: list[Result]) -> None:
     )
 
 
-def test_remarks_are_those_of_all_shards(thirds: list[Result]) -> None:
-    """What one shard alone says of the input, it says for want of examples."""
+def test_a_note_needs_all_shards(thirds: list[Result]) -> None:
+    """A note from only one shard may be due to its missing examples."""
     remark = Finding(
         id="KC315",
         property="known-workload",
@@ -182,12 +182,23 @@ def test_remarks_are_those_of_all_shards(thirds: list[Result]) -> None:
     [
         (lambda one: msgspec.structs.replace(one, seed=1), "differ in seed"),
         (lambda one: msgspec.structs.replace(one, inputs={"x": "y"}), "differ in inputs"),
-        (lambda one: msgspec.structs.replace(one, shard="2/4"), "not of one run"),
+        (lambda one: msgspec.structs.replace(one, shard="2/4"), "not from the same run"),
         (lambda one: msgspec.structs.replace(one, shard="1/3"), "given twice"),
         (lambda one: msgspec.structs.replace(one, shard=""), "only if they are shards"),
     ],
 )
-def test_strangers_are_refused(thirds: list[Result], change: Callable[[Result], Result], says: str) -> None:
-    """Results of different runs, of different numbers of shards, or of no shard have no common verdict."""
+def test_unrelated_results_are_rejected(thirds: list[Result], change: Callable[[Result], Result], says: str) -> None:
+    """Only distinct shards of the same run can be merged."""
     with pytest.raises(InvalidScenario, match=says):
         merge([thirds[0], change(thirds[1])])
+
+
+def test_no_fault_is_both_inert_and_untried_after_a_merge(thirds: list[Result]) -> None:
+    """A fault that one shard tried without effect stays in ``coverage.never``, but is reported only as inert."""
+    coverage = CoverageResult(faults=(0, 2), never=("drain", "rollout"))
+    first, *rest = (msgspec.structs.replace(one, coverage=coverage, faults=()) for one in thirds)
+    inert = FaultResult(name="drain", summary="", exercised=1, bit=0, inert=1)
+    merged = merge([msgspec.structs.replace(first, faults=(inert,)), *rest])
+    assert merged.coverage == coverage
+    assert inert_faults(merged) == ["drain (1 of 1)"]
+    assert untried_faults(merged) == ["rollout"]

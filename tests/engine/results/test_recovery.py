@@ -1,4 +1,4 @@
-"""Recovery times: from the first pod that does not answer until all do again, by workload and fault."""
+"""Recovery times, from the first pod that stops serving until all serve again, by workload and fault."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ WEB = "Deployment/default/web"
 
 
 def run(*marks: tuple[float, str, Any]) -> Run:
-    """Return a run of phases (a name) and counts of pods that answer (a number)."""
+    """Return a run made of phase marks and counts of serving pods."""
     entries = [
         Mark(t, "phase", {"name": value})
         if what == "phase"
@@ -43,18 +43,18 @@ BEGIN = ((0.0, "phase", "boot"), (1.0, "pods", 3), (5.0, "phase", "chaos"))
     ],
 )
 def test_how_long_pods_were_missing(marks: list[tuple[float, str, Any]], back: Back | None) -> None:
-    """The longest time with fewer than when chaos began; more are not fewer."""
+    """The longest period with fewer pods than at the start of chaos counts. Extra pods do not."""
     assert measure(run(*BEGIN, *marks), {}).back.get(WEB) == back
 
 
-def test_an_outage_is_none_but_of_all() -> None:
-    """Fewer pods are no outage; nobody is."""
+def test_an_outage_means_no_serving_pod() -> None:
+    """Having fewer pods is not an outage."""
     found = measure(run(*BEGIN, (6.0, "pods", 1), (8.0, "pods", 0), (10.0, "pods", 1), (20.0, "pods", 3)), {})
     assert found.outage_s == {WEB: 2.0} and found.back == {WEB: Back(14.0, "chaos")}
 
 
 def test_counts_add_up() -> None:
-    """Of equal times the examples are counted."""
+    """Examples with equal times are added up."""
     one = Recovery(times=((5.0, 2), (7.0, 1)), healed=1)
     other = Recovery(times=((3.0, 1), (5.0, 1)), never=2)
     assert together([one, other]) == Recovery(times=((3.0, 1), (5.0, 3), (7.0, 1)), healed=1, never=2)
@@ -62,7 +62,7 @@ def test_counts_add_up() -> None:
 
 
 def test_an_application() -> None:
-    """A lost pod is back after its start; resizing is no loss; the shards of a run have together what it has."""
+    """A lost pod is back after its start time, scaling does not count, and merged shards equal the whole run."""
     options: dict[str, Any] = {"faults": "pod-kill,scale-down,node-power-loss"}
 
     def tables(result: Result) -> dict[str, dict[str, Recovery]]:

@@ -1,11 +1,11 @@
-"""Timelines: nodes, pods, faults and the moment of the violation, as small as a picture needs."""
+"""Timelines show nodes, pods, faults and the violation, reduced to the size of a diagram."""
 
 from __future__ import annotations
 
 import msgspec
 import pytest
 
-from kchaos.engine.results import timelines as pictures
+from kchaos.engine.results import timelines as timelines_module
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story import lanes
@@ -15,7 +15,7 @@ from tests.support import GUESTBOOK, SITUATIONS, ask
 
 @pytest.fixture(scope="module")
 def blocked() -> Timeline:
-    """The picture of a drain that never ends."""
+    """The timeline of a drain that never ends."""
     result = ask([SITUATIONS / "budget-blocks-drain.yaml"], faults="drain", budget="4").result
     return result.timelines[result.findings[0].fingerprint]
 
@@ -31,7 +31,7 @@ def test_a_drain_that_never_ends(blocked: Timeline) -> None:
 
 
 def test_times_fit() -> None:
-    """Parts of a pod follow each other; nothing is outside the picture; the outage begins when nobody answers."""
+    """A pod's segments are contiguous and within the diagram. The outage starts when no pod serves."""
     result = ask([GUESTBOOK], faults="node-power-loss", budget="6").result
     finding = next(one for one in result.findings if one.id == "KC202")
     found = result.timelines[finding.fingerprint]
@@ -39,23 +39,23 @@ def test_times_fit() -> None:
         for bar in lane.bars:
             assert bar.parts[0].start >= found.start_s and bar.parts[-1].end <= found.end_s
             assert all(one.end == two.start for one, two in zip(bar.parts, bar.parts[1:], strict=False))
-    assert (found.curves[0].of, found.curves[0].label) == (finding.object, pictures.ANSWERING)
+    assert (found.curves[0].of, found.curves[0].label) == (finding.object, timelines_module.ANSWERING)
     assert (found.violated_s, 0.0) in found.curves[0].points
-    services = [one for one in found.curves if one.label == pictures.LOST]
+    services = [one for one in found.curves if one.label == timelines_module.LOST]
     assert services and all(max(value for _, value in one.points) > 0 for one in services)
     assert any("of other objects" in one for one in found.left_out)
     assert len(result.timelines) <= TIMELINES
     assert msgspec.json.decode(result.to_json(), type=Result).timelines == result.timelines
 
 
-def test_too_much_is_put_together(monkeypatch: pytest.MonkeyPatch) -> None:
-    """With less room than there are things, the picture stays within it and says so."""
+def test_excess_detail_is_merged(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The timeline stays within lowered limits and says what it left out."""
     for module, name, least in (
         (lanes, "LANES", 1),
         (lanes, "STRETCHES", 2),
         (lanes, "PARTS", 2),
-        (pictures, "TICKS", 2),
-        (pictures, "POINTS", 2),
+        (timelines_module, "TICKS", 2),
+        (timelines_module, "POINTS", 2),
     ):
         monkeypatch.setattr(module, name, least)
     result = ask([GUESTBOOK], faults="node-power-loss", budget="6").result

@@ -1,4 +1,4 @@
-"""Properties of users in a whole run: findings, replay, shrinking, reports, workers; and what can't be used is told with its line."""
+"""User-defined properties in whole runs: findings, replay, shrinking, reports, workers and error messages."""
 
 from __future__ import annotations
 
@@ -70,8 +70,8 @@ def result_of(here: Path, text: str, *options: str) -> tuple[int, Result]:
     return code, msgspec.json.decode((here / "out" / "result.json").read_bytes(), type=Result)
 
 
-def test_in_everything_that_is_written(here: Path) -> None:
-    """The finding with its line; its row in the matrix, JUnit, SARIF, page; how each property stands."""
+def test_they_appear_in_all_reports(here: Path) -> None:
+    """The finding has its line, and the properties are in the matrix, JUnit, SARIF and HTML."""
     code, result = result_of(here, YAML)
     assert code == 0 and result.verdict == "pass"
     (found,) = [one for one in result.findings if one.id == "SHOP-2"]
@@ -93,8 +93,8 @@ def test_in_everything_that_is_written(here: Path) -> None:
         assert "SHOP-1" in page and "SHOP-2" in page
 
 
-def test_the_terminal_says_how_they_stand(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """Below the table of workloads."""
+def test_the_terminal_shows_their_status(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """Each property is shown with how often it held or was violated."""
     (here / "kchaos.yaml").write_text(YAML, encoding="utf-8")
     assert run_cli(["run", str(GUESTBOOK), "--budget", "4", "--faults", "pod-kill", "--corpus", "none"]) == 0
     printed = capfd.readouterr().out
@@ -102,7 +102,7 @@ def test_the_terminal_says_how_they_stand(here: Path, capfd: pytest.CaptureFixtu
 
 
 def test_same_findings_on_two_processes(here: Path) -> None:
-    """Properties of both sorts reach the workers, and change nothing in what is run."""
+    """YAML and Python properties reach the workers, and do not change what is run."""
     (here / "checks.py").write_text(CHECKS, encoding="utf-8")
     text = YAML + "  - python: checks.py\n"
     alone, two, none = (result_of(here, *args)[1] for args in ((text,), (text, "-j", "2"), ("version: 1\n",)))
@@ -112,7 +112,7 @@ def test_same_findings_on_two_processes(here: Path) -> None:
 
 
 def test_fingerprints_stay(here: Path) -> None:
-    """Whatever becomes of lines, titles and the expression: the id counts."""
+    """A fingerprint depends on the id, not on the line, title or expression."""
     first = result_of(here, YAML)[1]
     other = (
         YAML.replace("properties:", "# moved\n\nproperties:")
@@ -125,7 +125,7 @@ def test_fingerprints_stay(here: Path) -> None:
 
 
 def test_replay_explain_shrink(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The scenario holds the property: it is judged again from the file alone."""
+    """The scenario contains the property, so the file alone is enough to check it."""
     found = next(one for one in result_of(here, YAML, "--faults", "pod-kill,rollout")[1].findings if one.id == "SHOP-2")
     (here / "kchaos.yaml").unlink()
     capfd.readouterr()
@@ -142,27 +142,27 @@ def test_replay_explain_shrink(here: Path, capfd: pytest.CaptureFixture[str]) ->
 
 
 def test_accept(here: Path) -> None:
-    """By its id, as for any rule."""
+    """A finding is accepted by its id, as for any rule."""
     _, result = result_of(here, YAML + "accept: [{id: SHOP-2, reason: known, date: 2026-11-01}]\n")
     assert [one.accepted for one in result.findings if one.id == "SHOP-2"] == ["known (2026-11-01)"]
 
 
 def test_never_exercised(here: Path) -> None:
-    """That `when` was never true is a finding, with the property's line."""
+    """A `when` that was never true gives a finding at the property's line."""
     text = YAML + "  - {id: SHOP-3, title: t, eventually: pods.size() > 0, when: pods.size() > 900, within_s: 9}\n"
     _, result = result_of(here, text)
     (found,) = [one for one in result.findings if one.id == "KC331"]
     assert found.line == 11 and "SHOP-3 was never exercised" in found.summary
-    assert next(one.standing for one in result.properties if one.id == "SHOP-3") == "never judged"
+    assert next(one.standing for one in result.properties if one.id == "SHOP-3") == "never checked"
 
 
 def test_undecided_is_unknown(here: Path) -> None:
-    """No pass: what could not be evaluated is told, and why."""
+    """A property that cannot be evaluated is reported with the reason, and the run does not pass."""
     text = YAML + "  - {id: SHOP-3, title: t, always: 'pods.all(p, p.labels.nope == \"x\")'}\n"
     code, result = result_of(here, text)
     assert code == 3 and result.verdict == "unknown"
     assert any("there is no nope" in reason for reason in result.reasons)
-    assert {one.id: one.standing for one in result.properties}["SHOP-3"] == "never judged"
+    assert {one.id: one.standing for one in result.properties}["SHOP-3"] == "never checked"
     row = next(one for one in table(result.matrix, ["SHOP-3"]).broken if one.id == "SHOP-3")
     assert set(row.cells) == {None}, "unknown is never shown green"
     junit = ElementTree.fromstring((here / "out" / "junit.xml").read_bytes())
@@ -173,8 +173,8 @@ def test_undecided_is_unknown(here: Path) -> None:
     assert run_cli(["replay", replay]) == 3, "a replay can't tell either"
 
 
-def test_a_property_that_ends_the_process_ends_nothing(here: Path) -> None:
-    """Exit code 0 would read as pass: it is undecided, and told with its line."""
+def test_system_exit_in_a_property_is_caught(here: Path) -> None:
+    """Exit code 0 would look like a pass. The property is undecided instead, and its line is reported."""
     (here / "checks.py").write_text(CHECKS.replace("return", "raise SystemExit(0)  # return"), encoding="utf-8")
     code, result = result_of(here, "version: 1\n", "--properties", "checks.py")
     assert code == 3 and result.verdict == "unknown"
@@ -182,7 +182,7 @@ def test_a_property_that_ends_the_process_ends_nothing(here: Path) -> None:
 
 
 def test_undecided_fails_a_state_machine(here: Path) -> None:
-    """Who asks for a pass gets none."""
+    """A test must not pass with an undecided property."""
     (here / "kchaos.yaml").write_text(
         "properties:\n- {id: A, title: t, always: 'pods.all(p, p.labels.nope == \"x\")'}\n", encoding="utf-8"
     )
@@ -266,7 +266,7 @@ def test_what_is_not_in_the_input(
 def test_python_files_that_cannot_be_used(
     old: str, new: str, says: str, here: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """File, line, what is wrong."""
+    """The error gives the file, the line and the problem."""
     (here / "checks.py").write_text(CHECKS.replace(old, new), encoding="utf-8")
     (here / "kchaos.yaml").write_text(YAML, encoding="utf-8")
     assert run_cli(["run", str(GUESTBOOK), "--budget", "1", "--properties", "checks.py"]) == 2
@@ -276,14 +276,14 @@ def test_python_files_that_cannot_be_used(
 
 @pytest.mark.parametrize(("name", "says"), [("none.py", "no such file"), ("folder.py", "a folder, not a file")])
 def test_python_files_that_are_not_there(name: str, says: str, here: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """Told as such."""
+    """The error says that the path is missing or a folder."""
     (here / "folder.py").mkdir()
     assert run_cli(["run", str(GUESTBOOK), "--properties", name]) == 2
     assert f"error: {name}: {says} (give a Python file" in capfd.readouterr().err
 
 
 def test_a_replay_without_its_python_file(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The scenario names the file; where it is not, that is said, and nothing is judged without it."""
+    """The scenario names the file, and the replay is an error if the file is missing."""
     (here / "checks.py").write_text(CHECKS, encoding="utf-8")
     found = next(
         one for one in result_of(here, "version: 1\n", "--properties", "checks.py")[1].findings if one.id == "PY-1"
@@ -298,7 +298,7 @@ def test_a_replay_without_its_python_file(here: Path, capfd: pytest.CaptureFixtu
 
 
 def test_lists(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """`kchaos properties` shows those of the kchaos.yaml here, or of --config, first; `explain` tells one."""
+    """`kchaos properties` lists those from kchaos.yaml or --config first, and `explain` describes one."""
     (here / "kchaos.yaml").write_text(YAML, encoding="utf-8")
     assert run_cli(["properties"]) == 0 and capfd.readouterr().out.startswith("SHOP-1 ")
     assert run_cli(["properties", "--json"]) == 0
@@ -310,23 +310,24 @@ def test_lists(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
     assert run_cli(["properties", "--config", "other.yaml"]) == 0 and capfd.readouterr().out.startswith("SHOP-1 ")
 
 
-def test_the_page_s_examples(here: Path) -> None:
-    """What docs/property.md shows runs as it stands."""
+def test_documented_examples(here: Path) -> None:
+    """The examples in docs/property.md run unchanged."""
     page = (ROOT / "docs" / "property.md").read_text(encoding="utf-8")
-    told, code = (
+    config_text, code = (
         page.partition("```yaml\n")[2].partition("```")[0],
         page.partition("```python\n")[2].partition("```")[0],
     )
     (here / "checks.py").write_text(code.replace("SHOP", "PY"), encoding="utf-8")
-    _, result = result_of(here, told, "--properties", "checks.py")
+    _, result = result_of(here, config_text, "--properties", "checks.py")
     assert [one.id for one in result.properties] == ["SHOP-1", "SHOP-2", "SHOP-3", "SHOP-4", "PY-1", "PY-2"]
     assert all(one.exercised for one in result.properties) and result.verdict != "unknown"
-    assert len(yaml.safe_load(told)["properties"]) == 4
+    assert len(yaml.safe_load(config_text)["properties"]) == 4
 
 
-# -- the state, and what it costs ----------------------------------------------------------------------------------------
+# -- the state, and what it costs
+# ----------------------------------------------------------------------------------------
 
-OWN = (
+EXPRESSIONS = (
     BREAKS,
     f'endpoints["{WEB}"].ready == 3',
     f'pods.filter(p, p.workload == "{WEB}" && p.ready).size() >= 2',
@@ -354,22 +355,22 @@ def guestbook() -> tuple[System, Boot]:
 
 
 class _Compared:
-    """Looks at every expression after every entry, incrementally and from scratch."""
+    """Evaluates every expression after every entry, incrementally and from scratch."""
 
     def __init__(self, context: Any) -> None:
         self.context = context
         self.state = State(context)
-        self.watches = [Watch(compiled(source), self.state) for source in OWN]
+        self.watches = [Watch(compiled(source), self.state) for source in EXPRESSIONS]
         self.serving: dict[str, int] = {}
         self.compared = 0
         self.wrong: list[tuple[str, object, object]] = []
 
     def writes(self) -> Any:
-        """Take all that any table is made of."""
+        """Handle every resource that a table is built from."""
         return {resource: self._entry for resources in SOURCES.values() for resource in resources}
 
     def marks(self) -> Any:
-        """Take all that a state takes."""
+        """Handle every mark that the state uses."""
         return dict.fromkeys(MARKS, self._entry)
 
     def _entry(self, entry: Write | Mark) -> Any:
@@ -382,7 +383,7 @@ class _Compared:
         fresh._takes.get(getattr(entry, "resource", ""), lambda key, obj: None)(
             getattr(entry, "key", ""), None if getattr(entry, "type", "") == "DELETED" else getattr(entry, "obj", None)
         )
-        for source, watch in zip(OWN, self.watches, strict=True):
+        for source, watch in zip(EXPRESSIONS, self.watches, strict=True):
             now, then = watch.value(), Watch(compiled(source), fresh).value()
             self.compared += 1
             if now != then:
@@ -390,13 +391,13 @@ class _Compared:
         return ()
 
     def finish(self, t: float) -> Any:
-        """Say nothing."""
+        """Report no violations."""
         return ()
 
 
 @pytest.mark.parametrize("steps", STEPS)
-def test_incremental_is_from_scratch(steps: tuple[Step, ...]) -> None:
-    """After every entry of a run, what is kept up to date equals what is made anew of all that is stored."""
+def test_incremental_state_equals_rebuilt_state(steps: tuple[Step, ...]) -> None:
+    """After every entry, the incremental state equals one rebuilt from the store."""
     system, booted = guestbook()
     seen: list[_Compared] = []
 
@@ -409,12 +410,12 @@ def test_incremental_is_from_scratch(steps: tuple[Step, ...]) -> None:
     assert seen[0].wrong == [] and seen[0].compared > 300
 
 
-def test_what_three_cost() -> None:
-    """Three properties cost far less than the run itself (the ratio in one process; no clock decides)."""
+def test_cost_of_three_properties() -> None:
+    """Three properties cost far less than the run itself, measured as a ratio of CPU times."""
     system, booted = guestbook()
     declared = [
         Declared(id=f"A-{index}", title="a", form="always", says=source, for_s=900.0)
-        for index, source in enumerate(OWN[:3])
+        for index, source in enumerate(EXPRESSIONS[:3])
     ]
     own: list[Property] = [property_of(one) for one in declared]
     assert msgspec.convert(msgspec.to_builtins(declared), list[Declared]) == declared

@@ -1,4 +1,4 @@
-"""The same scenario gives the same digest: twice, in other processes, under other hash seeds and Pythons, on one process or two."""
+"""A scenario gives the same digest across repeats, processes, hash seeds and Python versions."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.support import GUESTBOOK, ROOT, system_of
 
 
 def pairs(count: int, seed: int) -> None:
-    """Run each scenario twice, from boots of its own, and compare."""
+    """Run each scenario twice, from separate boots, and compare the digests."""
     system = system_of(TEXT)
     first = {s: boot(system, s) for s in range(5)}
     second = {s: boot(system, s) for s in range(5)}
@@ -31,14 +31,14 @@ def pairs(count: int, seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 def test_pairs(seed: int) -> None:
-    """Two hundred drawn scenarios, each run twice: equal digests."""
+    """Two hundred random scenarios, each run twice, give equal digests."""
     pairs(50, seed)
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("seed", range(100, 140))
 def test_many_pairs(seed: int) -> None:
-    """Ten thousand."""
+    """Ten thousand random scenarios, each run twice, give equal digests."""
     pairs(250, seed)
 
 

@@ -1,4 +1,4 @@
-"""How long a run waits: for what was asked of it, and for what must still come of it after healing."""
+"""A run waits long enough for the cluster to recover after healing."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from tests.support import one, system_of
 
 
 @pytest.mark.parametrize("for_s", [200.0, 400.0, None])
-def test_a_back_off_has_its_time_after_healing(for_s: float | None) -> None:
-    """A kubelet tries an image again at most five minutes after the last try: healed during chaos or after it, the pod comes back."""
+def test_back_off_can_expire_after_healing(for_s: float | None) -> None:
+    """A kubelet retries an image within five minutes, so the pod comes back whenever the fault is healed."""
     system = system_of(STATEFUL)
     step = Step(do="image-pull-failure", args={"target": "StatefulSet/default/store"}, for_s=for_s)
     found = one(system, step, booted=boot(system))

@@ -1,4 +1,4 @@
-"""What campaigns once found wrong in the models themselves: shrunk, kept in fixtures/corpus as RULE-what, and mended."""
+"""Replays the model bugs that campaigns found. They are in fixtures/corpus, named RULE-description."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ FILES = sorted((ROOT / "fixtures" / "corpus").glob("*.scenario.json"))
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.name.removesuffix(".scenario.json"))
-def test_stays_mended(path: Path) -> None:
-    """The faults bite, and the rule that was broken is no more."""
+def test_stays_fixed(path: Path) -> None:
+    """The faults have an effect, and the rule is no longer violated."""
     scenario = load(path)
     system, booted = Systems().of(scenario)
     found = run(system, booted, scenario)

@@ -1,4 +1,4 @@
-"""Scenario and run files of nonsense: refused with the file and what is wrong, by replay and explain alike."""
+"""`replay` and `explain` reject invalid scenario and run files, naming the file and the problem."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def step(**fields: Any) -> Callable[[Document], None]:
-    """Return what changes the first step."""
+    """Return a function that changes the first step."""
     return lambda d: d["steps"][0].update(fields)
 
 
 def args(**fields: Any) -> Callable[[Document], None]:
-    """Return what changes the first step's arguments."""
+    """Return a function that changes the first step's arguments."""
     return lambda d: d["steps"][0]["args"].update(fields)
 
 
@@ -90,7 +90,7 @@ BAD: dict[str, tuple[Callable[[Document], None], str]] = {
         step(do="network-loss", args={"target": "node-1", "loss": 7}),
         "loss must be a number from 0 to 1",
     ),
-    "a symbolic target of another sort": (
+    "a symbolic target of another type": (
         step(do="drain", args={"target": "leader(kube-scheduler)"}),
         "leader(…) is no node",
     ),
@@ -98,7 +98,7 @@ BAD: dict[str, tuple[Callable[[Document], None], str]] = {
     "objects that are text": (lambda d: d["inputs"].update(objects="abc"), "inputs.objects must be a list"),
     "objects that are numbers": (
         lambda d: d["inputs"].update(objects=[1]),
-        "inputs.objects[0] is no Kubernetes object",
+        "inputs.objects[0] is not a Kubernetes object",
     ),
     "an object of the wrong types": (lambda d: d["inputs"]["objects"][0].update(spec=5), "inputs.objects[0]"),
     "no inputs": (lambda d: d.update(inputs={}), "inputs.objects must be a list"),
@@ -110,10 +110,10 @@ BAD: dict[str, tuple[Callable[[Document], None], str]] = {
 
 @pytest.mark.parametrize("name", sorted(BAD))
 @pytest.mark.parametrize("command", ["replay", "explain"])
-def test_a_scenario_of_nonsense(
+def test_invalid_scenario_is_rejected(
     name: str, command: str, saved: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """Exit 2, the file, what is wrong."""
+    """The exit code is 2, and the error names the file and the problem."""
     document = json.loads((saved / "good.json").read_text(encoding="utf-8"))
     change, says = BAD[name]
     change(document)
@@ -131,7 +131,7 @@ def one_more(last: str) -> str:
 
 
 def test_every_step_of_the_sweep_can_be_saved(saved: Path) -> None:
-    """What the sweep tries is never refused, whatever its fault."""
+    """Validation accepts every step that the sweep generates."""
     scenario, system = load_system(saved / "good.json")
     booted = boot(system)
     names = [kind.name for kind in catalog() if kind.klass != KLASS]
@@ -161,8 +161,8 @@ LINES: dict[str, tuple[Callable[[list[str]], list[str]], str]] = {
 
 
 @pytest.mark.parametrize("name", sorted(LINES))
-def test_a_run_of_nonsense(name: str, saved: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The same for runs."""
+def test_invalid_run_is_rejected(name: str, saved: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """The exit code is 2, and the error names the file and the problem."""
     rows = (saved / "good.jsonl").read_text(encoding="utf-8").splitlines()
     assert any('"e":"traffic"' in row for row in rows)  # its interval has an end, too
     change, says = LINES[name]
@@ -172,7 +172,7 @@ def test_a_run_of_nonsense(name: str, saved: Path, tmp_path: Path, capfd: pytest
     assert err.startswith(f"error: {tmp_path / 'bad.jsonl'}") and says in err and "Traceback" not in err
 
 
-def test_what_was_saved_is_told(saved: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """A whole run has its story, with all that happened."""
+def test_saved_run_is_explained(saved: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """`explain` prints the story of a valid run file."""
     assert run_cli(["explain", str(saved / "good.jsonl")]) == 0
     assert "rollout of Deployment/default/" in capfd.readouterr().out

@@ -1,4 +1,4 @@
-"""ClusterMachine: its runs are scenarios, what it finds is small and can be run again by anybody, and it costs little to begin anew."""
+"""ClusterMachine: its runs are scenarios, its failures are small and reproducible, and it boots only once."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: app}\ndata: {color: 
 
 
 class Everything(ClusterMachine):
-    """All that can be done, and a claim that never fails."""
+    """All faults and operations, and a property that never fails."""
 
     manifests = (TEXT + "---\n" + CONFIG,)
     faults = ("all", "apply", "patch", "delete", "scale")
@@ -55,7 +55,7 @@ class Everything(ClusterMachine):
 
 
 def collected(machine: type[ClusterMachine]) -> list[Outcome]:
-    """Return the outcomes of all examples; violations are not held against anybody."""
+    """Return the outcomes of all examples, ignoring violations."""
     out: list[Outcome] = []
 
     def make() -> ClusterMachine:
@@ -71,13 +71,13 @@ def collected(machine: type[ClusterMachine]) -> list[Outcome]:
 
 
 class Never:
-    """Less severe than anything."""
+    """A threshold that no severity reaches."""
 
     rank = -1
 
 
 def test_a_machine_run_is_its_scenario_run() -> None:
-    """Fifty drawn sequences of everything there is: the engine's run of each recorded scenario has the same digest."""
+    """For fifty random examples, replaying the recorded scenario gives the same digest."""
     subject = subject_of(Everything)
     outcomes = collected(Everything)
     assert len(outcomes) >= 50
@@ -91,8 +91,8 @@ def test_a_machine_run_is_its_scenario_run() -> None:
     assert any(step.for_s is not None for one in outcomes for step in one.scenario.steps)
 
 
-def test_what_users_do_is_recorded_and_bites() -> None:
-    """Apply, delete, scale and patch change objects: their steps have evidence."""
+def test_user_operations_have_an_effect() -> None:
+    """Apply, delete, scale and drain change objects, so their steps have evidence."""
     bit: dict[str, None] = {}
     for one in collected(Everything):
         bit |= dict.fromkeys(line["name"] for line in one.steps if line["status"] == "bit")
@@ -102,7 +102,7 @@ def test_what_users_do_is_recorded_and_bites() -> None:
 # -- planted bugs ------------------------------------------------------------------------------------------------------
 
 BUGS: dict[str, dict[str, Any]] = {
-    "a drain that a budget blocks": {
+    "a drain that a PDB blocks": {
         "manifests": BLOCKED,
         "faults": ("drain", "rollout", "leader-crash"),
         "finds": "KC203",
@@ -152,7 +152,7 @@ def planted(name: str) -> type[ClusterMachine]:
 
 @pytest.mark.parametrize("name", sorted(BUGS))
 def test_planted_bugs_are_found_and_small(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each is found within forty examples, shrinks to eight steps at most, and its scenario shows it again."""
+    """Each is found within forty examples, shrinks to at most three steps, and is reproduced by its scenario."""
     monkeypatch.chdir(tmp_path)
     machine = planted(name)
     with pytest.raises(Failed) as found:
@@ -228,7 +228,7 @@ def shop(folder: Path, yaml: str, claim: str = "") -> None:
 
 @pytest.mark.parametrize("ci", [False, True])
 def test_the_pytest_file_fails_until_the_bug_is_gone(tmp_path: Path, ci: bool) -> None:
-    """The whole way: the test fails, its files show the same, `kchaos replay` too; with the manifest mended all pass."""
+    """The test, its saved files and `kchaos replay` all fail. With the manifest fixed, the tests pass."""
     shop(tmp_path, BLOCKED)
     first = pytest_in(tmp_path, "test_shop.py", ci=ci)
     assert first.returncode == 1, first.stdout
@@ -248,12 +248,12 @@ def test_the_pytest_file_fails_until_the_bug_is_gone(tmp_path: Path, ci: bool) -
         again.stdout
     )
     shop(tmp_path, HEALTHY)
-    mended = pytest_in(tmp_path, "kchaos-corpus", "test_shop.py", ci=ci)
-    assert mended.returncode == 0, mended.stdout
+    fixed = pytest_in(tmp_path, "kchaos-corpus", "test_shop.py", ci=ci)
+    assert fixed.returncode == 0, fixed.stdout
 
 
-def test_a_claim_of_ones_own_is_judged_by_its_class(tmp_path: Path) -> None:
-    """The pytest file of an own invariant imports the class: it fails until the claim holds, from any folder."""
+def test_a_user_property_is_checked_by_its_class(tmp_path: Path) -> None:
+    """The generated file imports the class, and fails from any folder until the property holds."""
     shop(tmp_path, HEALTHY, CLAIM)
     first = pytest_in(tmp_path, "test_shop.py")
     assert first.returncode == 1 and "all_web_pods_are_there" in first.stdout, first.stdout
@@ -264,8 +264,8 @@ def test_a_claim_of_ones_own_is_judged_by_its_class(tmp_path: Path) -> None:
     assert pytest_in(tmp_path, command).returncode == 0
 
 
-def test_a_claim_that_needs_its_rules_is_told_and_not_saved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What rules keep is not in a scenario: the text says so, and no file claims to show it."""
+def test_a_property_that_needs_rule_state_is_not_saved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A scenario does not hold the state of rules. The report says so, and no file is written."""
 
     class Counting(ClusterMachine):
         manifests = HEALTHY
@@ -305,7 +305,7 @@ def test_the_documented_example_works(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("body", "said"),
+    ("body", "message"),
     [
         ({}, "no manifests"),
         ({"manifests": ("nowhere/*.yaml",)}, "no file matches"),
@@ -314,14 +314,14 @@ def test_the_documented_example_works(tmp_path: Path) -> None:
         ({"manifests": CONFIG.replace("name: app", "name: App_")}, "refuses ConfigMap"),
     ],
 )
-def test_mistakes_are_said(body: dict[str, Any], said: str) -> None:
-    """An author's mistake is named, with what to write instead."""
-    with pytest.raises(InvalidScenario, match=re.escape(said)):
+def test_mistakes_are_reported(body: dict[str, Any], message: str) -> None:
+    """The error names the mistake in the class."""
+    with pytest.raises(InvalidScenario, match=re.escape(message)):
         explore(type("Planted", (ClusterMachine,), {**body, "__module__": __name__}))
 
 
 @pytest.mark.parametrize(
-    ("step", "said"),
+    ("step", "message"),
     [
         ({"do": "apply", "args": {"target": "ConfigMap/default/app"}}, "needs args.object"),
         (
@@ -341,19 +341,19 @@ def test_mistakes_are_said(body: dict[str, Any], said: str) -> None:
         ({"do": "scale", "args": {"target": "Deployment/default/web", "replicas": -1}}, "0 or more"),
     ],
 )
-def test_steps_of_users_are_checked(step: dict[str, Any], said: str, tmp_path: Path) -> None:
-    """A saved scenario whose user operations make no sense is refused with the reason."""
-    subject = subject_of(planted("a drain that a budget blocks"))
+def test_steps_of_users_are_checked(step: dict[str, Any], message: str, tmp_path: Path) -> None:
+    """A scenario with an invalid user operation is rejected with the reason."""
+    subject = subject_of(planted("a drain that a PDB blocks"))
     path = tmp_path / "x.scenario.json"
     subject.scenario.save(path)
     path.write_text(json.dumps({**json.loads(path.read_text()), "steps": [step]}), encoding="utf-8")
-    with pytest.raises(InvalidScenario, match=re.escape(said)):
+    with pytest.raises(InvalidScenario, match=re.escape(message)):
         replay(path)
 
 
 def test_a_scenario_can_apply_a_workload_and_scale_it(tmp_path: Path) -> None:
-    """What one step applies, a later one may name."""
-    subject = subject_of(planted("a drain that a budget blocks"))
+    """A step may target an object that an earlier step applied."""
+    subject = subject_of(planted("a drain that a PDB blocks"))
     path = tmp_path / "x.scenario.json"
     subject.scenario.save(path)
     web = next(obj for obj in subject.objects if obj["kind"] == "Deployment")
@@ -370,8 +370,8 @@ def test_a_scenario_can_apply_a_workload_and_scale_it(tmp_path: Path) -> None:
     assert replay(path).violations == ()
 
 
-def test_own_profile(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Hypothesis' CI profile changes nothing: examples are drawn anew, and no database is asked."""
+def test_ci_profile_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Examples stay random and no database is used."""
     before = hypothesis.settings.get_profile("default")
     try:
         hypothesis.settings.load_profile("ci")
@@ -385,7 +385,7 @@ def test_own_profile(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_no_precondition_reads_the_cluster() -> None:
-    """Preconditions ask only what the class says: they hold for a machine that has no cluster at all."""
+    """Preconditions can be evaluated on an object that has no cluster."""
 
     class Bare:
         _subject: ClassVar = subject_of(Everything)
@@ -397,8 +397,8 @@ def test_no_precondition_reads_the_cluster() -> None:
 
 
 def test_reading_changes_nothing() -> None:
-    """What an author looks at is what is stored; unknown kinds are said."""
-    machine = planted("a drain that a budget blocks")()
+    """The view returns stored objects, rejects unknown kinds and records nothing."""
+    machine = planted("a drain that a PDB blocks")()
     try:
         entries = len(machine._session.cluster.recorder.entries)
         assert machine.cluster.ready("Deployment/default/web") == 2
@@ -412,13 +412,13 @@ def test_reading_changes_nothing() -> None:
 
 
 def test_every_kind_of_operation_says_what_it_does() -> None:
-    """The list of faults has them, with evidence."""
+    """The fault catalog lists each operation with its evidence."""
     for name in ("apply", "patch", "delete", "scale"):
         assert catalog().get(name).operation and catalog().get(name).evidence
 
 
-def test_the_public_face_is_small() -> None:
-    """Sorted, and loaded only when used: importing kchaos imports no engine."""
+def test_the_public_api_is_loaded_lazily() -> None:
+    """`__all__` is sorted, and importing kchaos does not import the engine."""
     code = textwrap.dedent("""
         import sys, kchaos
         assert kchaos.__all__ == sorted(kchaos.__all__)
@@ -431,8 +431,8 @@ def test_the_public_face_is_small() -> None:
     assert done.returncode == 0, done.stderr
 
 
-def test_few_steps_are_told_to_test_nothing() -> None:
-    """An example begins with rules that only look: where none is left, nothing was tested, and nobody may take that for a pass."""
+def test_too_few_steps_give_a_warning() -> None:
+    """If the initialization rules use up all steps, nothing is tested and the verdict is unknown."""
 
     class Short(ClusterMachine):
         manifests = (BLOCKED,)
@@ -449,8 +449,8 @@ def test_few_steps_are_told_to_test_nothing() -> None:
     assert plain("test_shop.py::TestShop", None, Short._kchaos_idle)["verdict"] == "unknown"
 
 
-class Pressed(ClusterMachine):
-    """Somebody presses Ctrl-C in the example after that which found something."""
+class Interrupted(ClusterMachine):
+    """Simulates Ctrl-C right after a violation is found."""
 
     manifests = (BLOCKED,)
     faults = ("drain",)
@@ -465,9 +465,9 @@ class Pressed(ClusterMachine):
 
 
 def test_what_was_found_is_saved_when_the_search_is_stopped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As it ran: nobody waits for a smaller one."""
+    """The failure is saved without shrinking."""
     monkeypatch.chdir(tmp_path)
     with pytest.raises(Stopped, match=r"KC203(?s:.*)saved: (?s:.*)kchaos replay"):
-        explore(Pressed)
+        explore(Interrupted)
     saved = next((tmp_path / "kchaos-corpus").rglob("*.scenario.json"))
     assert replay(saved).violations

@@ -45,7 +45,7 @@ def test_every_sentence_is_in_one_moment(result: Result) -> None:
 
 
 def test_a_lost_node(lost: tuple[Finding, tuple[Moment, ...]]) -> None:
-    """Nobody answers at once; the API notices later; a new pod elsewhere; the node comes back."""
+    """Serving stops at once, the API notices later, a new pod starts elsewhere, and the node comes back."""
     finding, found = lost
     name = finding.object.rpartition("/")[2]
     node = finding.fault.rpartition(" ")[2]
@@ -54,7 +54,7 @@ def test_a_lost_node(lost: tuple[Finding, tuple[Moment, ...]]) -> None:
         return next(place for place in one.places if place.name == node)
 
     assert not found[0].changes and place(found[0]) == Place(name=node, zone=place(found[0]).zone, pods={"ready": 1})
-    assert words(found[1])[0] == f"Deployment {name}, pods that answer: 1 → 0"
+    assert words(found[1])[0] == f"Deployment {name}, pods serving: 1 → 0"
     assert (place(found[1]).state, place(found[1]).says, place(found[1]).pods) == ("off", "off", {"ready": 1})
     noticed = next(one for one in found if f"Node {node}: Ready → Unknown" in words(one))
     assert f"Service {name}, ready endpoints: 1 → 0" in words(noticed)
@@ -70,7 +70,7 @@ def test_places_stay(lost: tuple[Finding, tuple[Moment, ...]]) -> None:
 
 
 def test_too_much_is_counted(monkeypatch: pytest.MonkeyPatch) -> None:
-    """With less room: fewer moments, changes and nodes, and how many are left out."""
+    """With lower limits, the omitted changes and nodes are counted."""
     for name, least in (("MOMENTS", 3), ("CHANGES", 1), ("PLACES", 2)):
         monkeypatch.setattr(moments_, name, least)
     result = ask([GUESTBOOK], faults="node-power-loss", budget="7").result
@@ -93,6 +93,6 @@ def test_too_much_is_counted(monkeypatch: pytest.MonkeyPatch) -> None:
         (Change(what="Deployment a, template", before=SAME, after="changed"), "changed"),
     ],
 )
-def test_changes_in_words(change: Change, says: str) -> None:
-    """As short as can be."""
+def test_description_of_changes(change: Change, says: str) -> None:
+    """Each type of change has a short text."""
     assert change.words() == says

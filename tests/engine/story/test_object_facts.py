@@ -1,4 +1,4 @@
-"""What is told of objects when they change: a few words, never a secret."""
+"""Facts about objects are short and never contain secrets."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def waiting(reason: str) -> list[dict[str, Any]]:
         (pod("Running", containerStatuses=waiting("CrashLoopBackOff")), "CrashLoopBackOff"),
         (pod("Pending", containerStatuses=waiting("ContainerCreating")), "starting on node-1"),
         (pod("Pending", containerStatuses=waiting("ImagePullBackOff")), "ImagePullBackOff"),
-        (pod("Pending", node=""), "Pending, on no node"),
+        (pod("Pending", node=""), "Pending, not scheduled"),
         (
             pod("Running", containerStatuses=[{"state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]),
             "OOMKilled",
@@ -47,7 +47,7 @@ def test_pods_as_kubectl_prints_them(obj: dict[str, Any], says: str) -> None:
 
 
 def test_workloads() -> None:
-    """Of how many, how many are ready; of a template only a digest, since it may hold what nobody should read."""
+    """Ready pods are counted. A template is only hashed, because it may contain secrets."""
     obj = {
         "kind": "StatefulSet",
         "spec": {"replicas": 3, "template": {"spec": {"env": "hunter2"}}},
@@ -59,15 +59,15 @@ def test_workloads() -> None:
 
 
 @pytest.mark.parametrize("resource", ["secrets", "configmaps"])
-def test_values_are_not_told(resource: str) -> None:
-    """That they changed is."""
+def test_values_are_hidden(resource: str) -> None:
+    """The facts show only that a value changed."""
     one, other = ({"data": {"password": value}} for value in ("hunter2", "hunter3"))
     assert facts(resource, one) != facts(resource, other)
     assert "hunter2" not in str(facts(resource, one))
 
 
 def test_nodes() -> None:
-    """Ready as the API tells it, cordoned, full, tainted by people (controllers' own taints say nothing new)."""
+    """Readiness, cordon, disk pressure and user taints are shown. Taints from controllers add nothing."""
     taints = [{"key": "node.kubernetes.io/unreachable"}, {"key": "node-role.kubernetes.io/gpu"}]
     conditions = [{"type": "Ready", "status": "Unknown"}, {"type": "DiskPressure", "status": "True"}]
     found = facts("nodes", {"spec": {"unschedulable": True, "taints": taints}, "status": {"conditions": conditions}})
@@ -80,6 +80,6 @@ def test_endpoints() -> None:
 
 
 @pytest.mark.parametrize("resource", [*TOLD, "leases", "events"])
-def test_whatever_an_object_lacks(resource: str) -> None:
-    """An object with nothing in it is no mistake."""
+def test_empty_objects(resource: str) -> None:
+    """Missing fields do not cause an error."""
     assert isinstance(facts(resource, {"metadata": {"name": "x"}, "spec": {}}), dict)
