@@ -1,4 +1,4 @@
-"""Which pods share no node: those that take a port of it, and those that required anti-affinity keeps away from it. Pure."""
+"""Pure checks for pods that cannot share a node, because of host ports or required anti-affinity."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from kchaos.models.controllers.volumes_decide import HOSTNAME
 
 
 def takes_port(spec: Obj) -> bool:
-    """Tell whether a pod takes a port of its node: a hostPort, or with hostNetwork any that it declares."""
+    """Return whether a pod uses a port of its node: a hostPort, or any declared port with hostNetwork."""
     host = spec.get("hostNetwork")
     return any(host or port.get("hostPort") for one in spec.get("containers") or () for port in one.get("ports") or ())
 
 
 def kept_away(spec: Obj) -> list[Predicate]:
-    """Return which labels pods have that share no node with these; none if the API server refuses the selectors."""
+    """Return label predicates for the pods that may not share a node with this one; empty if a selector is invalid."""
     terms = get(spec, "affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution", default=())
     try:
         return [compile_selector(term.get("labelSelector")) for term in terms if term.get("topologyKey") == HOSTNAME]

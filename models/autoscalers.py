@@ -1,7 +1,7 @@
-"""Which workload has an autoscaler, and between which numbers it keeps the replicas: what is written in the files counts only below that.
+"""Finds a workload's autoscalers and their replica bounds, which override the replica count in the manifest.
 
-Pure. KEDA makes a HorizontalPodAutoscaler of each ScaledObject (keda: controllers/keda/hpa.go), and so do we (:func:`made_by_keda`): one
-sort of object to look at, which says whose it is.
+All functions are pure. KEDA creates a HorizontalPodAutoscaler for each ScaledObject (keda: controllers/keda/hpa.go).
+:func:`made_by_keda` does the same, so other code handles only one kind of object, with a label that names its origin.
 """
 
 from __future__ import annotations
@@ -12,14 +12,17 @@ from typing import NamedTuple
 from kchaos.models.api.tree import Obj, get
 
 SCALED_OBJECT = "scaledobject.keda.sh/name"
-"""Label of what KEDA makes: the name of its ScaledObject."""
+"""The label on an autoscaler created by KEDA; its value is the name of the ScaledObject."""
 PAUSED, PAUSED_AT = "autoscaling.keda.sh/paused", "autoscaling.keda.sh/paused-replicas"
-"""Annotations that stop KEDA, the second at a number of replicas (keda.sh/docs/latest/concepts/scaling-deployments/#pausing-autoscaling)."""
+"""Annotations that pause KEDA, the second at a given replica count.
+
+Source: keda.sh/docs/latest/concepts/scaling-deployments/#pausing-autoscaling
+"""
 KEDA_MAXIMUM = 100
 
 
 class Autoscaler(NamedTuple):
-    """One autoscaler: whom it scales (``Kind/namespace/name``), between which numbers, and where a user writes the lower one."""
+    """One autoscaler: its target (``Kind/namespace/name``), its bounds, and the field that sets the minimum."""
 
     kind: str
     name: str
@@ -27,8 +30,8 @@ class Autoscaler(NamedTuple):
     minimum: int
     maximum: int
     field: str
-    sleeps: bool = False
-    """It takes the last pod away while nothing is to be done (KEDA)."""
+    scales_to_zero: bool = False
+    """It scales the workload to zero while there is no work (KEDA)."""
     off: bool = False
     """It keeps the workload at zero (KEDA, paused)."""
 
@@ -36,13 +39,13 @@ class Autoscaler(NamedTuple):
         return f"{self.kind} {self.name}"
 
     def at_least(self, replicas: int) -> str:
-        """Return what to write for a higher minimum: ``minReplicas: 2 in HorizontalPodAutoscaler web``."""
+        """Return advice for a higher minimum, such as ``minReplicas: 2 in HorizontalPodAutoscaler web``."""
         return f"{self.field}: {replicas} in {self}"
 
     def wanted(self, replicas: int) -> int:
-        """Return how many replicas it makes of ``replicas`` without looking at any metric (horizontal.go, reconcileAutoscaler).
+        """Clamp ``replicas`` to the bounds, ignoring metrics (horizontal.go, reconcileAutoscaler).
 
-        Of none it makes none: the autoscaler is off then. KEDA wakes its workloads, and is taken to have something to do.
+        Zero stays zero, because it disables an HPA. KEDA does scale up from zero, and is assumed to have work.
         """
         if self.off or (replicas == 0 and self.kind != "ScaledObject"):
             return 0
@@ -50,7 +53,7 @@ class Autoscaler(NamedTuple):
 
 
 def autoscaler(obj: Obj) -> Autoscaler:
-    """Return what a HorizontalPodAutoscaler says."""
+    """Parse a HorizontalPodAutoscaler."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     ref = spec.get("scaleTargetRef") or {}
     target = f"{ref.get('kind', '')}/{meta.get('namespace', 'default')}/{ref.get('name', '')}"
@@ -66,13 +69,13 @@ def autoscaler(obj: Obj) -> Autoscaler:
         low,
         high,
         "minReplicaCount",
-        sleeps=notes.get(_SLEEPS) == "true",
+        scales_to_zero=notes.get(_SCALES_TO_ZERO) == "true",
         off=notes.get(PAUSED_AT) == "0",
     )
 
 
 def autoscalers(objects: Iterable[Obj]) -> dict[str, list[Autoscaler]]:
-    """Return the autoscalers among ``objects`` (of any kind) by the workload that they scale, ``Kind/namespace/name``."""
+    """Return the autoscalers among ``objects``, keyed by the workload they scale (``Kind/namespace/name``)."""
     found: dict[str, list[Autoscaler]] = {}
     for obj in objects:
         if obj["kind"] == "HorizontalPodAutoscaler":
@@ -82,14 +85,14 @@ def autoscalers(objects: Iterable[Obj]) -> dict[str, list[Autoscaler]]:
 
 
 def autoscaler_of(objects: Iterable[Obj], workload: str) -> Autoscaler | None:
-    """Return the autoscaler that decides how few pods a workload has, None if it has none. Of several it is the highest minimum."""
+    """Return the workload's autoscaler with the highest minimum, or None if it has no autoscaler."""
     return max(autoscalers(objects).get(workload, ()), key=lambda one: one.minimum, default=None)
 
 
 def replicas_of(found: Iterable[Autoscaler], replicas: int) -> int:
-    """Return how many replicas a workload comes to under its autoscalers, whatever the files say.
+    """Return the replica count after each autoscaler has applied its bounds.
 
-    Of several each holds its own bounds. Where these contradict each other the number would go up and down for ever: it is left as it is.
+    With contradictory bounds the real count would oscillate forever, so it is left unchanged.
     """
     found = list(found)
     if contradict(found):
@@ -100,7 +103,7 @@ def replicas_of(found: Iterable[Autoscaler], replicas: int) -> int:
 
 
 def contradict(found: Iterable[Autoscaler]) -> bool:
-    """Tell whether one autoscaler asks for more than another allows."""
+    """Return whether one autoscaler's minimum is above another's maximum."""
     found = list(found)
     return max((one.minimum for one in found), default=0) > min((one.maximum for one in found), default=0)
 
@@ -108,18 +111,18 @@ def contradict(found: Iterable[Autoscaler]) -> bool:
 # -- KEDA --------------------------------------------------------------------------------------------------------------
 
 
-_SLEEPS = "kchaos.io/scales-to-zero"
+_SCALES_TO_ZERO = "kchaos.io/scales-to-zero"
 
 
 def is_scaled_object(obj: Obj) -> bool:
-    """Tell whether an object is KEDA's ScaledObject."""
+    """Return whether an object is KEDA's ScaledObject."""
     return obj["kind"] == "ScaledObject" and str(obj.get("apiVersion", "")).startswith("keda.sh/")
 
 
 def made_by_keda(objects: Iterable[Obj]) -> list[Obj]:
-    """Return the HorizontalPodAutoscalers that KEDA makes of the ScaledObjects among ``objects``; a paused one has none."""
+    """Return the HorizontalPodAutoscalers that KEDA creates for the unpaused ScaledObjects among ``objects``."""
     return [
-        _made(obj)
+        _hpa_for(obj)
         for obj in objects
         if is_scaled_object(obj) and get(obj, "spec", "scaleTargetRef", "name") and not _paused(obj)
     ]
@@ -130,7 +133,7 @@ def _paused(obj: Obj) -> bool:
     return PAUSED_AT not in notes and str(notes.get(PAUSED, "")).lower() == "true"
 
 
-def _made(obj: Obj) -> Obj:
+def _hpa_for(obj: Obj) -> Obj:
     meta, spec = obj["metadata"], obj["spec"]
     ref, notes = spec["scaleTargetRef"], meta.get("annotations") or {}
     least = _count(spec.get("minReplicaCount"), 0)
@@ -140,7 +143,7 @@ def _made(obj: Obj) -> Obj:
         low = high = max(1, int(notes[PAUSED_AT]))
         marks[PAUSED_AT] = str(int(notes[PAUSED_AT]))
     elif least == 0 or spec.get("idleReplicaCount") == 0:
-        marks[_SLEEPS] = "true"
+        marks[_SCALES_TO_ZERO] = "true"
     name = str(meta.get("name", ""))
     return {
         "apiVersion": "autoscaling/v2",

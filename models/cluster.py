@@ -1,7 +1,7 @@
-"""A whole simulated cluster under test: control plane, nodes, proxies, traffic, recorder; and the image it is booted from.
+"""A complete simulated cluster: control plane, nodes, proxies, traffic and recorder.
 
-The cluster boots once per (objects, topology): what is stored and which containers run then is the *image*, from which each example's
-components start as after a restart. Virtual time goes on from the image's.
+The cluster boots once per (objects, topology). The stored objects and running containers after boot form the *image*.
+Each example starts its components from the image, as after a restart, and continues from the image's virtual time.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from kchaos.models.security.attributes import attributes_of
 from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rbac import KINDS
 from kchaos.models.security.webhooks import WebhookTable
-from kchaos.models.serving_pods import Members
+from kchaos.models.serving_pods import ServingPods
 from kchaos.models.topology import NodeSpec, Topology, capacity
 from kchaos.models.webhookbackends import PodBackends
 from kchaos.nemesis.holds import Holds
@@ -49,20 +49,20 @@ from kchaos.sim.world import EPOCH_S, World
 
 SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 SOON_S = 1.0
-"""Timers due within it are not looked at: some of upkeep's own are always due."""
+"""The check for a quiet cluster ignores timers due within this time, because housekeeping always has some."""
 KUBELET, PROXY, CALLS = "kubelet", "kube-proxy", "pods"
 
 
 class Image(NamedTuple):
-    """A booted cluster at rest: what is stored, and which containers run on which node."""
+    """A snapshot of a booted, settled cluster: the stored objects and the containers running on each node."""
 
     at_s: float
     store: StoreImage
     machines: Mapping[str, Mapping[str, PodMachine]]
 
 
-def _told(image: Image) -> dict[str, dict[str, Obj]]:
-    """Return what a history begins with: neither leases nor the roles and bindings that each server makes itself."""
+def _initial_objects(image: Image) -> dict[str, dict[str, Obj]]:
+    """Return the initial objects of a history, without leases and the API server's bootstrap roles and bindings."""
     tables = {plural: dict(table) for plural, table in image.store.tables.items() if plural != "leases"}
     for plural in KINDS & set(tables):
         tables[plural] = {key: obj for key, obj in tables[plural].items() if not is_bootstrap(obj)}
@@ -82,12 +82,12 @@ class AssumptionTable:
         return [call for one in (self.default, *self._table.values()) for call in one.calls]
 
     @property
-    def led(self) -> dict[str, Assumptions]:
+    def self_labelling(self) -> dict[str, Assumptions]:
         """Return the workloads whose pods label themselves: ``namespace/name`` -> assumptions."""
-        return {key: own for key, own in self._table.items() if own.leader_labels}
+        return {key: assumptions for key, assumptions in self._table.items() if assumptions.leader_labels}
 
     def of(self, pod: Obj, above: str = "") -> Assumptions:
-        """Return what is assumed of a pod: by the name of its owner, else by ``above``, the CronJob that made its Job."""
+        """Return the assumptions for a pod, by its owner's name or else by ``above``, the CronJob of its Job."""
         space = pod["metadata"].get("namespace", "")
         ref = controller_of(pod)
         owner = ref["name"] if ref is not None else pod["metadata"].get("name", "")
@@ -96,7 +96,7 @@ class AssumptionTable:
         return self._table.get(f"{space}/{owner}") or self._table.get(f"{space}/{above}", self.default)
 
     def named(self, space: str, owner: str) -> Assumptions:
-        """Return what is assumed of a workload."""
+        """Return the assumptions for a workload."""
         return self._table.get(f"{space}/{owner}", self.default)
 
 
@@ -119,12 +119,12 @@ class Cluster:
     ) -> None:
         self.topology = topology
         self.jobs: Mapping[str, Obj] = jobs or {}
-        """Jobs and CronJobs as they were given, by target: what a run of them is made from."""
+        """The original manifests of Jobs and CronJobs, by target; used to run them again."""
         self.constants = constants or Constants()
         self.assumptions = assumptions or AssumptionTable()
         self.world = World(seed, noise, image.at_s if image is not None else 0.0)
         store = Store.from_image(image.store) if image is not None else Store()
-        initial = _told(image) if image is not None else {}
+        initial = _initial_objects(image) if image is not None else {}
         self.recorder = Recorder(
             Header(kchaos=__version__, scenario=scenario or {}, initial=initial), self.world.loop.time
         )
@@ -140,34 +140,34 @@ class Cluster:
                 self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": one}})
         self.user: Session = self.control.client("user", USER)
         self.holds = Holds()
-        """What faults keep in common that are done to one target at once."""
+        """State shared by overlapping faults on the same target."""
         self.kubelets: dict[str, Kubelet] = {}
         self.proxies: dict[str, Proxy] = {}
-        self.names = Names(store, self.world.loop.time, self._later, self._due)
+        self.names = Names(store, self.world.loop.time, self._later, self._invalidate_traffic)
         self.traffic = Traffic(
             self.world.loop.time,
             self._rules,
             self._check,
-            self._interval,
-            self._asked,
+            self._record_interval,
+            self._record_backends,
             self.names,
-            lambda delay_s: self._later(delay_s, self._due),
+            lambda delay_s: self._later(delay_s, self._invalidate_traffic),
         )
         self._traffic_due = False
         self._policies = store.table("networkpolicies")
         self.gate = Gate(self._policies, store.table("pods"))
-        self.members = Members(store, self._answers)
+        self.members = ServingPods(store, self._is_serving)
         self._leaders = Leaders(
-            self.assumptions.led,
+            self.assumptions.self_labelling,
             store,
-            self._answers,
+            self._is_serving,
             self.world.loop.time,
             lambda delay_s, callback: self.world.loop.schedule(self.world.loop.time() + delay_s, callback, (), None),
             self._label,
             self.user.client._rt.spawn,
         )
         self.network = NodeNetwork(
-            store, self._agent_works, self._later, self._due, self.recorder.mark, self.world.network.cuts
+            store, self._agent_works, self._later, self._invalidate_traffic, self.recorder.mark, self.world.network.cuts
         )
         self.control.security.webhooks.said = webhooks or {}
         self.control.security.webhooks.backends = PodBackends(store, self._from_masters)
@@ -177,9 +177,8 @@ class Cluster:
                 self.control.security.custom.setdefault(call.resource, call.group)
         self.control.start()
         for index, spec in enumerate(topology.nodes):
-            if (
-                spec.name not in self.world.hosts
-            ):  # one named master-0, as OpenShift does, is the host of that API server too
+            # A node named master-0, as in OpenShift, also hosts that API server.
+            if spec.name not in self.world.hosts:
                 self.world.add_host(spec.name)
             adopted = image.machines.get(spec.name, {}) if image is not None else {}
             self._start_node(
@@ -195,9 +194,8 @@ class Cluster:
         lease = new_lease(spec.name, index)
         body = leased(node_object(spec, capacity(spec), stamp(EPOCH_S + self.world.loop.time())), lease)
         if spec.labels and self.control.store.get("nodes", spec.name) is None:
-            self.control.create(
-                body
-            )  # NodeRestriction keeps a kubelet from giving itself roles: an administrator labels the node
+            # NodeRestriction forbids a kubelet to set its own role labels, so an administrator does it.
+            self.control.create(body)
         kubelet = Kubelet(
             rt,
             self.control.servers,
@@ -206,7 +204,7 @@ class Cluster:
             self.constants,
             self._assumed,
             self.recorder.mark,
-            self._truth_changed,
+            self._containers_changed,
             subnet_of(index),
             self._pod_calls(spec.name, server) if self._calling else None,
         )
@@ -224,7 +222,7 @@ class Cluster:
             self.world.loop.soon(proxy.start, (), self.world.processes[proxy_rt.address].owner)
 
     def _assumed(self, pod: Obj) -> Assumptions:
-        """Return what is assumed of a pod; a Job that was made from a CronJob, by its schedule or by hand, is known by that one's name."""
+        """Return the assumptions for a pod. Scheduled and manual Jobs of a CronJob use the CronJob's name."""
         ref = controller_of(pod)
         job = (
             self.control.store.get("jobs", f"{namespace(pod)}/{ref['name']}")
@@ -245,11 +243,11 @@ class Cluster:
             self.recorder.mark,
         )
 
-    def attended(self, there: bool) -> None:
-        """Say whether people are there who start by hand what needs it (``manual_start``)."""
+    def attended(self, present: bool) -> None:
+        """Set whether an operator is present to start the containers that need it (``manual_start``)."""
         for node, kubelet in self.kubelets.items():
-            kubelet.runtime.alone = not there
-            if there and self.world.hosts[node].up:
+            kubelet.runtime.unattended = not present
+            if present and self.world.hosts[node].up:
                 kubelet.runtime.attend(kubelet.machines.values())
 
     def node_names(self) -> list[str]:
@@ -257,7 +255,7 @@ class Cluster:
         return [node.name for node in self.topology.nodes]
 
     def image(self) -> Image:
-        """Return the cluster as it is now, to start others from."""
+        """Return a snapshot from which other clusters can start."""
         machines = {
             node: {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in kubelet.machines.items()}
             for node, kubelet in self.kubelets.items()
@@ -270,10 +268,11 @@ class Cluster:
         if event.resource == "leases" and event.type == "MODIFIED":
             return  # heartbeats
         if event.resource == "pods" and self.members.committed(event):
-            self._due() if self._policies else self._soon()  # what a pod is called decides which policies meet it
+            # a pod's labels decide which policies apply
+            self._invalidate_traffic() if self._policies else self._schedule_recompute()
         elif event.resource == "networkpolicies":
             self.gate.changed()
-            self._due()
+            self._invalidate_traffic()
         if event.actor != "kubelet" or event.resource != "nodes":
             self.last_change_s = self.world.loop.time()
         self.recorder.write(event.type, event.resource, event.key, event.rv, event.actor, event.obj, event.prev)
@@ -292,18 +291,18 @@ class Cluster:
         )
 
     def _audited(self, request: Request, stage: str, code: int) -> None:
-        """Record a request of an ordinary user: who, what, how far it came, and the answer."""
-        asked = attributes_of(request.identity, request, self.control.security.custom)
+        """Record an ordinary user's request, the stage that it reached and the response code."""
+        attributes = attributes_of(request.identity, request, self.control.security.custom)
         self.recorder.mark(
             "audit",
             user=request.identity.user,
             actor=request.identity.actor,
             groups=list(request.identity.groups),
-            verb=asked.verb,
-            group=asked.group,
-            resource=asked.combined,
-            namespace=asked.namespace,
-            name=asked.name,
+            verb=attributes.verb,
+            group=attributes.group,
+            resource=attributes.combined,
+            namespace=attributes.namespace,
+            name=attributes.name,
             stage=stage,
             code=code,
         )
@@ -311,26 +310,26 @@ class Cluster:
     # -- traffic -------------------------------------------------------------------------------------------------------
 
     def traffic_changed(self) -> None:
-        """Something that decides the fate of requests anywhere may have changed: look at it once, after all of this instant."""
+        """Recompute all traffic once, after the other events of this instant."""
         self.members.all_changed()
         self.network.links_changed()
         self.traffic.rules_changed = True
-        self._due()
+        self._invalidate_traffic()
 
     def _rules_changed(self) -> None:
         self.traffic.rules_changed = True
-        self._soon()
+        self._schedule_recompute()
 
-    def _truth_changed(self, pod: str) -> None:
+    def _containers_changed(self, pod: str) -> None:
         self.members.pod_changed(pod)
         self.traffic.changed(pod)
-        self._soon()
+        self._schedule_recompute()
 
-    def _due(self) -> None:
+    def _invalidate_traffic(self) -> None:
         self.traffic.changed()
-        self._soon()
+        self._schedule_recompute()
 
-    def _soon(self) -> None:
+    def _schedule_recompute(self) -> None:
         if not self._traffic_due:
             self._traffic_due = True
             self.world.loop.soon(self._recompute, (), None)
@@ -338,8 +337,8 @@ class Cluster:
     def _recompute(self) -> None:
         self._traffic_due = False
         self.traffic.recompute()
-        for workload, serving, able in self.members.changes():
-            self.recorder.mark("members", workload=workload, serving=serving, ready=able)
+        for workload, serving, ready in self.members.changes():
+            self.recorder.mark("members", workload=workload, serving=serving, ready=ready)
         self._leaders.look()
 
     async def _label(self, pod: Obj, labels: Mapping[str, str | None]) -> None:
@@ -347,7 +346,7 @@ class Cluster:
             "pods", namespace(pod), pod["metadata"]["name"], {"metadata": {"labels": dict(labels)}}, patch_type="merge"
         )
 
-    def _answers(self, key: str, node: str) -> bool:
+    def _is_serving(self, key: str, node: str) -> bool:
         host = self.world.hosts.get(node)
         return host is not None and host.up and not host.paused and self.kubelets[node].serving(key)
 
@@ -371,12 +370,11 @@ class Cluster:
         kubelet = self.kubelets.get(backend.node)
         if kubelet is None or not kubelet.serving(backend.pod, backend.ports):
             return "refused"
-        return (
-            "" if not backend.address or kubelet.has(backend.pod, backend.address) else "timeout"
-        )  # nobody has that address
+        # The request times out if no pod has that address.
+        return "" if not backend.address or kubelet.has(backend.pod, backend.address) else "timeout"
 
     def _from_masters(self, pod: str, node: str) -> str:
-        """Return how a connection from an API server to a pod fares."""
+        """Return why a connection from an API server to a pod fails, or an empty string if it works."""
         host = self.world.hosts.get(node)
         if (
             host is None
@@ -388,7 +386,7 @@ class Cluster:
         return "" if self.kubelets[node].serving(pod) else "refused"
 
     def audit_network(self) -> None:
-        """Send one packet along each path and ask for each name, if a fault has changed the network's tables: what properties judge."""
+        """If a fault has changed the network tables, probe each path and DNS name and record the results."""
         if self.network.touched:
             tables = {node: proxy.tables() for node, proxy in self.proxies.items()}
             for what, data in audit(self.network, self.control.store, tables):
@@ -403,7 +401,7 @@ class Cluster:
     def _later(self, delay_s: float, callback: Callable[[], None]) -> None:
         self.world.loop.schedule(self.world.loop.time() + delay_s, callback, (), None, background=True)
 
-    def _interval(self, service: str, interval: Interval) -> None:
+    def _record_interval(self, service: str, interval: Interval) -> None:
         fate = interval.fate
         if fate.lost or fate.ready == 0:
             self.recorder.mark(
@@ -417,7 +415,7 @@ class Cluster:
                 ways=[list(way) for way in fate.ways],
             )
 
-    def _asked(self, service: str, pods: tuple[str, ...]) -> None:
+    def _record_backends(self, service: str, pods: tuple[str, ...]) -> None:
         self.recorder.mark("asked", service=service, pods=list(pods))
 
     # -- time ----------------------------------------------------------------------------------------------------------
@@ -427,24 +425,28 @@ class Cluster:
         self.world.run(self.world.loop.time() + seconds)
 
     def disturbed(self, for_s: float = 0.0) -> None:
-        """Something fell silent, came back or told wrong times: the control plane will notice, ``for_s`` and a grace period later."""
+        """Keep the cluster from counting as quiet until the control plane has had time to notice a disturbance.
+
+        Call it when a component goes silent, comes back or reports wrong times. The wait is ``for_s`` plus the node
+        monitor's grace period and a margin.
+        """
         self._notice_s = max(
             self._notice_s, self.world.loop.time() + for_s + self.constants.node_monitor_grace_s + 15.0
         )
 
     def quiet(self, for_s: float) -> bool:
-        """Tell whether nothing but upkeep has happened for ``for_s`` seconds and nothing is due but upkeep."""
+        """Return whether only housekeeping has happened for ``for_s`` seconds, and nothing else is scheduled."""
         now = self.world.loop.time()
         if now - self.last_change_s < for_s or now < self._notice_s:
             return False
         return not self.world.loop.foreground_after(now + SOON_S)
 
     def still(self, for_s: float) -> bool:
-        """Tell whether nothing but upkeep has happened for ``for_s`` seconds, whatever may be due."""
+        """Return whether only housekeeping has happened for ``for_s`` seconds, regardless of pending timers."""
         return self.world.loop.time() - self.last_change_s >= for_s
 
     def run_until_quiet(self, at_most_s: float, for_s: float = 15.0, step_s: float = 5.0) -> bool:
-        """Advance until the cluster is at rest, at most ``at_most_s``; tell whether it is."""
+        """Advance until the cluster settles, for at most ``at_most_s``. Return whether it settled."""
         end = self.world.loop.time() + at_most_s
         while self.world.loop.time() < end:
             self.world.run(min(end, self.world.loop.time() + step_s))
@@ -453,14 +455,14 @@ class Cluster:
         return False
 
     def at_rest(self, for_s: float) -> bool:
-        """Tell whether the cluster is quiet, and still is a second later: what was due in between may have begun something."""
+        """Return whether the cluster is quiet both now and a second later, once imminent timers have fired."""
         if not self.quiet(for_s):
             return False
         self.run_for(SOON_S)
         return self.quiet(for_s)
 
     def execute(self, request: Request) -> Obj:
-        """Carry out a request at once on the first living API server: for reading final state. Raises ApiError."""
+        """Execute a request immediately on the first API server, to read the final state. Raises ApiError."""
         return next(iter(self.control.apis.values())).execute(request)
 
     def close(self) -> None:

@@ -1,7 +1,7 @@
-"""The control plane of one simulated cluster: API servers over one store, controller managers, schedulers, and how they are started.
+"""The control plane of a simulated cluster: API servers that share one store, controller managers and schedulers.
 
-Masters are hosts ``master-0`` … each with the processes ``kube-apiserver``, ``kube-controller-manager`` and ``kube-scheduler``. A
-process that dies is started again by its host's kubelet after ``RESTART_S``.
+The masters are the hosts ``master-0``, ``master-1`` and so on. Each runs ``kube-apiserver``,
+``kube-controller-manager`` and ``kube-scheduler``. The host's kubelet restarts a crashed process after ``RESTART_S``.
 """
 
 from __future__ import annotations
@@ -70,16 +70,16 @@ class ControlPlane:
             self._start_api(host)
             world.on_boot.setdefault(host, []).append(partial(self._boot, host))
 
-    # -- processes ---------------------------------------------------------------------------------------------------
+    # -- processes -----------------------------------------------------------------------------------------------------
 
     def _start_api(self, host: str) -> None:
         rt = self.world.start(host, APISERVER)
-        made: list[ApiServer] = []
+        created: list[ApiServer] = []
         self.world.loop.run_as(
             self.world.processes[rt.address].owner,
-            lambda: made.append(ApiServer(rt, self.store, self.security, self.hooks)),
+            lambda: created.append(ApiServer(rt, self.store, self.security, self.hooks)),
         )
-        self.apis[host] = made[0]
+        self.apis[host] = created[0]
 
     def start(self) -> None:
         """Start controller managers and schedulers on all masters."""
@@ -122,9 +122,9 @@ class ControlPlane:
         self.exited(host, process)
 
     def exited(self, host: str, process: str, server: str = "") -> bool:
-        """Let a control-plane process die now and its kubelet start it again; tell whether it ran.
+        """Crash a control-plane process and schedule its restart. Return whether it was running.
 
-        ``server``: the master whose API server it then asks first, by default the one beside it.
+        ``server`` is the master whose API server it tries first after the restart; by default the local one.
         """
         if self.world.processes[f"{host}/{process}"].owner.crashed:
             return False
@@ -153,19 +153,19 @@ class ControlPlane:
         self._start_manager(host)
         self._start_scheduler(host)
 
-    # -- hooks and direct access -------------------------------------------------------------------------------------
+    # -- hooks and direct access ---------------------------------------------------------------------------------------
 
     def leader(self, process: str) -> str | None:
         """Return the host whose controller manager or scheduler leads; None if none does."""
         table: Mapping[str, ControllerManager | Scheduler] = self.managers if process == MANAGER else self.schedulers
         for host in self.hosts:
-            living = self.world.processes.get(f"{host}/{process}")
-            if host in table and table[host].leading and living is not None and not living.owner.crashed:
+            running = self.world.processes.get(f"{host}/{process}")
+            if host in table and table[host].leading and running is not None and not running.owner.crashed:
                 return host
         return None
 
     def create(self, obj: Obj) -> Obj:
-        """Create an object at once, without a client: for setting a cluster up before time starts. Raises ApiError."""
+        """Create an object immediately, without a client, to set up a cluster. Raises ApiError."""
         resource = by_kind(obj["apiVersion"], obj["kind"])
         if resource is None:
             raise HarnessError(f"unknown kind {obj['apiVersion']} {obj['kind']}")
@@ -174,7 +174,7 @@ class ControlPlane:
         return next(iter(self.apis.values())).execute(request)
 
     def client(self, name: str, identity: Identity) -> Session:
-        """Return a user's session from a host of its own."""
+        """Return an API session for a user, who gets a separate host."""
         host = f"{name}-host"
         if host not in self.world.hosts:
             self.world.add_host(host)

@@ -1,7 +1,7 @@
-"""Which programs keep data, and where: one table, a row a program, each with the page or Dockerfile that says so.
+"""A table of programs that store data and where they store it, each with its source page or Dockerfile.
 
-Images are known by name only, so a row is found by the words of a name (:func:`program_of`): ``registry.example/team/postgres:16-alpine`` is
-PostgreSQL, ``postgres-exporter`` is not.
+Only the name of an image is known, so :func:`program_of` matches the words in it:
+``registry.example/team/postgres:16-alpine`` is PostgreSQL, ``postgres-exporter`` is not.
 """
 
 from __future__ import annotations
@@ -14,17 +14,28 @@ LIBRARY = GITHUB + "docker-library/"
 
 
 class Program(NamedTuple):
-    """One program that keeps data.
+    """One program that stores data.
 
-    ``words``: how images name it. ``paths``: folders that hold its data, the official image's first. ``env``, ``flags``: what names another
-    one. ``declares``: what the official image declares as a VOLUME; a container runtime puts a new empty one there unless a mount has exactly
-    that path. ``group``: whom the folder must belong to (``fsGroup``), 0 if the image sees to it. ``beneath``: it wants an empty folder, and a
-    new disk holds ``lost+found``. ``since``: the major version from which on the row holds; an image without one is the newest.
+    - ``words``: its names in image references.
+    - ``paths``: its data directories, starting with that of the official image.
+    - ``env``, ``flags``: the variables and flags that set another directory.
+    - ``image_volume``: the official image's VOLUME. The container runtime creates an empty volume there unless a mount
+      has
+      exactly that path.
+    - ``group``: the group that must own the directory (``fsGroup``); 0 if the image sets ownership itself.
+    - ``beneath``: it needs an empty directory, so it needs a subPath: a new disk contains ``lost+found``.
+    - ``since``: the first major version that the row applies to. An image without a version counts as the newest.
+    - ``rebuildable``: its data is a cache or can be rebuilt.
+    - ``unless``: the use in which losing the data is harmless.
+    - ``needs_hostname``: its directory is named after the host, whose name changes with each new pod of a Deployment.
 
-    What it keeps, by signs among its arguments and variables: with any of ``none`` nothing, where ``needs`` is given only with one of those.
-    ``again``: what it keeps is a cache or can be had again, but for the signs ``dear``. ``members``: signs that several pods are one database.
-    ``unless``: in which use nobody misses it. ``hosted``: its folder has the host's name, which a new pod of a Deployment has not.
-    ``votes``: signs that it only votes, without data of its own.
+    These fields list markers to look for in a container's arguments and variables:
+
+    - ``stateless_if``: with any of them, it stores nothing.
+    - ``stateful_if``: if not empty, it stores data only with one of them.
+    - ``important_if``: the data matters, despite ``rebuildable``.
+    - ``members``: several pods form one database.
+    - ``votes``: this member only votes and has no data.
     """
 
     name: str
@@ -33,18 +44,18 @@ class Program(NamedTuple):
     source: str
     env: tuple[str, ...] = ()
     flags: tuple[str, ...] = ()
-    declares: str = ""
+    image_volume: str = ""
     group: int = 0
     beneath: bool = False
     port: int = 0
     since: int = 0
-    none: tuple[str, ...] = ()
-    needs: tuple[str, ...] = ()
-    again: bool = False
-    dear: tuple[str, ...] = ()
+    stateless_if: tuple[str, ...] = ()
+    stateful_if: tuple[str, ...] = ()
+    rebuildable: bool = False
+    important_if: tuple[str, ...] = ()
     members: tuple[str, ...] = ()
     unless: str = ""
-    hosted: bool = False
+    needs_hostname: bool = False
     votes: tuple[str, ...] = ()
 
 
@@ -60,7 +71,7 @@ PROGRAMS: tuple[Program, ...] = (
         since=18,
         env=("PGDATA", "POSTGRESQL_DATA_DIR"),
         flags=("-D",),
-        declares="/var/lib/postgresql",
+        image_volume="/var/lib/postgresql",
         port=5432,
         members=_POSTGRES_MEMBERS,
     ),
@@ -71,7 +82,7 @@ PROGRAMS: tuple[Program, ...] = (
         LIBRARY + "postgres/blob/master/16/bookworm/Dockerfile",
         env=("PGDATA", "POSTGRESQL_DATA_DIR"),
         flags=("-D",),
-        declares="/var/lib/postgresql/data",
+        image_volume="/var/lib/postgresql/data",
         beneath=True,
         port=5432,
         members=_POSTGRES_MEMBERS,
@@ -83,7 +94,7 @@ PROGRAMS: tuple[Program, ...] = (
         LIBRARY + "mysql/blob/master/8.0/Dockerfile.oracle",
         env=("MYSQL_DATADIR", "MYSQL_DATA_DIR"),
         flags=("--datadir",),
-        declares="/var/lib/mysql",
+        image_volume="/var/lib/mysql",
         beneath=True,
         port=3306,
         members=("--group-replication", "group_replication", "wsrep", "MYSQL_REPLICATION_MODE"),
@@ -95,7 +106,7 @@ PROGRAMS: tuple[Program, ...] = (
         GITHUB + "MariaDB/mariadb-docker/blob/master/11.4/Dockerfile",
         env=("MARIADB_DATADIR", "MARIADB_DATA_DIR"),
         flags=("--datadir",),
-        declares="/var/lib/mysql",
+        image_volume="/var/lib/mysql",
         beneath=True,
         members=("wsrep", "MARIADB_GALERA_", "MARIADB_REPLICATION_MODE"),
     ),
@@ -105,9 +116,9 @@ PROGRAMS: tuple[Program, ...] = (
         ("/data/db", "/bitnami/mongodb"),
         LIBRARY + "mongo/blob/master/7.0/Dockerfile",
         flags=("--dbpath",),
-        declares="/data/db",
+        image_volume="/data/db",
         port=27017,
-        none=("mongos", "MONGODB_REPLICA_SET_MODE=arbiter"),
+        stateless_if=("mongos", "MONGODB_REPLICA_SET_MODE=arbiter"),
         votes=("MONGODB_REPLICA_SET_MODE=arbiter",),
         members=("--replSet", "MONGODB_REPLICA_SET"),
     ),
@@ -125,10 +136,10 @@ PROGRAMS: tuple[Program, ...] = (
         ("/data", "/bitnami/redis", "/bitnami/valkey"),
         GITHUB + "redis/docker-library-redis/blob/master/7.2/debian/Dockerfile",
         flags=("--dir",),
-        declares="/data",
-        none=("--sentinel", "redis-sentinel", "--save  ", '--save ""', "--save ''"),
-        again=True,
-        dear=("--appendonly yes", "appendonly yes", "REDIS_AOF_ENABLED=yes"),
+        image_volume="/data",
+        stateless_if=("--sentinel", "redis-sentinel", "--save  ", '--save ""', "--save ''"),
+        rebuildable=True,
+        important_if=("--appendonly yes", "appendonly yes", "REDIS_AOF_ENABLED=yes"),
         members=("--cluster-enabled yes", "REDIS_CLUSTER_"),
     ),
     Program("Memcached", ("memcached",), (), LIBRARY + "memcached/blob/master/1/debian/Dockerfile"),
@@ -138,10 +149,10 @@ PROGRAMS: tuple[Program, ...] = (
         ("/var/lib/rabbitmq", "/bitnami/rabbitmq", "/opt/bitnami/rabbitmq/.rabbitmq/mnesia"),
         LIBRARY + "rabbitmq/blob/master/4.0/ubuntu/Dockerfile",
         env=("RABBITMQ_MNESIA_BASE", "RABBITMQ_DATA_DIR"),
-        declares="/var/lib/rabbitmq",
+        image_volume="/var/lib/rabbitmq",
         members=("cluster_formation", "RABBITMQ_CLUSTER_", "RABBITMQ_ERLANG_COOKIE", "K8S_SERVICE_NAME"),
-        unless="no message has to outlast a restart",
-        hosted=True,
+        unless="no message has to survive a restart",
+        needs_hostname=True,
     ),
     Program(
         "Elasticsearch",
@@ -151,9 +162,9 @@ PROGRAMS: tuple[Program, ...] = (
         env=("path.data",),
         flags=("-Epath.data",),
         group=1000,
-        none=("node.data=false", "node.roles= "),
+        stateless_if=("node.data=false", "node.roles= "),
         members=("discovery.seed_hosts", "cluster.initial_master_nodes", "discovery.zen"),
-        unless="the index can be built again",
+        unless="the index can be rebuilt",
     ),
     Program(
         "OpenSearch",
@@ -163,9 +174,9 @@ PROGRAMS: tuple[Program, ...] = (
         + "opensearch-project/opensearch-build/blob/main/docker/release/dockerfiles/opensearch.al2023.dockerfile",
         env=("path.data",),
         group=1000,
-        none=("node.data=false",),
+        stateless_if=("node.data=false",),
         members=("discovery.seed_hosts", "cluster.initial_master_nodes"),
-        unless="the index can be built again",
+        unless="the index can be rebuilt",
     ),
     Program(
         "Cassandra",
@@ -173,7 +184,7 @@ PROGRAMS: tuple[Program, ...] = (
         ("/var/lib/cassandra", "/bitnami/cassandra", "/cassandra_data"),
         LIBRARY + "cassandra/blob/master/4.1/Dockerfile",
         env=("CASSANDRA_DATA_DIR",),
-        declares="/var/lib/cassandra",
+        image_volume="/var/lib/cassandra",
         members=("CASSANDRA_SEEDS",),
     ),
     Program(
@@ -184,7 +195,7 @@ PROGRAMS: tuple[Program, ...] = (
         env=("KAFKA_LOG_DIRS", "KAFKA_LOG_DIR", "KAFKA_CFG_LOG_DIRS"),
         group=1000,
         members=("KAFKA_CONTROLLER_QUORUM_", "KAFKA_CFG_CONTROLLER_QUORUM_", "KAFKA_ZOOKEEPER_CONNECT"),
-        unless="no message has to outlast a restart",
+        unless="no message has to survive a restart",
     ),
     Program(
         "ZooKeeper",
@@ -193,7 +204,7 @@ PROGRAMS: tuple[Program, ...] = (
         GITHUB + "31z4/zookeeper-docker/blob/master/3.9.3/Dockerfile",
         env=("ZOO_DATA_DIR",),
         flags=("--data_dir",),
-        declares="/data",
+        image_volume="/data",
         members=("ZOO_SERVERS", "ZOOKEEPER_SERVERS", "--servers"),
     ),
     Program(
@@ -211,9 +222,9 @@ PROGRAMS: tuple[Program, ...] = (
         ("/consul/data", "/bitnami/consul"),
         GITHUB + "hashicorp/docker-consul/blob/master/0.X/Dockerfile",
         flags=("-data-dir", "--data-dir"),
-        declares="/consul/data",
-        none=(" -dev ",),
-        needs=(" -server ", " -server=true", "-bootstrap", '"server": true'),
+        image_volume="/consul/data",
+        stateless_if=(" -dev ",),
+        stateful_if=(" -server ", " -server=true", "-bootstrap", '"server": true'),
         members=("-retry-join", "-join", "-bootstrap-expect"),
     ),
     Program(
@@ -221,10 +232,10 @@ PROGRAMS: tuple[Program, ...] = (
         ("vault", "openbao"),
         ("/vault/file", "/vault/data"),
         GITHUB + "hashicorp/docker-vault/blob/master/0.X/Dockerfile",
-        none=(" -dev ",),
-        needs=(" server ",),
-        again=True,
-        dear=("raft",),
+        stateless_if=(" -dev ",),
+        stateful_if=(" server ",),
+        rebuildable=True,
+        important_if=("raft",),
         members=("raft",),
     ),
     Program(
@@ -233,8 +244,8 @@ PROGRAMS: tuple[Program, ...] = (
         ("/data", "/bitnami/minio", "/export"),
         GITHUB + "minio/minio/blob/master/Dockerfile.release",
         flags=("server",),
-        declares="/data",
-        none=(" gateway ",),
+        image_volume="/data",
+        stateless_if=(" gateway ",),
         members=("...}",),
     ),
     Program(
@@ -250,9 +261,9 @@ PROGRAMS: tuple[Program, ...] = (
         ("/prometheus", "/bitnami/prometheus"),
         GITHUB + "prometheus/prometheus/blob/main/Dockerfile",
         flags=("--storage.tsdb.path", "-storage.local.path"),
-        declares="/prometheus",
+        image_volume="/prometheus",
         group=65534,
-        none=("--agent ", "--enable-feature=agent"),
+        stateless_if=("--agent ", "--enable-feature=agent"),
         unless="nobody looks at older metrics",
     ),
     Program(
@@ -267,14 +278,14 @@ PROGRAMS: tuple[Program, ...] = (
         ("neo4j",),
         ("/data", "/bitnami/neo4j"),
         GITHUB + "neo4j/docker-neo4j/blob/master/README.md",
-        declares="/data",
+        image_volume="/data",
     ),
     Program(
         "CouchDB",
         ("couchdb",),
         ("/opt/couchdb/data", "/bitnami/couchdb"),
         GITHUB + "apache/couchdb-docker/blob/main/3.3.3/Dockerfile",
-        declares="/opt/couchdb/data",
+        image_volume="/opt/couchdb/data",
         members=("ERL_FLAGS", "NODENAME"),
     ),
     Program(
@@ -283,7 +294,7 @@ PROGRAMS: tuple[Program, ...] = (
         ("/data", "/bitnami/nats"),
         "https://docs.nats.io/nats-server/flags",
         flags=("-sd", "--store_dir"),
-        needs=(" -js ", " --js ", "--jetstream", " -sd", "--store_dir"),
+        stateful_if=(" -js ", " --js ", "--jetstream", " -sd", "--store_dir"),
         members=("--cluster", "-cluster", "--routes"),
     ),
     Program(
@@ -292,7 +303,7 @@ PROGRAMS: tuple[Program, ...] = (
         ("/cockroach/cockroach-data", "/bitnami/cockroach"),
         GITHUB + "cockroachdb/cockroach/blob/master/build/deploy/Dockerfile",
         flags=("--store", "-s"),
-        none=(" demo ",),
+        stateless_if=(" demo ",),
         members=("--join",),
     ),
     Program(
@@ -309,15 +320,15 @@ PROGRAMS: tuple[Program, ...] = (
         GITHUB + "grafana/grafana/blob/main/Dockerfile",
         env=("GF_PATHS_DATA",),
         group=472,
-        none=("GF_DATABASE_HOST", "GF_DATABASE_URL"),
-        again=True,
+        stateless_if=("GF_DATABASE_HOST", "GF_DATABASE_URL"),
+        rebuildable=True,
     ),
     Program(
         "Gitea",
         ("gitea", "forgejo"),
         ("/data", "/var/lib/gitea"),
         GITHUB + "go-gitea/gitea/blob/main/Dockerfile",
-        declares="/data",
+        image_volume="/data",
     ),
     Program(
         "Jenkins",
@@ -325,7 +336,7 @@ PROGRAMS: tuple[Program, ...] = (
         ("/var/jenkins_home", "/bitnami/jenkins"),
         GITHUB + "jenkinsci/docker/blob/master/README.md",
         env=("JENKINS_HOME",),
-        declares="/var/jenkins_home",
+        image_volume="/var/jenkins_home",
         group=1000,
     ),
     Program(
@@ -334,8 +345,8 @@ PROGRAMS: tuple[Program, ...] = (
         ("/var/lib/registry", "/storage"),
         GITHUB + "distribution/distribution-library-image/blob/master/Dockerfile",
         env=("REGISTRY_STORAGE_FILESYSTEM_ROOTDIRECTORY",),
-        declares="/var/lib/registry",
-        none=(
+        image_volume="/var/lib/registry",
+        stateless_if=(
             "REGISTRY_STORAGE_S3",
             "REGISTRY_STORAGE_GCS",
             "REGISTRY_STORAGE_AZURE",
@@ -347,7 +358,7 @@ PROGRAMS: tuple[Program, ...] = (
     ),
 )
 
-_SORT = (
+_VARIANT_SUFFIXES = (
     "db",
     "database",
     "server",
@@ -398,8 +409,8 @@ _SORT = (
     "jammy",
     "focal",
 )
-"""What may follow a program's name and leaves it the same program; after any other word (exporter, operator, ui) it is another one."""
-_USES = (
+"""Suffixes that name a variant of the same program. Any other suffix (exporter, operator, ui) is another program."""
+_CLIENT_PREFIXES = (
     "app",
     "api",
     "client",
@@ -427,35 +438,37 @@ _USES = (
     "connect",
     "prometheus",
 )
-"""What stands before the name of a program that is only used (``hello-app-redis``, ``wait-for-postgres``)."""
-_ANY = ("server", "db", "database", "standalone")
+"""Prefixes of images that only use the program (``hello-app-redis``, ``wait-for-postgres``)."""
+_GENERIC_NAMES = ("server", "db", "database", "standalone")
 
 
 def program_of(image: str, ports: tuple[int, ...] = ()) -> Program | None:
-    """Return the program that an image holds, None for one that keeps nothing or is not known.
+    """Return the program in an image, or None if it is not a known data store.
 
-    ``ports``: those of its container, which tell what an image is that calls itself only a database (``catalogue-db`` at 3306: MySQL).
+    The container's ``ports`` identify images with a generic name: ``catalogue-db`` on port 3306 is MySQL.
     """
     bare = re.sub(r":[^/]*$", "", image.partition("@")[0]).lower()
     *above, last = bare.split("/")
     words = [one for one in re.split(r"[-_.]+", last) if one]
-    if above and words and all(one in _ANY for one in words):  # mcr.microsoft.com/mssql/server
+    if above and words and all(one in _GENERIC_NAMES for one in words):  # mcr.microsoft.com/mssql/server
         words = [one for one in re.split(r"[-_.]+", above[-1]) if one] + words
     called_database = bool(words) and words[-1] in ("db", "database")
-    while len(words) > 1 and (words[-1].rstrip("0123456789") in _SORT or words[-1].isdecimal()):
+    while len(words) > 1 and (words[-1].rstrip("0123456789") in _VARIANT_SUFFIXES or words[-1].isdecimal()):
         words.pop()
-    if not words or any(one in _USES for one in words[:-1]):
+    if not words or any(one in _CLIENT_PREFIXES for one in words[:-1]):
         return None
     head, two, whole = words[-1], "-".join(words[-2:]), f"={'-'.join(words)}"
-    some = [one for one in PROGRAMS if any(word in one.words for word in (head, head.rstrip("0123456789"), two, whole))]
-    if not some and called_database:
-        some = [one for one in PROGRAMS if one.port in ports]
+    matches = [
+        one for one in PROGRAMS if any(word in one.words for word in (head, head.rstrip("0123456789"), two, whole))
+    ]
+    if not matches and called_database:
+        matches = [one for one in PROGRAMS if one.port in ports]
     version = _major(image)
-    return next((one for one in some if version is None or version >= one.since), None)
+    return next((one for one in matches if version is None or version >= one.since), None)
 
 
 def _major(image: str) -> int | None:
-    """Return the major version that a tag names; of ``2.14-pg15`` it is PostgreSQL's."""
+    """Return the major version in an image's tag. For ``2.14-pg15`` it is the PostgreSQL version."""
     tag = image.partition("@")[0].rpartition("/")[2].partition(":")[2]
     found = re.search(r"pg(\d+)", tag) or re.match(r"v?(\d+)", tag)
     return int(found[1]) if found else None

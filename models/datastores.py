@@ -1,6 +1,7 @@
-"""Whether a workload keeps data, where, and what of it outlasts a container, a pod or a node: decided from its manifest alone.
+"""Infers from a manifest where a workload stores data, and whether it survives the loss of a container, pod or node.
 
-:func:`stores` looks at every container of a workload, a Pod or a pod template; :func:`store` gives the one that matters most.
+:func:`stores` examines every container of a workload, Pod or pod template; :func:`store` returns the most important
+one.
 """
 
 from __future__ import annotations
@@ -20,34 +21,35 @@ Configs = Mapping[str, Mapping[str, str]]
 
 
 class Worth(IntEnum):
-    """What the loss of its data means."""
+    """How much the loss of a container's data matters."""
 
     NOTHING = 0
-    """It keeps nothing: all of it is in memory."""
+    """It stores nothing: everything is in memory."""
     AGAIN = 1
-    """A cache, or what can be had again."""
+    """A cache, or data that can be rebuilt."""
     DATA = 2
 
 
 class Lasts(IntEnum):
-    """As long as what a path lasts: the shortest first."""
+    """The lifetime of the data at a path, shortest first."""
 
     CONTAINER = 0
-    """The container's own file system: it goes at a crash too."""
+    """The container's own file system, which is lost even when the container crashes."""
     POD = 1
     """An emptyDir or an ephemeral volume."""
     NODE = 2
-    """A folder or disk of one node: a pod on another one does not see it."""
-    BEYOND = 3
-    """A persistent volume, or a disk or share of the network: longer than all of these."""
+    """A directory or disk of one node, which pods on other nodes cannot see."""
+    PERSISTENT = 3
+    """A persistent volume, network disk or share, which outlives all of the above."""
 
 
 class Store(NamedTuple):
-    """What one container keeps.
+    """The data that one container stores.
 
-    ``path``: the folder with its data, on ``volume`` (empty: the container's own file system). ``beside``: a lasting volume that is mounted
-    elsewhere, as (volume, mount path): its owner means it to hold the data, and it does not. ``single``: two pods of it would be two databases. ``votes``: it is one
-    of their members that only votes.
+    - ``path``, ``volume``: the data directory and its volume (empty for the container's own file system).
+    - ``beside``: (volume, mount path) of a persistent volume that is meant for the data but is mounted elsewhere.
+    - ``single``: two pods would be two separate databases.
+    - ``votes``: it is a database member that only votes.
     """
 
     program: Program
@@ -63,17 +65,18 @@ class Store(NamedTuple):
 
     @property
     def lost(self) -> bool:
-        """Tell whether data that matters goes with its pod."""
+        """Return whether important data is lost when the pod is deleted."""
         return self.worth is Worth.DATA and self.lasts <= Lasts.POD
 
 
 _EPHEMERAL = ("emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI", "image", "gitRepo")
-_ISSUED = ("secret", "cert", "spiffe")
+_SECRET_DRIVERS = ("secret", "cert", "spiffe")
 """Drivers that write secrets or certificates into a volume of the pod."""
-_BELOW = ("", "/", "/pgdata", "/data", "/db", "/data/pgdata", "/mysql", "/postgres")
-"""What people put below a mount: values of variables are known by their hashes only."""
+_SUBDIRECTORIES = ("", "/", "/pgdata", "/data", "/db", "/data/pgdata", "/mysql", "/postgres")
+"""Common subdirectories of a mount. They are tried in turn, because only the hashes of variable values are known."""
 _CLIENTS = re.compile(
-    r"\b(psql|pg_dump(all)?|pg_restore|pg_basebackup|mysqldump|mysqladmin|mongosh|mongodump|mongorestore|mongoimport|redis-cli|etcdctl|sleep|tail -f)\b"
+    r"\b(psql|pg_dump(all)?|pg_restore|pg_basebackup|mysqldump|mysqladmin|"
+    r"mongosh|mongodump|mongorestore|mongoimport|redis-cli|etcdctl|sleep|tail -f)\b"
 )
 _SERVERS = re.compile(
     r"\b(postgres|mysqld\w*|mariadbd|mongod|redis-server|valkey-server|etcd|entrypoint|run\.sh|start)\b"
@@ -81,7 +84,7 @@ _SERVERS = re.compile(
 
 
 def stores(obj: Obj, configs: Configs | None = None) -> tuple[Store, ...]:
-    """Return what the containers of a workload, Pod or pod template keep, the worst loss first; Jobs keep nothing of their own."""
+    """Return the data stores of a workload, Pod or pod template, worst possible loss first. Jobs have none."""
     if obj.get("kind") in ("Job", "CronJob"):
         return ()
     spec = pod_spec(obj)
@@ -101,7 +104,7 @@ def stores(obj: Obj, configs: Configs | None = None) -> tuple[Store, ...]:
 
 
 def store(obj: Obj, configs: Configs | None = None) -> Store | None:
-    """Return what a workload keeps that would be missed most, None if nothing is known of any."""
+    """Return the workload's most important data store, or None if it has no known store."""
     return next(iter(stores(obj, configs)), None)
 
 
@@ -119,14 +122,14 @@ def _store(obj: Obj, container: Obj, volumes: Mapping[str, Obj], configs: Config
     )
     if program is None:
         return None
-    words, env = _words(container), _variables(container, configs)
-    said = f" {' '.join(words)}  {' '.join(f'{key}={value}' for key, value in env.items())} "
-    if container.get("command") and _CLIENTS.search(said) and not _SERVERS.search(" ".join(words)):
+    words, env = _command_line(container), _variables(container, configs)
+    settings = f" {' '.join(words)}  {' '.join(f'{key}={value}' for key, value in env.items())} "
+    if container.get("command") and _CLIENTS.search(settings) and not _SERVERS.search(" ".join(words)):
         return None
-    path, told = _path(program, words, env, "bitnami" in image, _lasting_mounts(container, volumes))
-    lasts, volume, beside = _lies(program, container, volumes, path, told, image)
-    worth = Worth.DATA if beside else _worth(program, said)  # who brings a volume wants it kept
-    votes = any(_says(said, sign) for sign in program.votes)
+    path, explicit = _path(program, words, env, "bitnami" in image, _persistent_mounts(container, volumes))
+    lasts, volume, beside = _locate_data(program, container, volumes, path, explicit, image)
+    worth = Worth.DATA if beside else _worth(program, settings)  # a persistent volume shows that the data matters
+    votes = any(_has_marker(settings, marker) for marker in program.votes)
     return Store(
         program,
         str(container.get("name", "")),
@@ -136,18 +139,18 @@ def _store(obj: Obj, container: Obj, volumes: Mapping[str, Obj], configs: Config
         lasts,
         volume,
         beside,
-        _single(obj, program, said),
+        _single(obj, program, settings),
         votes,
     )
 
 
-def _words(container: Obj) -> list[str]:
-    """Return what is given to the program, also where a shell starts it."""
+def _command_line(container: Obj) -> list[str]:
+    """Return the words of a container's command line, including those inside a shell command."""
     out: list[str] = []
     for text in [*(container.get("command") or ()), *(container.get("args") or ())]:
         try:
             parts = shlex.split(str(text), comments=True) if re.search(r"\s", str(text)) else [str(text)]
-        except ValueError:  # a script in a language of its own
+        except ValueError:  # not shell syntax
             parts = str(text).split()
         out += parts or [""]
     return out
@@ -165,29 +168,29 @@ def _variables(container: Obj, configs: Configs) -> dict[str, str]:
     return found
 
 
-def _lasting_mounts(container: Obj, volumes: Mapping[str, Obj]) -> list[str]:
+def _persistent_mounts(container: Obj, volumes: Mapping[str, Obj]) -> list[str]:
     found = [
         one
         for one in container.get("volumeMounts") or ()
         if isinstance(one, dict) and one.get("mountPath") and not one.get("readOnly")
     ]
-    return [_clean(str(one["mountPath"])) for one in found if _lasting(volumes.get(str(one.get("name")))) > Lasts.POD]
+    return [_clean(str(one["mountPath"])) for one in found if _lifetime(volumes.get(str(one.get("name")))) > Lasts.POD]
 
 
-def _named(value: str, program: Program, mounts: Sequence[str]) -> str:
-    """Return the folder that a variable names, also where only the hash of its value is known: empty if nothing tells it."""
+def _directory_from(value: str, program: Program, mounts: Sequence[str]) -> str:
+    """Return the directory that a variable's value or its hash refers to, or an empty string if unknown."""
     if value.startswith("/"):
         return _clean(value.partition(",")[0])
     if not value.startswith("sha256:"):
         return ""
-    places = [f"{above}{below}" for above in (*mounts, *program.paths) for below in _BELOW]
+    places = [f"{above}{below}" for above in (*mounts, *program.paths) for below in _SUBDIRECTORIES]
     return next((_clean(one) for one in places if hashed(one) == value), mounts[0] if mounts else "")
 
 
 def _path(
     program: Program, words: Sequence[str], env: Mapping[str, str], bitnami: bool, mounts: Sequence[str]
 ) -> tuple[str, bool]:
-    """Return where the data is, and whether the manifest says so itself. ``mounts``: where lasting volumes are."""
+    """Return the data directory and whether the manifest sets it. ``mounts`` are the paths of persistent volumes."""
     for flag in program.flags:
         for at, word in enumerate(words):
             if word == flag and at + 1 < len(words) and words[at + 1].startswith("/"):
@@ -197,7 +200,7 @@ def _path(
                 if value.startswith("/"):
                     return _clean(value.partition(",")[0]), True
     for name in program.env:
-        if found := _named(env.get(name, ""), program, mounts):
+        if found := _directory_from(env.get(name, ""), program, mounts):
             return found, True
     usual = [one for one in program.paths if one.startswith("/bitnami")] if bitnami else []
     return next(iter((*usual, *program.paths)), ""), False
@@ -211,78 +214,89 @@ def _under(path: str, above: str) -> bool:
     return path == above or path.startswith(above.rstrip("/") + "/")
 
 
-def _lies(
-    program: Program, container: Obj, volumes: Mapping[str, Obj], path: str, told: bool, image: str
+def _locate_data(
+    program: Program, container: Obj, volumes: Mapping[str, Obj], path: str, explicit: bool, image: str
 ) -> tuple[Lasts, str, tuple[str, str] | None]:
-    """Return what the data outlasts, the volume it is on, and a lasting volume that is mounted beside it."""
+    """Return the data's lifetime, its volume, and any persistent volume that is mounted at the wrong path."""
     mounts = {
         _clean(str(one.get("mountPath", ""))): str(one.get("name"))
         for one in container.get("volumeMounts") or ()
         if isinstance(one, dict) and one.get("mountPath") and not one.get("readOnly")
     }
     best: tuple[Lasts, str] = (Lasts.CONTAINER, "")
-    for place in (path,) if told else program.paths:
-        best = max(best, _on(program, mounts, volumes, place))
-    lasting = [(name, at) for at, name in mounts.items() if _lasting(volumes.get(name)) > Lasts.POD]
-    if best[0] > Lasts.POD or not lasting:
+    for place in (path,) if explicit else program.paths:
+        best = max(best, _storage_of(program, mounts, volumes, place))
+    persistent = [(name, at) for at, name in mounts.items() if _lifetime(volumes.get(name)) > Lasts.POD]
+    if best[0] > Lasts.POD or not persistent:
         return *best, None
-    if not told and not official(program, image):  # an image of its own may keep its data anywhere: the owner knows
-        name, _ = lasting[0]
-        return _lasting(volumes.get(name)), name, None
-    return *best, lasting[0]
+    if not explicit and not official(program, image):  # a custom image may store data anywhere: trust the mount
+        name, _ = persistent[0]
+        return _lifetime(volumes.get(name)), name, None
+    return *best, persistent[0]
 
 
-def _on(program: Program, mounts: Mapping[str, str], volumes: Mapping[str, Obj], place: str) -> tuple[Lasts, str]:
-    """Return what one folder outlasts: by the mount that covers it, else by one inside it."""
+def _storage_of(
+    program: Program, mounts: Mapping[str, str], volumes: Mapping[str, Obj], place: str
+) -> tuple[Lasts, str]:
+    """Return a directory's lifetime and volume, from the mount that covers it or else from a mount inside it."""
     over = max((at for at in mounts if _under(place, at)), key=len, default=None)
     hidden = (
         over is not None
-        and over != program.declares
-        and _under(place, program.declares or "/-")
-        and _under(program.declares, over)
+        and over != program.image_volume
+        and _under(place, program.image_volume or "/-")
+        and _under(program.image_volume, over)
     )
     if over is not None and not hidden:
-        return _lasting(volumes.get(mounts[over])), mounts[over]
-    inside = [(_lasting(volumes.get(name)), name) for at, name in mounts.items() if _under(at, place)]
+        return _lifetime(volumes.get(mounts[over])), mounts[over]
+    inside = [(_lifetime(volumes.get(name)), name) for at, name in mounts.items() if _under(at, place)]
     return max(inside, default=(Lasts.CONTAINER, ""))
 
 
-def _lasting(volume: Obj | None) -> Lasts:
-    """Return what is written into a volume outlasts; of one that is not declared nothing is claimed."""
+def _lifetime(volume: Obj | None) -> Lasts:
+    """Return the lifetime of a volume's data. An undeclared volume is assumed to be persistent."""
     if volume is None:
-        return Lasts.BEYOND
+        return Lasts.PERSISTENT
     driver = get(volume, "csi", "driver", default="")
-    if any(key in volume for key in _EPHEMERAL) or set(volume) <= {"name"} or any(word in driver for word in _ISSUED):
+    if (
+        any(key in volume for key in _EPHEMERAL)
+        or set(volume) <= {"name"}
+        or any(word in driver for word in _SECRET_DRIVERS)
+    ):
         return Lasts.POD
-    return Lasts.NODE if "hostPath" in volume else Lasts.BEYOND
+    return Lasts.NODE if "hostPath" in volume else Lasts.PERSISTENT
 
 
 def official(program: Program, image: str) -> bool:
-    """Tell whether an image is the program's own, or a copy of it in another registry: its name is the program's name."""
+    """Return whether an image has the program's plain name: the official image, or a mirror of it."""
     return "bitnami" not in image and re.sub(r"[:@].*", "", image.rpartition("/")[2]) in (*program.words, "server")
 
 
-def _says(said: str, sign: str) -> bool:
-    """Tell whether a sign is among arguments and variables, whose values may be hashed."""
-    name, equals, value = sign.partition("=")
-    return sign in said or (
-        bool(equals and value) and re.fullmatch(r"[A-Z_]+", name) is not None and f" {name}={hashed(value)} " in said
+def _has_marker(settings: str, marker: str) -> bool:
+    """Return whether a marker occurs in the arguments and variables, whose values may be hashed."""
+    name, equals, value = marker.partition("=")
+    return marker in settings or (
+        bool(equals and value)
+        and re.fullmatch(r"[A-Z_]+", name) is not None
+        and f" {name}={hashed(value)} " in settings
     )
 
 
-def _worth(program: Program, said: str) -> Worth:
-    def told(signs: Sequence[str]) -> bool:
-        return any(_says(said, sign) for sign in signs)
+def _worth(program: Program, settings: str) -> Worth:
+    def has_any(markers: Sequence[str]) -> bool:
+        return any(_has_marker(settings, marker) for marker in markers)
 
-    if not program.paths or told(program.none) or (program.needs and not told(program.needs)):
+    if not program.paths or has_any(program.stateless_if) or (program.stateful_if and not has_any(program.stateful_if)):
         return Worth.NOTHING
-    return Worth.AGAIN if program.again and not told(program.dear) else Worth.DATA
+    return Worth.AGAIN if program.rebuildable and not has_any(program.important_if) else Worth.DATA
 
 
-def _single(obj: Obj, program: Program, said: str) -> bool:
-    """Tell whether a second pod would be a second database: but for members of one, which a StatefulSet gives their names and disks."""
+def _single(obj: Obj, program: Program, settings: str) -> bool:
+    """Return whether a second pod would be a separate database, rather than another member of the same one.
+
+    Members usually get their names and disks from a StatefulSet.
+    """
     if obj.get("kind") == "DaemonSet":
         return False
-    replicas, told = get(obj, "spec", "replicas", default=1), any(sign in said for sign in program.members)
+    replicas, clustered = get(obj, "spec", "replicas", default=1), any(marker in settings for marker in program.members)
     several = isinstance(replicas, int) and replicas > 1
-    return not (several or told) if obj.get("kind") == "StatefulSet" else not (several and told)
+    return not (several or clustered) if obj.get("kind") == "StatefulSet" else not (several and clustered)

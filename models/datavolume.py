@@ -1,4 +1,4 @@
-"""The volume that a workload lacks for its data: what to add, where to mount it, and what else must change with it."""
+"""Plans a missing data volume: what to add to the workload, where to mount it, and what else must change."""
 
 from __future__ import annotations
 
@@ -9,23 +9,26 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.datastores import Store, official, pod_spec
 
 SIZE = "10Gi"
-"""A size to begin with: only the owner knows how much there will be."""
+"""An initial size; only the owner knows how much is needed."""
 BITNAMI = 1001
 """The user that containers of Bitnami's images run as."""
 NAMES = ("data", "kept-data", "database")
-"""How a new volume is called, if that name is free."""
+"""Names for a new volume; the first unused one is chosen."""
 
-OWN = (
-    ". The image is not the program's own: see where it writes, and whether it brings data that the new disk would hide"
+CUSTOM_IMAGE_ADVICE = (
+    ". This is a custom image: check where it writes, and whether it ships data that the new disk would hide"
 )
 
 
 class Plan(NamedTuple):
-    """A claim ``claim``, mounted as ``volume`` at ``mount``. ``template``: it belongs among the volumeClaimTemplates of a StatefulSet.
+    """A PersistentVolumeClaim ``claim`` to mount as ``volume`` at ``mount``.
 
-    ``instead``: a volume of that name is there and does not last. ``moved``: a lasting one is there and mounted elsewhere: only the mount changes.
-    ``beneath``: the folder on the disk that is mounted, where a program wants an empty one and a new disk has ``lost+found``.
-    ``group``: ``fsGroup`` that lets it write, 0 if it needs none. ``hostname``: what the pod must be called to find its folder again.
+    - ``beneath``: the subPath, for programs that need an empty directory (a new disk contains ``lost+found``).
+    - ``group``: the ``fsGroup`` needed for write access; 0 for none.
+    - ``template``: the claim belongs in the volumeClaimTemplates of a StatefulSet.
+    - ``instead``: it replaces an ephemeral volume of the same name.
+    - ``moved``: a persistent volume exists but is mounted elsewhere, so only the mount changes.
+    - ``hostname``: the fixed hostname that the pod needs to find its directory again.
     """
 
     claim: str
@@ -40,17 +43,19 @@ class Plan(NamedTuple):
 
 
 def plan(obj: Obj, store: Store) -> Plan:
-    """Return what a workload or Pod needs so that the data of one container outlasts its pods."""
+    """Return the changes that make one container's data survive the loss of its pod."""
     program, spec = store.program, pod_spec(obj)
     declared = (
-        program.declares if store.path == program.declares or store.path.startswith(f"{program.declares}/") else ""
+        program.image_volume
+        if store.path == program.image_volume or store.path.startswith(f"{program.image_volume}/")
+        else ""
     )
     mount = declared or store.path
     if store.beside is not None:
         return Plan("", store.beside[0], mount, moved=True)
     taken = [str(one.get("name")) for one in spec.get("volumes") or ()]
     uses = [str(one["mountPath"]) for one in _mounts(spec) if one.get("name") == store.volume]
-    instead = len(set(uses)) == 1  # what else is on an emptyDir stays there
+    instead = len(set(uses)) == 1  # an emptyDir that also holds other things is kept
     volume = (
         store.volume
         if instead
@@ -61,12 +66,12 @@ def plan(obj: Obj, store: Store) -> Plan:
     beneath = "data" if program.beneath and "bitnami" not in store.image and mount == store.path and not instead else ""
     name = str(get(obj, "metadata", "name", default="data"))
     member = obj.get("kind") == "StatefulSet"
-    hostname = name if program.hosted and not member and "hostname" not in spec else ""
+    hostname = name if program.needs_hostname and not member and "hostname" not in spec else ""
     return Plan(f"{name}-data", volume, mount, beneath, _group(spec, store), member, instead, hostname=hostname)
 
 
 def _group(spec: Obj, store: Store) -> int:
-    """Return the group that a new disk must belong to: that of who writes, unless the image's own start sees to it as root."""
+    """Return the fsGroup for a new disk: that of the writing user, or 0 if the image sets ownership as root."""
     if get(spec, "securityContext", "fsGroup") is not None:
         return 0
     container: Obj = next((one for one in spec.get("containers") or () if one.get("name") == store.container), {})
@@ -83,20 +88,23 @@ def _mounts(spec: Obj) -> list[Obj]:
 
 
 def own_image(store: Store) -> bool:
-    """Tell whether somebody built upon the program's image: it may write elsewhere, and bring data that a new disk hides."""
+    """Return whether the image is a custom one, which may write elsewhere or ship data that a new disk would hide."""
     first = re.split(r"[-_.:@]", store.image.rpartition("/")[2])[0]
     return not official(store.program, store.image) and not {first, f"={first}"} & {*store.program.words}
 
 
 def members(obj: Obj, store: Store) -> bool:
-    """Tell whether pods are members of one database and nothing gives each its own disk: a claim would be shared by all."""
+    """Return whether the pods are members of one database that would all share a single claim."""
     return obj.get("kind") != "StatefulSet" and not store.single
 
 
 def words(obj: Obj, store: Store) -> str:
-    """Return the same as advice, with what the change itself costs."""
+    """Return the plan as advice, including the cost of making the change."""
     if members(obj, store):
-        return f"run it as a StatefulSet, with {store.path} on a volume of its volumeClaimTemplates: each member needs a disk and a name of its own"
+        return (
+            f"run it as a StatefulSet, with {store.path} on a volume from volumeClaimTemplates: "
+            f"each member needs its own disk and name"
+        )
     found = plan(obj, store)
     where = f"at {found.mount} in container {store.container}"
     if found.moved:
@@ -106,15 +114,16 @@ def words(obj: Obj, store: Store) -> str:
         f" with `subPath: {found.beneath}`, as a new disk is not empty" if found.beneath else ""
     )
     group = (
-        f", and `fsGroup: {found.group}` in the pod's securityContext, so that it may write there"
+        f", and `fsGroup: {found.group}` in the pod's securityContext, so that it can write there"
         if found.group
         else ""
     )
     if found.template:
         instead = f" in place of the volume {found.volume}" if found.instead else ""
         return (
-            f"add `{found.volume}` {size} to volumeClaimTemplates{instead}, {mounted}{group}. A StatefulSet that exists does not take"
-            " this change: dump the data, delete it and apply it again"
+            f"add `{found.volume}` {size} to volumeClaimTemplates{instead}, {mounted}{group}. "
+            f"An existing StatefulSet rejects"
+            " this change: dump the data, delete the StatefulSet and apply it again"
         )
     instead = f" in place of the volume {found.volume}" if found.instead else ""
     host = (
@@ -123,13 +132,14 @@ def words(obj: Obj, store: Store) -> str:
         else ""
     )
     return (
-        f"add a PersistentVolumeClaim {found.claim} {size}{instead}, {mounted}{group}{host}{_alone(obj)}. Dump the data first:"
-        f" the change itself makes a new pod{OWN if own_image(store) else ''}"
+        f"add a PersistentVolumeClaim {found.claim} {size}{instead}, "
+        f"{mounted}{group}{host}{_single_writer_advice(obj)}. Dump the data first:"
+        f" the change itself replaces the pod{CUSTOM_IMAGE_ADVICE if own_image(store) else ''}"
     )
 
 
-def _alone(obj: Obj) -> str:
-    """Return what else a workload needs whose pods would share one claim."""
+def _single_writer_advice(obj: Obj) -> str:
+    """Return the extra advice for a workload whose pods would share one claim."""
     replicas = get(obj, "spec", "replicas", default=1)
     one = "`replicas: 1` and " if isinstance(replicas, int) and replicas > 1 else ""
     if obj.get("kind") == "Deployment" and get(obj, "spec", "strategy", "type") != "Recreate":

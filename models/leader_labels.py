@@ -1,6 +1,6 @@
-"""Labels that an application gives its own pods while it runs: those of the one that leads, and those of all others (Patroni's ``role``).
+"""Leader and follower labels that an application sets on its own pods at run time, such as Patroni's ``role``.
 
-What stands in for the application's election: some time after the leader has ceased to serve, the first other pod that serves takes its place.
+The application's election is approximated: some time after the leader stops serving, the first serving pod takes over.
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ RETRY_S = 1.0
 
 
 class Change(NamedTuple):
-    """Labels to set on a pod; None takes one away."""
+    """Labels to set on a pod; None removes a label."""
 
     pod: Obj
     labels: dict[str, str | None]
 
 
-def leads(pod: Obj, own: Assumptions) -> bool:
-    """Tell whether a pod has the labels of the leader."""
-    return own.leader_labels.items() <= labels(pod).items()
+def leads(pod: Obj, assumed: Assumptions) -> bool:
+    """Return whether a pod has the labels of the leader."""
+    return assumed.leader_labels.items() <= labels(pod).items()
 
 
-def relabel(pods: Sequence[Obj], own: Assumptions, leader: str) -> list[Change]:
-    """Return what serving pods have to change when the pod with the uid ``leader`` leads."""
+def relabel(pods: Sequence[Obj], assumed: Assumptions, leader: str) -> list[Change]:
+    """Return the label changes that the serving pods need if the pod with uid ``leader`` is the leader."""
     out = []
     for pod in pods:
-        want: dict[str, str | None] = dict(own.leader_labels)
-        if uid(pod) != leader:  # whoever led before steps down when it is back
-            want = {**(dict.fromkeys(own.leader_labels) if leads(pod, own) else {}), **own.follower_labels}
+        want: dict[str, str | None] = dict(assumed.leader_labels)
+        if uid(pod) != leader:  # a former leader steps down when it comes back
+            want = {**(dict.fromkeys(assumed.leader_labels) if leads(pod, assumed) else {}), **assumed.follower_labels}
         change = {key: value for key, value in want.items() if labels(pod).get(key) != value}
         if change:
             out.append(Change(pod, change))
@@ -44,11 +44,13 @@ def relabel(pods: Sequence[Obj], own: Assumptions, leader: str) -> list[Change]:
 
 
 class Leaders:
-    """The shell. ``led``: ``namespace/name`` of workloads whose pods label themselves; ``patch(pod, labels)`` asks the API server."""
+    """Keeps the labels up to date for the workloads in ``self_labelling`` (``namespace/name``), using ``patch(pod,
+    labels)``.
+    """
 
     def __init__(
         self,
-        led: Mapping[str, Assumptions],
+        self_labelling: Mapping[str, Assumptions],
         store: Store,
         serves: Callable[[str, str], bool],
         now: Callable[[], float],
@@ -56,18 +58,20 @@ class Leaders:
         patch: Callable[[Obj, dict[str, str | None]], Awaitable[None]],
         spawn: Callable[[Coroutine[Any, Any, None], str], object],
     ) -> None:
-        self._led = led
+        self._self_labelling = self_labelling
         self._store = store
         self._serves = serves
         self._now = now
         self._later = later
         self._patch = patch
         self._spawn = spawn
-        self._vacant: dict[str, float] = {}
-        """Workload -> since when nobody leads."""
-        self._had = {key: any(leads(pod, own) for pod in self._pods(key)) for key, own in led.items()}
-        """Workloads that had a leader: the first one is chosen at once."""
-        self._asked: dict[str, None] = {}
+        self._leaderless_since: dict[str, float] = {}
+        """Workload -> the time since which it has had no leader."""
+        self._had_leader = {
+            key: any(leads(pod, assumed) for pod in self._pods(key)) for key, assumed in self_labelling.items()
+        }
+        """Whether each workload has ever had a leader. The first one is chosen without delay."""
+        self._patching: dict[str, None] = {}
 
     def _pods(self, key: str) -> list[Obj]:
         space = key.partition("/")[0]
@@ -79,37 +83,37 @@ class Leaders:
         return [pod for pod in pods if workload_id(pod, self._store.get).partition("/")[2] == key]
 
     def look(self) -> None:
-        """See who serves, and let the pods label themselves accordingly."""
-        for key, own in self._led.items():
-            able = [
+        """Elect leaders among the serving pods and update their labels."""
+        for key, assumed in self._self_labelling.items():
+            serving = [
                 pod
                 for pod in self._pods(key)
                 if not terminating(pod) and self._serves(f"{namespace(pod)}/{name(pod)}", pod["spec"]["nodeName"])
             ]
-            able.sort(key=name)
-            leader = next((pod for pod in able if leads(pod, own)), None)
-            if leader is None and able:
-                since = self._vacant.setdefault(key, self._now())
-                left = since + own.takeover_s - self._now() if self._had[key] else 0.0
+            serving.sort(key=name)
+            leader = next((pod for pod in serving if leads(pod, assumed)), None)
+            if leader is None and serving:
+                since = self._leaderless_since.setdefault(key, self._now())
+                left = since + assumed.takeover_s - self._now() if self._had_leader[key] else 0.0
                 if left > 1e-6:
                     self._later(left, self.look)
                     continue
-                leader = able[0]
+                leader = serving[0]
             if leader is None:
-                self._vacant.setdefault(key, self._now())
+                self._leaderless_since.setdefault(key, self._now())
                 continue
-            self._vacant.pop(key, None)
-            self._had[key] = True
-            for change in relabel(able, own, uid(leader)):
-                if uid(change.pod) not in self._asked:
-                    self._asked[uid(change.pod)] = None
+            self._leaderless_since.pop(key, None)
+            self._had_leader[key] = True
+            for change in relabel(serving, assumed, uid(leader)):
+                if uid(change.pod) not in self._patching:
+                    self._patching[uid(change.pod)] = None
                     self._spawn(self._change(change), f"labels of {name(change.pod)}")
 
     async def _change(self, change: Change) -> None:
-        """Ask once; what was not done is looked at again."""
+        """Send one patch, and check again later if it fails."""
         try:
             await self._patch(change.pod, change.labels)
         except ApiError as error:
             if error.reason != "NotFound":
                 self._later(RETRY_S, self.look)
-        del self._asked[uid(change.pod)]
+        del self._patching[uid(change.pod)]

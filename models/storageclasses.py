@@ -1,6 +1,6 @@
-"""What sort of volume a storage class gives: a disk of one zone, unless its name or provisioner says otherwise.
+"""The type of volume that a storage class provides: a zonal disk, unless its name or provisioner shows otherwise.
 
-One table. A provisioner is asked for classes that are given, the name alone for those that only a claim names.
+A class in the manifests is looked up by its provisioner. A class that only a claim mentions is looked up by its name.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from kchaos.models.api.tree import Obj
 
 
 class Sort(Enum):
-    """Who reaches a volume; the value says so in a remark."""
+    """Which nodes can reach a volume. The values are used in messages."""
 
     ZONAL = "a disk of one zone"
     NETWORK = "a disk that any node can attach"
@@ -21,7 +21,7 @@ class Sort(Enum):
 
 
 class Row(NamedTuple):
-    """Classes whose name or provisioner holds one of ``words``; ``source`` says what they give."""
+    """Matches classes whose name or provisioner contains one of ``words``. ``source`` documents their volume type."""
 
     words: tuple[str, ...]
     sort: Sort
@@ -29,7 +29,7 @@ class Row(NamedTuple):
 
 
 OWN = "kchaos.io"
-"""Provisioners of this domain are ours, one for each sort: ``shared.kchaos.io``."""
+"""The domain of the provisioners of assumed classes. There is one per volume type, such as ``shared.kchaos.io``."""
 K8S, GITHUB = "https://kubernetes.io/docs/concepts/storage/", "https://github.com/"
 TABLE: tuple[Row, ...] = (
     Row((f"shared.{OWN}",), Sort.SHARED, "a class that is assumed"),
@@ -73,11 +73,11 @@ TABLE: tuple[Row, ...] = (
     Row(("do-block-storage", "dobs.csi"), Sort.NETWORK, GITHUB + "digitalocean/csi-digitalocean"),
     Row(("linode-block", "linodebs"), Sort.NETWORK, GITHUB + "linode/linode-blockstorage-csi-driver"),
 )
-"""The first row that fits counts. What no row knows is a disk of one zone, as EBS, Persistent Disk and Azure Disk give."""
+"""The first matching row wins. The default is a zonal disk, as with EBS, Persistent Disk and Azure Disk."""
 
 
 def sort_given(storage_class: Obj) -> Sort:
-    """Return what sort of volume a class gives, by its provisioner and parameters."""
+    """Return the volume type of a StorageClass, from its provisioner and parameters."""
     parameters = storage_class.get("parameters") or {}
     copies = [
         str(value)
@@ -88,7 +88,7 @@ def sort_given(storage_class: Obj) -> Sort:
 
 
 def sort_of(text: str) -> Sort:
-    """Return what sort of volume a class of that provisioner or name gives."""
+    """Return the volume type for a provisioner or class name."""
     text = text.lower()
     if text == "local":
         return Sort.NODE
@@ -96,7 +96,7 @@ def sort_of(text: str) -> Sort:
 
 
 def assumed_class(name: str) -> Obj:
-    """Return the class that a claim names and nobody gives."""
+    """Return a StorageClass for a name that a claim uses but no manifest defines."""
     return {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",

@@ -1,4 +1,4 @@
-"""The machines of a cluster, as data: nodes with zones and capacity, control-plane hosts, storage classes."""
+"""The layout of a cluster: worker nodes with their zones and capacity, and the number of masters."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from kchaos.models.api.tree import Obj
 
 
 class NodeSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """One worker: quantities as Kubernetes writes them; ``extended`` are further resources by name."""
+    """One worker node. Quantities use Kubernetes notation; ``extended`` holds extended resources by name."""
 
     name: str
     zone: str = "zone-a"
@@ -23,7 +23,7 @@ class NodeSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Topology(msgspec.Struct, frozen=True, kw_only=True):
-    """A cluster's machines. ``masters`` 1 or 3: each runs an API server, a controller manager and a scheduler."""
+    """A cluster's nodes. Each of the 1 or 3 ``masters`` runs an API server, a controller manager and a scheduler."""
 
     nodes: tuple[NodeSpec, ...]
     masters: int = 1
@@ -61,12 +61,12 @@ def capacity(node: NodeSpec) -> dict[str, str]:
 
 
 def zone_name(index: int, zones: int) -> str:
-    """Return ``zone-a`` …; with more zones than letters ``zone-1`` …."""
+    """Return a zone name such as ``zone-a``, or such as ``zone-1`` if there are more than 26 zones."""
     return f"zone-{chr(ord('a') + index)}" if zones <= 26 else f"zone-{index + 1}"
 
 
 def spread_over_zones(nodes: int, zones: int, cpu: str = "8", memory: str = "32Gi") -> Topology:
-    """Return ``nodes`` equal workers named ``node-1`` …, dealt over the zones in turn."""
+    """Return ``nodes`` identical workers, named from ``node-1`` on and assigned to the zones round-robin."""
     return Topology(
         nodes=tuple(
             NodeSpec(name=f"node-{i + 1}", zone=zone_name(i % zones, zones), cpu=cpu, memory=memory)

@@ -1,4 +1,4 @@
-"""Who answers the webhooks of a cluster: the pods behind their Services, as the API servers reach them."""
+"""The pods that serve a cluster's admission webhooks, and whether the API servers can reach them."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from kchaos.models.security.webhooks import Backends
 
 OWNERS = ("deployments", "statefulsets", "daemonsets", "replicasets", "replicationcontrollers")
 Reach = Callable[[str, str], str]
-"""Called with (pod key, node): how a connection from the masters fares: "", refused, timeout."""
+"""Takes (pod key, node) and returns the result of connecting from the masters: "" (success), refused or timeout."""
 
 
 class PodBackends(Backends):
-    """``reach`` tells how a pod fares. A Service counts as backed from the time on that some workload's pods fit its selector."""
+    """Routes webhook calls to pods. A Service counts as backed once the pods of any workload match its selector."""
 
     def __init__(self, store: Store, reach: Reach) -> None:
         self._store = store
@@ -25,7 +25,7 @@ class PodBackends(Backends):
         self._backed: dict[str, None] = {}
 
     def reach(self, place: str, turn: int) -> str | None:
-        """Try one ready endpoint after the other (the real choice is by chance); none at all refuses, as kube-proxy's rules do."""
+        """Call the ready endpoints round-robin (kube-proxy picks at random). With none, the call is refused."""
         if place not in self._backed:
             service = self._store.get("services", place)
             if service is None or not backed(service, self._owners()):
@@ -48,7 +48,7 @@ class PodBackends(Backends):
                     yield f"{space}/{one['targetRef']['name']}", one.get("nodeName") or ""
 
     def serves(self, workload: str) -> bool:
-        """Tell whether any pod of the workload answers the masters."""
+        """Return whether any pod of the workload responds to the masters."""
         space = workload.split("/")[1]
         for key, pod in sorted(self._store.table("pods").items()):
             node = pod["spec"].get("nodeName")
@@ -63,7 +63,7 @@ class PodBackends(Backends):
 
 
 def backed(service: Obj, owners: Iterator[Obj] | list[Obj]) -> bool:
-    """Tell whether a workload's pods, or a pod among ``owners``, fit the selector of a Service."""
+    """Return whether any workload or pod among ``owners`` matches the selector of a Service."""
     selector = get(service, "spec", "selector")
     if not selector or get(service, "spec", "type") == "ExternalName":
         return False

@@ -22,14 +22,14 @@ class Holds:
         found: T = first
         return found
 
-    def let_go(self, what: Hashable) -> bool:
+    def release(self, what: Hashable) -> bool:
         """Remove a holder and return whether it was the last one."""
         count, first = self._held.pop(what)
         if count > 1:
             self._held[what] = (count - 1, first)
         return count == 1
 
-    def common(self, what: Hashable, make: Callable[[], T]) -> T:
+    def shared(self, what: Hashable, make: Callable[[], T]) -> T:
         """Return the object that all faults on one target share, creating it on first use."""
         if what not in self._shared:
             self._shared[what] = make()

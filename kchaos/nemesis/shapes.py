@@ -28,7 +28,7 @@ def isolate(host: str, hosts: Sequence[str]) -> Cuts:
     return between((host,), hosts)
 
 
-def apart(groups: Groups) -> Cuts:
+def separate_groups(groups: Groups) -> Cuts:
     """Cut all links between groups. A host that is in several groups reaches all of them."""
     groups_of: dict[str, list[int]] = {}
     for index, group in enumerate(groups):
@@ -45,7 +45,7 @@ def halves(hosts: Sequence[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 def bridge(some: Sequence[str], middle: str, others: Sequence[str]) -> Cuts:
     """Two groups don't reach each other; ``middle`` reaches both."""
-    return apart(((*some, middle), (middle, *others)))
+    return separate_groups(((*some, middle), (middle, *others)))
 
 
 def ring(hosts: Sequence[str]) -> Cuts:
@@ -56,7 +56,7 @@ def ring(hosts: Sequence[str]) -> Cuts:
     return tuple((hosts[i], hosts[j]) for i, j in far)
 
 
-def each_its_own(clients: Sequence[str], servers: Sequence[str]) -> Cuts:
+def one_server_each(clients: Sequence[str], servers: Sequence[str]) -> Cuts:
     """Let each client reach only one server, assigned round-robin."""
     cuts: list[tuple[str, str]] = []
     for index, client in enumerate(clients):

@@ -24,7 +24,7 @@ BACKEND = "kchaos"
 _STREAM: ContextVar[random.Random] = ContextVar("stream")
 
 
-class Streamed(PrimitiveProvider):
+class SeededProvider(PrimitiveProvider):
     """Draws every choice uniformly from the stream of the current :func:`draw`."""
 
     lifetime = "test_function"
@@ -84,7 +84,7 @@ class Streamed(PrimitiveProvider):
 def draw(strategy: SearchStrategy[T], count: int, seed: str) -> Sequence[T]:
     """Return ``count`` values of a strategy, or fewer if it runs out. The same ``seed`` always gives the same ones."""
     found: list[T] = []
-    AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{Streamed.__name__}"
+    AVAILABLE_PROVIDERS[BACKEND] = f"{__name__}.{SeededProvider.__name__}"
 
     @settings(
         max_examples=count,

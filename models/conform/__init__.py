@@ -1,1 +1,4 @@
-"""How far the reference implementation agrees with recordings of a real cluster: run a recorded story, write the same kind of log."""
+"""Conformance checks: replay stories recorded on a real cluster against the models, and compare the logs.
+
+This is the top layer of the models. It may import all other models, and none of them imports it.
+"""

@@ -1,4 +1,4 @@
-"""The facets of objects that recordings follow: each change of one is a milestone."""
+"""Facets are the parts of an object's state that recordings track. Each change of a facet is a milestone."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def conditions(obj: Obj) -> dict[str, str]:
 
 
 def endpoints(slice_: Obj) -> str:
-    """Return an EndpointSlice's counts in words."""
+    """Return an EndpointSlice's counts as text."""
     ready = serving = ending = 0
     all_ = slice_.get("endpoints") or ()
     for one in all_:
@@ -171,7 +171,7 @@ _SPECIAL = {
 
 
 def settles(kind: str, facet: str) -> bool:
-    """Tell whether a facet's value counts only if it lasts: it depends on latency while it changes."""
+    """Return whether only stable values of a facet count, because its intermediate values depend on latency."""
     if kind in NUMBERS:
         return (
             facet in NUMBERS[kind]

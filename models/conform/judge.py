@@ -1,4 +1,4 @@
-"""Which facts of a recording hold in an observed log."""
+"""Checks the facts of a recording against a log from the models."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ STEP_SLACK_S = 0.02
 
 
 class Fact(NamedTuple):
-    """One fact of a recording: its sort, what it says, whether it holds, and what was seen instead."""
+    """One fact of a recording: its type, its statement, whether it holds, and what was observed."""
 
     sort: str
     text: str
@@ -24,7 +24,7 @@ class Fact(NamedTuple):
 
 
 def judge(story: Obj, lines: Sequence[Obj]) -> list[Fact]:
-    """Return all facts of a story, judged."""
+    """Check and return all facts of a story."""
     if "pods" in story:
         return list(_scheduled(story, lines))
     observed = Observed(lines, story["steps"], float(story["until_s"]))
@@ -39,9 +39,9 @@ def judge(story: Obj, lines: Sequence[Obj]) -> list[Fact]:
     ]
 
 
-def _final(facts: Obj, seen: Observed) -> Iterator[Fact]:
+def _final(facts: Obj, observed: Observed) -> Iterator[Fact]:
     for role, expected in (facts.get("final") or {}).items():
-        got = seen.final.get(role, [])
+        got = observed.final.get(role, [])
         if len(got) != expected["n"]:
             yield Fact("final", f"{role}: {expected['n']} object(s) at the end", False, f"got {len(got)}")
             continue
@@ -59,12 +59,12 @@ def _final(facts: Obj, seen: Observed) -> Iterator[Fact]:
         yield Fact(
             "final",
             f"{role}: pods per node, most first: {counts}",
-            seen.spread.get(role, []) == counts,
-            f"got {seen.spread.get(role)}",
+            observed.spread.get(role, []) == counts,
+            f"got {observed.spread.get(role)}",
         )
     for kind, roles in (facts.get("roles") or {}).items():
         others = sorted(
-            {one.role: None for one in seen.milestones if one.role.startswith(kind + ":") and one.role not in roles}
+            {one.role: None for one in observed.milestones if one.role.startswith(kind + ":") and one.role not in roles}
         )
         yield Fact(
             "final",
@@ -73,29 +73,29 @@ def _final(facts: Obj, seen: Observed) -> Iterator[Fact]:
             f"unexpected {others[:4]}",
         )
     for role in facts.get("absent") or ():
-        yield Fact("final", f"{role}: does not exist at the end", not seen.final.get(role))
+        yield Fact("final", f"{role}: does not exist at the end", not observed.final.get(role))
 
 
-def _milestones(facts: Obj, seen: Observed) -> Iterator[Fact]:
+def _milestones(facts: Obj, observed: Observed) -> Iterator[Fact]:
     for role, table in (facts.get("milestones") or {}).items():
         for text, expected in table.items():
-            n = seen.count.get(f"{role} {text}", 0)
+            n = observed.count.get(f"{role} {text}", 0)
             yield Fact("milestone", f"{role} {text} happens {expected['n']} time(s)", n == expected["n"], f"got {n}")
     for text in facts.get("never") or ():
-        n = seen.count.get(text, 0)
+        n = observed.count.get(text, 0)
         yield Fact("milestone", f"{text} never happens", n == 0, f"got {n}")
     for role, lives in (facts.get("lives") or {}).items():
-        got = seen.lives.get(role, {})
+        got = observed.lives.get(role, {})
         wrong = [f"{life}: want {n} got {got.get(life, 0)}" for life, n in lives.items() if got.get(life, 0) != n]
         wrong += [f"unexpected {life} x{n}" for life, n in got.items() if life not in lives]
         yield Fact("life", f"{role}: pod lives", not wrong, "; ".join(wrong[:3]))
 
 
-def _sequences(facts: Obj, seen: Observed) -> Iterator[Fact]:
+def _sequences(facts: Obj, observed: Observed) -> Iterator[Fact]:
     for role, expected in (facts.get("sequences") or {}).items():
-        got = seen.sequences.get(role, [])
+        got = observed.sequences.get(role, [])
         exact = bool(expected.get("exact"))
-        holds = got == expected["is"] if exact else _within(expected["is"], got)
+        holds = got == expected["is"] if exact else _is_subsequence(expected["is"], got)
         yield Fact(
             "sequence",
             f"{role}: status sequence ({'exact' if exact else 'contains in order'})",
@@ -104,44 +104,47 @@ def _sequences(facts: Obj, seen: Observed) -> Iterator[Fact]:
         )
 
 
-def _within(wanted: Sequence[str], got: Sequence[str]) -> bool:
+def _is_subsequence(wanted: Sequence[str], got: Sequence[str]) -> bool:
     rest = iter(got)
     return all(any(one == other for other in rest) for one in wanted)
 
 
-def _order(facts: Obj, seen: Observed) -> Iterator[Fact]:
+def _order(facts: Obj, observed: Observed) -> Iterator[Fact]:
     for first, second, *_ in facts.get("order") or ():
         text = f"{first}  before  {second}"
-        if first not in seen.order or second not in seen.order:
+        if first not in observed.order or second not in observed.order:
             yield Fact(
-                "order", text, False, "missing: " + ", ".join(one for one in (first, second) if one not in seen.order)
+                "order",
+                text,
+                False,
+                "missing: " + ", ".join(one for one in (first, second) if one not in observed.order),
             )
             continue
-        a, b = seen.at[first], seen.at[second]
+        a, b = observed.at[first], observed.at[second]
         by_time = first.startswith("step ") or second.startswith("step ")
-        holds = a <= b + STEP_SLACK_S if by_time else seen.order[first] < seen.order[second]
+        holds = a <= b + STEP_SLACK_S if by_time else observed.order[first] < observed.order[second]
         yield Fact("order", text, holds, f"{a} vs {b}")
 
 
-def _timing(facts: Obj, seen: Observed) -> Iterator[Fact]:
+def _timing(facts: Obj, observed: Observed) -> Iterator[Fact]:
     for first, second, low, high in facts.get("timing") or ():
         text = f"{first} -> {second} in {low}..{high} s"
-        if first not in seen.at or second not in seen.at:
+        if first not in observed.at or second not in observed.at:
             yield Fact("timing", text, False, "missing")
             continue
         slack = TOLERANCE_S + TOLERANCE_SHARE * high
-        got = seen.at[second] - seen.at[first]
+        got = observed.at[second] - observed.at[first]
         yield Fact("timing", text, low - slack <= got <= high + slack, f"{got:.3f}")
 
 
-def _counts(facts: Obj, seen: Observed, lines: Sequence[Obj]) -> Iterator[Fact]:
-    """Judge requests and events, each only if the log has any."""
+def _counts(facts: Obj, observed: Observed, lines: Sequence[Obj]) -> Iterator[Fact]:
+    """Check the counts of requests and of events, each only if the log contains any."""
     wrote = any("actor" in line for line in lines)
     for text, (low, high) in (facts.get("writes") or {}).items() if wrote else ():
-        n = seen.writes.get(text, 0)
+        n = observed.writes.get(text, 0)
         yield Fact("writes", f"{text}: {low}..{high}", low <= n <= high, f"got {n}")
-    for role, expected in (facts.get("events") or {}).items() if seen.events else ():
-        got = seen.events.get(role, [])
+    for role, expected in (facts.get("events") or {}).items() if observed.events else ():
+        got = observed.events.get(role, [])
         if expected.get("exact"):
             yield Fact("event", f"{role}: events", got == expected["is"], f"want {expected['is']} got {got}"[:500])
             continue

@@ -1,6 +1,7 @@
-"""The scripted kubelet of the recordings: one status write when a pod starts, one when it stops; nothing in between.
+"""The scripted kubelet used for the recordings: it writes a pod's status once at start and once at stop.
 
-Its rules are those of the recorder: ``start_s``, ``stop_s`` and per-pod rules (``match`` by image, name, labels, completion index).
+It follows the recorder's rules: ``start_s``, ``stop_s`` and per-pod rules, which ``match`` by image, name, labels or
+completion index.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ class Rules:
 
 
 class StoryKubelet:
-    """Leases, and the few status writes of the recorder's kubelet."""
+    """Renews a node's lease and makes the same few status writes as the recorder's kubelet."""
 
     def __init__(self, rt: Runtime, servers: tuple[str, ...], node: str, rules: Rules, number: int) -> None:
         self._rt = rt
@@ -73,7 +74,7 @@ class StoryKubelet:
         self._client = Client(rt, servers)
         self.api = Session(self._client, KUBELET)
         self._informer = Informer(rt, self._client, "pods", KUBELET, fields=f"spec.nodeName={node}")
-        self._seen: dict[str, str] = {}
+        self._stage: dict[str, str] = {}
         self._ip = number * 256
         self.stopped = False
         self._to_start: list[str] = []
@@ -108,15 +109,15 @@ class StoryKubelet:
         self._client.call(Request("update", "leases", LEASE_NS, self._node, body=body, identity=KUBELET), done)
 
     def power(self, on: bool) -> None:
-        """Stop (no leases, nothing confirmed or started) or start again."""
+        """Start or stop the kubelet. While stopped, it renews no lease, starts no pod and confirms no deletion."""
         self.stopped = not on
         if not on:
             return
         self._write_lease()
-        self._rt.spawn(self._return(), "node status")
+        self._rt.spawn(self._resync(), "node status")
 
-    async def _return(self) -> None:
-        """Report the node, then what became of its pods."""
+    async def _resync(self) -> None:
+        """After a restart, report the node as ready and then report the state of its pods."""
         await self._report_ready()
         for pod in self._informer.values():
             if terminating(pod):
@@ -151,13 +152,13 @@ class StoryKubelet:
         if new is None:
             return
         key = uid(new)
-        if key not in self._seen:
-            self._seen[key] = "bound"
+        if key not in self._stage:
+            self._stage[key] = "bound"
             self._rules.of(new)
             if not terminating(new) and not ended(new):
                 self._later_start(new)
-        if terminating(new) and self._seen[key] != "stopping":
-            self._seen[key] = "stopping"
+        if terminating(new) and self._stage[key] != "stopping":
+            self._stage[key] = "stopping"
             if not self.stopped:
                 self._stop(new)
 
@@ -242,7 +243,7 @@ class StoryKubelet:
 
     def _exit(self, pod_uid: str, key: str, restarts: int) -> None:
         pod = self._current(key, pod_uid)
-        if self.stopped or pod is None or ended(pod) or self._seen.get(pod_uid) == "gone":
+        if self.stopped or pod is None or ended(pod) or self._stage.get(pod_uid) == "gone":
             return
         rule = self._rules.of(pod)
         code = int(rule.get("exit_code", 0))
@@ -292,7 +293,7 @@ class StoryKubelet:
             self._rt.spawn(self._finish(pod, at_once=False), f"stop {key}")
 
     async def _finish(self, pod: Obj, at_once: bool) -> None:
-        self._seen[uid(pod)] = "gone"
+        self._stage[uid(pod)] = "gone"
         if not ended(pod):
             now = stamp(self._rt.wall())
             state = {"terminated": {"exitCode": 137, "reason": "Error", "finishedAt": now}}
@@ -318,7 +319,7 @@ class StoryKubelet:
         await self._write(pod, {}, [{"type": t, **flag} for t in ("Ready", "ContainersReady")])
 
     async def _write(self, pod: Obj, status: Obj, conditions: list[Obj]) -> None:
-        """Write a pod's status; conditions that others own are kept. Lost if the pod is gone."""
+        """Write a pod's status, keeping the conditions that others own. Does nothing if the pod is gone."""
         fresh: Obj | None = self._informer.get(f"{namespace(pod)}/{name(pod)}")
         for attempt in range(5):
             try:

@@ -1,4 +1,4 @@
-"""Canonical names of objects in recordings: objects with random names share a role, so that no fact says *which* of them."""
+"""Canonical names (roles) for recorded objects. Randomly named objects share a role, so facts ignore their names."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _UID = re.compile(r"\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f-]{22}\b")
 
 
 def daemon_node(pod: Obj) -> str:
-    """Return the node that a DaemonSet made a pod for."""
+    """Return the node for which a DaemonSet created a pod."""
     terms = get(
         pod,
         "spec",
@@ -49,42 +49,42 @@ class Names:
         found = self._role.get(key)
         if found is None:
             found = self._role[key] = self._make(obj)
-            own = found.partition(":")[2]
-            if own != meta["name"]:
-                self._by_name[meta["name"]] = own
+            name = found.partition(":")[2]
+            if name != meta["name"]:
+                self._by_name[meta["name"]] = name
             self.known[(obj["kind"], meta.get("namespace") or "", meta["name"])] = found
         return found
 
     def _owner(self, ref: Obj, space: str) -> str:
-        own: str = self.known.get((ref["kind"], space, ref["name"]), "x:" + ref["name"]).partition(":")[2]
-        return own[len(space) + 1 :] if space and own.startswith(space + "/") else own
+        name: str = self.known.get((ref["kind"], space, ref["name"]), "x:" + ref["name"]).partition(":")[2]
+        return name[len(space) + 1 :] if space and name.startswith(space + "/") else name
 
     def _make(self, obj: Obj) -> str:
         meta, kind = obj["metadata"], obj["kind"]
-        space, own, ref = meta.get("namespace") or "", meta["name"], controller_of(obj)
+        space, name, ref = meta.get("namespace") or "", meta["name"], controller_of(obj)
         before = "" if space in ("", NAMESPACE, "default") else space + "/"
         notes, labels = meta.get("annotations") or {}, meta.get("labels") or {}
         if kind == "Pod" and ref is not None:
             owner = self._owner(ref, space)
             if ref["kind"] == "DaemonSet":
-                own = f"{owner}@{daemon_node(obj)}"
+                name = f"{owner}@{daemon_node(obj)}"
             elif ref["kind"] == "Job":
                 index = notes.get("batch.kubernetes.io/job-completion-index")
-                own = owner + (f"[{index}]" if index is not None else "") + "/*"
+                name = owner + (f"[{index}]" if index is not None else "") + "/*"
             elif ref["kind"] != "StatefulSet":
-                own = owner + "/*"
+                name = owner + "/*"
         elif kind == "Pod" and meta.get("generateName"):
-            own = meta["generateName"] + "*"
+            name = meta["generateName"] + "*"
         elif kind == "Job" and ref is not None and ref["kind"] == "CronJob":
-            own = ref["name"] + "/*"
+            name = ref["name"] + "/*"
         elif kind == "EndpointSlice":
-            own = labels.get("kubernetes.io/service-name", "?") + "/*"
+            name = labels.get("kubernetes.io/service-name", "?") + "/*"
         elif kind == "ControllerRevision" and ref is not None and ref["kind"] == "DaemonSet":
-            own = f"{ref['name']}/rev{obj.get('revision')}"
+            name = f"{ref['name']}/rev{obj.get('revision')}"
             hashed = labels.get("controller-revision-hash")
             if hashed:
                 self._revisions[hashed] = f"<rev{obj.get('revision')}>"
-        return f"{kind.lower()}:{before}{own}"
+        return f"{kind.lower()}:{before}{name}"
 
     def text(self, text: str) -> str:
         """Return free text with random names, addresses and times replaced."""

@@ -1,4 +1,4 @@
-"""A log of watch events to what is judged: milestones in order, status sequences, lives of pods, events, writes, final states."""
+"""Derives the checked data from a log: milestones, status sequences, pod lifecycles, events, writes, final states."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from kchaos.models.conform.names import Names
 from kchaos.models.conform.projection import canonical, project
 
 SETTLE_S = 0.3
-"""A status value that lasts less is transient and not judged."""
+"""A status value that lasts less than this is transient and is not checked."""
 BATCH_S = 0.7
 SKIPPED = ("Event", "Endpoints", "Lease", "Secret", "StorageClass", "PriorityClass")
 _STARTS_AT = ("spec.replicas", "hard", "revision", "controller", "data")
 
 
 class Milestone(NamedTuple):
-    """Something that happened to a role; ``place``: where in the log."""
+    """Something that happened to a role; ``place`` is its position in the log."""
 
     t: float
     role: str
@@ -29,7 +29,7 @@ class Milestone(NamedTuple):
 
 
 class Observed:
-    """Everything that is judged, computed from one log."""
+    """All the data to check, computed from one log."""
 
     def __init__(self, lines: Sequence[Obj], steps: Sequence[Obj], until_s: float) -> None:
         self.names = Names()
@@ -57,7 +57,7 @@ class Observed:
         for line in lines:
             if "object" not in line:
                 if "actor" in line:
-                    self._written(line)
+                    self._count_write(line)
                 continue
             t, obj = line["t"], line["object"]
             self._place += 1
@@ -67,13 +67,13 @@ class Observed:
             if obj["kind"] == "Event":
                 notices.append((t, line["type"], obj))
             elif obj["kind"] not in SKIPPED and t <= self._until_s:
-                self._seen(t, line["type"], obj)
+                self._on_object(t, line["type"], obj)
         self._place += 1
         marks += [Milestone(at, "step", index, self._place) for at, index in waiting]
         self.milestones += marks
-        self._notices(notices)
+        self._read_events(notices)
 
-    def _written(self, line: Obj) -> None:
+    def _count_write(self, line: Obj) -> None:
         code = line.get("code", 200)
         if (
             not 0 <= line["t"] <= self._until_s
@@ -83,16 +83,16 @@ class Observed:
             return
         self.writes[f"{line['actor']} {line['verb']} {line['resource']}" + ("" if code < 300 else f" -> {code}")] += 1
 
-    def _seen(self, t: float, kind_of_event: str, obj: Obj) -> None:
+    def _on_object(self, t: float, kind_of_event: str, obj: Obj) -> None:
         role, uid, kind = self.names.of(obj), obj["metadata"]["uid"], obj["kind"]
         if kind_of_event == "DELETED":
-            self._gone(t, role, uid, kind, obj)
+            self._on_deleted(t, role, uid, kind, obj)
             return
         new = facets(obj)
         old = self._state.get(uid)
         self._state[uid], self._objects[uid] = new, obj
         if old is None:
-            self._first(t, role, uid, kind, new, kind_of_event == "ADDED")
+            self._on_new_object(t, role, uid, kind, new, kind_of_event == "ADDED")
         else:
             for facet in {**old, **new}:
                 if settles(kind, facet) and old.get(facet) != new.get(facet):
@@ -100,11 +100,11 @@ class Observed:
                         (t, self._place, role, new.get(facet))
                     )
             if t >= 0:
-                for text in milestones(_plain(kind, old), _plain(kind, new)):
+                for text in milestones(_immediate_facets(kind, old), _immediate_facets(kind, new)):
                     self._add(t, role, text, uid)
         self._tuple(t, role, obj, uid)
 
-    def _first(self, t: float, role: str, uid: str, kind: str, new: dict[str, Any], added: bool) -> None:
+    def _on_new_object(self, t: float, role: str, uid: str, kind: str, new: dict[str, Any], added: bool) -> None:
         if t < 0:
             for facet in new:
                 if settles(kind, facet):
@@ -133,7 +133,7 @@ class Observed:
             self._add(t, role, text, uid)
 
     def _begin(self, t: float, role: str, facet: str, value: Any) -> list[tuple[float, int, str, Any]]:
-        """Return the history of a settled facet of a new object: numbers come from 0, what the user wrote is no change."""
+        """Return the initial history of a new object's facet. Counts start at 0; the user's values are no change."""
         given = facet in ("spec.replicas", "endpoints") or facet.startswith("used ")
         before = 0 if isinstance(value, int) and facet != "spec.replicas" else value if given else None
         out = [(t, self._place, role, before)]
@@ -141,7 +141,7 @@ class Observed:
             out.append((t, self._place, role, value))
         return out
 
-    def _gone(self, t: float, role: str, uid: str, kind: str, obj: Obj) -> None:
+    def _on_deleted(self, t: float, role: str, uid: str, kind: str, obj: Obj) -> None:
         old = self._state.pop(uid, None) or {}
         self._objects.pop(uid, None)
         for key in [key for key in self._history if key[0] == uid]:
@@ -171,7 +171,7 @@ class Observed:
         if not known or known[-1][3] != value:
             known.append((t, self._place, role, value))
 
-    def _notices(self, notices: Sequence[tuple[float, str, Obj]]) -> None:
+    def _read_events(self, notices: Sequence[tuple[float, str, Obj]]) -> None:
         seen: dict[str, None] = {}
         for t, kind_of_event, obj in notices:
             uid = obj["metadata"].get("uid") or obj["metadata"]["name"]
@@ -193,12 +193,12 @@ class Observed:
     def _add(self, t: float, role: str, text: str, uid: str, place: int | None = None) -> None:
         place = self._place if place is None else place
         roles = (role, role.partition("@")[0] + "/*") if "@" in role and role.startswith("pod:") else (role,)
-        for one in roles:  # daemon pods count for their node and all together
+        for one in roles:  # DaemonSet pods count both per node and in total
             self.milestones.append(Milestone(t, one, self.names.text(text) if "=" in text else text, place))
             self._lives[one].append((t, uid, text, place))
 
     def _flush(self, key: tuple[str, str], end: float | None) -> None:
-        """Turn the settled values of one facet into milestones at the time they were assumed."""
+        """Turn the stable values of one facet into milestones, dated when each value first appeared."""
         history = self._history.pop(key)
         last = history[0][3]
         for index, (t, place, role, value) in enumerate(history):
@@ -278,5 +278,5 @@ class Observed:
                 self.spread[role] = sorted(counts.values(), reverse=True)
 
 
-def _plain(kind: str, state: dict[str, Any]) -> dict[str, Any]:
+def _immediate_facets(kind: str, state: dict[str, Any]) -> dict[str, Any]:
     return {facet: value for facet, value in state.items() if not settles(kind, facet)}

@@ -1,4 +1,4 @@
-"""What of an object's final state is compared: without times, versions, random names and what a recorder had to add."""
+"""Reduces an object's final state for comparison: no times, versions, random names or recorder additions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from kchaos.models.conform.facets import NUMBERS, conditions
 from kchaos.models.conform.names import Names
 
 _TIMES = re.compile(r"(Time|Timestamp|time)$")
-_LABELS = (
+_IGNORED_LABELS = (
     "zqrun",
     "kubernetes.io/hostname",
     "kubernetes.io/os",
@@ -21,13 +21,13 @@ _LABELS = (
     "batch.kubernetes.io/controller-uid",
     "controller-uid",
 )
-_NOTES = (
+_IGNORED_ANNOTATIONS = (
     "batch.kubernetes.io/cronjob-scheduled-timestamp",
     "endpoints.kubernetes.io/last-change-trigger-time",
     "node.alpha.kubernetes.io/ttl",
     "volumes.kubernetes.io/controller-managed-attach-detach",
 )
-_STATUS = (
+_IGNORED_STATUS = (
     "capacity",
     "accessModes",
     "observedGeneration",
@@ -38,37 +38,41 @@ _STATUS = (
 _TEMPLATED = ("ReplicaSet", "Deployment", "StatefulSet", "ReplicationController", "DaemonSet")
 
 
-def _plain(value: Any, names: Names) -> Any:
+def _normalized(value: Any, names: Names) -> Any:
     if isinstance(value, dict):
         return {
-            key: "<time>" if _TIMES.search(key) and isinstance(below, str) else _plain(below, names)
+            key: "<time>" if _TIMES.search(key) and isinstance(below, str) else _normalized(below, names)
             for key, below in value.items()
             if below is not None and key not in ("uid", "resourceVersion")
         }
     if isinstance(value, list):
-        return [_plain(below, names) for below in value]
+        return [_normalized(below, names) for below in value]
     return names.text(value) if isinstance(value, str) else value
 
 
 def project(obj: Obj, names: Names) -> Obj:
-    """Return what is compared of an object."""
+    """Return the parts of an object that are compared."""
     kind, meta = obj["kind"], obj["metadata"]
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     out: Obj = {}
     if meta.get("deletionTimestamp"):
         out["deleting"] = True
-    out["labels"] = _plain({k: v for k, v in (meta.get("labels") or {}).items() if k not in _LABELS}, names)
-    out["annotations"] = _plain(
+    out["labels"] = _normalized(
+        {k: v for k, v in (meta.get("labels") or {}).items() if k not in _IGNORED_LABELS}, names
+    )
+    out["annotations"] = _normalized(
         {
             k: v
             for k, v in (meta.get("annotations") or {}).items()
-            if k not in _NOTES and not k.startswith(("scheduler.alpha", "kubectl.kubernetes.io", "deprecated."))
+            if k not in _IGNORED_ANNOTATIONS
+            and not k.startswith(("scheduler.alpha", "kubectl.kubernetes.io", "deprecated."))
         },
         names,
     )
     out["finalizers"] = sorted(meta.get("finalizers") or ())
     out["owners"] = sorted(
-        f"{r['kind']}/{names.text(r['name'])}{' controller' if r.get('controller') else ''}{' block' if r.get('blockOwnerDeletion') else ''}"
+        f"{r['kind']}/{names.text(r['name'])}{' controller' if r.get('controller') else ''}"
+        f"{' block' if r.get('blockOwnerDeletion') else ''}"
         for r in meta.get("ownerReferences") or ()
     )
     if kind == "Pod":
@@ -111,7 +115,7 @@ def _pod(obj: Obj, spec: Obj, status: Obj, out: Obj) -> None:
 def _slice(obj: Obj, names: Names, out: Obj) -> None:
     del out["annotations"]
     out["addressType"] = obj.get("addressType")
-    out["ports"] = _plain(obj.get("ports") or [], names)
+    out["ports"] = _normalized(obj.get("ports") or [], names)
     ends = [
         {
             "conditions": one.get("conditions"),
@@ -122,23 +126,23 @@ def _slice(obj: Obj, names: Names, out: Obj) -> None:
         }
         for one in obj.get("endpoints") or ()
     ]
-    out["endpoints"] = sorted((_plain(one, names) for one in ends), key=canonical)
+    out["endpoints"] = sorted((_normalized(one, names) for one in ends), key=canonical)
 
 
 def _workload(kind: str, spec: Obj, status: Obj, names: Names, out: Obj) -> None:
     if kind in _TEMPLATED:
         out["replicas"] = spec.get("replicas")
-        out["template_labels"] = _plain(get(spec, "template", "metadata", "labels", default={}), names)
+        out["template_labels"] = _normalized(get(spec, "template", "metadata", "labels", default={}), names)
         out["images"] = [c.get("image") for c in get(spec, "template", "spec", "containers", default=())]
     if kind == "ReplicaSet":
-        out["selector"] = _plain(get(spec, "selector", "matchLabels", default={}), names)
+        out["selector"] = _normalized(get(spec, "selector", "matchLabels", default={}), names)
     elif kind == "Job":
         out["suspend"], out["parallelism"] = spec.get("suspend"), spec.get("parallelism")
     elif kind == "PersistentVolumeClaim":
         out["volumeName"] = spec.get("volumeName")
     elif kind == "PersistentVolume":
         out["claim"] = (spec.get("claimRef") or {}).get("name")
-    plain = _plain(status, names)
+    plain = _normalized(status, names)
     for field in NUMBERS.get(kind, ()):
         plain.setdefault(field, 0)
     if "conditions" in plain:
@@ -148,7 +152,7 @@ def _workload(kind: str, spec: Obj, status: Obj, names: Names, out: Obj) -> None
             + (" | " + c["message"] if c.get("message") else "")
             for c in plain["conditions"]
         }
-    for field in _STATUS:
+    for field in _IGNORED_STATUS:
         plain.pop(field, None)
     if plain.get("uncountedTerminatedPods") == {}:
         del plain["uncountedTerminatedPods"]
@@ -159,7 +163,7 @@ def _workload(kind: str, spec: Obj, status: Obj, names: Names, out: Obj) -> None
 
 
 def canonical(value: Any) -> str:
-    """Return a text to sort by."""
+    """Return canonical JSON for use as a sort key."""
     import json
 
     return json.dumps(value, sort_keys=True, separators=(",", ":"))

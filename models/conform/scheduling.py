@@ -1,7 +1,8 @@
-"""Execute a recorded scheduler story: pods one at a time before the real shell, API server and PV controller, in virtual time.
+"""Runs a recorded scheduler story in virtual time against the modelled scheduler, API server and PV controller.
 
-The format is that of the recordings whose names begin with ``sched-``: ``objects``, ``cluster.nodes``, then ``pods``. The result has one
-line a pod: ``{"pod", "node"}`` or ``{"pod", "reason", "message", "nominated", "victims"}``.
+Recordings whose names begin with ``sched-`` contain ``objects``, ``cluster.nodes`` and ``pods``. The pods are submitted
+one at a time. The result has one line per pod: ``{"pod", "node"}`` or ``{"pod", "reason", "message", "nominated",
+"victims"}``.
 """
 
 from __future__ import annotations
@@ -19,12 +20,12 @@ from kchaos.models.controlplane import MANAGER, ControlPlane
 from kchaos.sim.world import EPOCH_S, World
 
 SPACE = "story"
-PATIENCE_S = 20.0
+TIMEOUT_S = 20.0
 """How long one pod may take to get a result."""
 
 
 class SchedulerStory:
-    """One story under way."""
+    """One run of a scheduler story."""
 
     def __init__(self, story: Obj, seed: int = 0) -> None:
         self._story = story
@@ -45,17 +46,19 @@ class SchedulerStory:
         )
         self.world.loop.soon(manager.start, (), self.world.processes[rt.address].owner)
         self._refused: dict[str, Obj] = {}
-        self.control.store.subscribe(self._seen)
+        self.control.store.subscribe(self._on_event)
         self._user = self.control.client("user", USER)
 
     def run(self) -> list[Obj]:
-        """Run to the end and return one line a pod."""
+        """Run to the end and return one line per pod."""
         for one in ("default", "kube-system", SPACE):
             self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": one}})
         for obj in self._story["objects"]:
             meta = obj["metadata"]
             self.control.create(
-                {**obj, "metadata": {**meta, "namespace": meta.get("namespace", SPACE)}} if self._spaced(obj) else obj
+                {**obj, "metadata": {**meta, "namespace": meta.get("namespace", SPACE)}}
+                if self._namespaced(obj)
+                else obj
             )
         self._wait(20.0)
         for spec in self._story["cluster"]["nodes"]:
@@ -66,7 +69,7 @@ class SchedulerStory:
         return lines
 
     @staticmethod
-    def _spaced(obj: Obj) -> bool:
+    def _namespaced(obj: Obj) -> bool:
         found = by_kind(obj["apiVersion"], obj["kind"])
         return found is not None and found.namespaced
 
@@ -95,7 +98,7 @@ class SchedulerStory:
         }
 
     def _wait(self, seconds: float) -> None:
-        """Let time pass; what terminates by then goes, as there is no kubelet to wait for."""
+        """Advance time, then delete terminating pods, because there is no kubelet to do it."""
         self.world.run(self.world.loop.time() + seconds)
         gone = [one for one, pod in self._pods().items() if terminating(pod)]
         for pod in gone:
@@ -128,7 +131,7 @@ class SchedulerStory:
         before = [one for one, there in self._pods().items() if not terminating(there)]
         self._refused = {}
         self._create(obj)
-        end = self.world.loop.time() + PATIENCE_S
+        end = self.world.loop.time() + TIMEOUT_S
         while (
             self.world.loop.time() < end and not self._pods()[pod]["spec"].get("nodeName") and pod not in self._refused
         ):
@@ -144,8 +147,8 @@ class SchedulerStory:
         self._settle(obj, pod, place)
         return line
 
-    def _seen(self, event: Event) -> None:
-        """Note down the first refusal of a pod, and the node it is nominated to."""
+    def _on_event(self, event: Event) -> None:
+        """Record a pod's first scheduling failure and its nominated node."""
         obj = event.obj
         if event.type == "DELETED" or obj.get("kind") != "Pod":
             return
@@ -163,11 +166,11 @@ class SchedulerStory:
             line["nominated"] = line["nominated"] or get(obj, "status", "nominatedNodeName")
 
     def _settle(self, obj: Obj, pod: str, place: str | None) -> None:
-        """Put the pod where the recording had it; away if it had it nowhere."""
+        """Move the pod to its recorded node, or delete it if it was not scheduled in the recording."""
         if place is None:
             self._delete(pod)
             return
-        end = self.world.loop.time() + PATIENCE_S
+        end = self.world.loop.time() + TIMEOUT_S
         while not self._pods()[pod]["spec"].get("nodeName") and self.world.loop.time() < end:
             self._wait(0.5)
         if self._pods()[pod]["spec"].get("nodeName") != place:

@@ -1,7 +1,8 @@
-"""Execute a recorded timeline story on the reference control plane in virtual time; return the log a recorder would have written.
+"""Runs a recorded timeline story on the modelled control plane in virtual time, and logs it as the recorder would.
 
-The file format is that of the recordings: ``cluster`` (nodes, the scripted kubelet), ``steps``, ``until_s``. Log lines:
-``{"t", "type", "object"}`` per watch event, ``{"t", "actor", "verb", "resource", "name", "code"}`` per write, ``{"t", "step"}``.
+A story has ``cluster`` (nodes, the scripted kubelet), ``steps`` and ``until_s``. The log has ``{"t", "type",
+"object"}`` per watch event, ``{"t", "actor", "verb", "resource", "name", "code"}`` per write and ``{"t", "step"}`` per
+step.
 """
 
 from __future__ import annotations
@@ -26,13 +27,13 @@ from kchaos.sim.world import EPOCH_S, World
 WARM_UP_S = 29.05
 """Virtual time before the story's t = 0; its fraction puts t = 0 just after a whole second, as recorded."""
 NODES_S = 2.5
-"""Nodes and their first Leases come this long before t = 0: recorded were 1 to 4 s."""
+"""Nodes and their first Leases are created this long before t = 0. The recordings show 1 to 4 s."""
 CHARGED = {"resourcequotas", "poddisruptionbudgets"}
 READS = {"get", "list", "watch"}
 
 
 class Story:
-    """One story under way."""
+    """One run of a timeline story."""
 
     def __init__(self, story: Obj, seed: int = 0) -> None:
         self._story = story
@@ -54,10 +55,10 @@ class Story:
 
     def _event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
         meta = regarding["metadata"]
-        told = self._correlator.record(
+        correlated = self._correlator.record(
             controller, meta.get("uid", meta["name"]), kind, reason, message, self.world.loop.time()
         )
-        if told is None or self._now() < 0:
+        if correlated is None or self._now() < 0:
             return
         self._event_number += 1
         involved = {"kind": regarding["kind"], "namespace": meta.get("namespace", ""), "name": meta["name"]}
@@ -68,7 +69,7 @@ class Story:
             "involvedObject": involved,
             "type": kind,
             "reason": reason,
-            "message": told,
+            "message": correlated,
             "source": {"component": controller},
         }
         self.log.append({"t": self._now(), "type": "ADDED", "object": body})
@@ -90,9 +91,8 @@ class Story:
 
     def _recorded(self, event: Any) -> None:
         self.log.append({"t": self._now(), "type": event.type, "object": event.obj})
-        if (
-            event.actor == "kube-apiserver" and event.resource in CHARGED
-        ):  # the server's own write while it serves another request
+        # The server writes these itself while it handles another request.
+        if event.actor == "kube-apiserver" and event.resource in CHARGED:
             self.log.append(
                 {
                     "t": self._now(),
@@ -131,7 +131,7 @@ class Story:
         self.control.start()
 
     def _add_node(self, spec: Obj, joins: bool = False) -> None:
-        """Register a node; one that ``joins`` later comes with the taint of TaintNodesByCondition, which its controller takes away."""
+        """Register a node. One that ``joins`` later gets the TaintNodesByCondition taint; a controller removes it."""
         node = spec["name"]
         capacity = {"cpu": "8", "memory": "32Gi", "pods": "110", **(spec.get("capacity") or {})}
         shape = NodeSpec(
@@ -159,7 +159,7 @@ class Story:
         self._kubelets[node] = kubelet
         kubelet.start()
 
-    # -- steps -------------------------------------------------------------------------------------------------------
+    # -- steps ---------------------------------------------------------------------------------------------------------
 
     def _step(self, index: int, step: Obj) -> None:
         self.log.append({"t": self._now(), "step": index})
@@ -187,7 +187,7 @@ class Story:
 
     @staticmethod
     async def _tolerant(action: Coroutine[Any, Any, None], step: Obj) -> None:
-        """A recorded step may be refused (``answer`` holds the code); the story goes on."""
+        """Run a step and ignore a refusal, which recordings also contain (``answer`` holds the code)."""
         try:
             await action
         except ApiError as error:

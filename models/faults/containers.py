@@ -22,7 +22,7 @@ def _running_pods(cluster: Cluster, target: str) -> list[tuple[Kubelet, PodMachi
     out = []
     for pod in pods_of(cluster, target):
         kubelet = cluster.kubelets.get(pod["spec"].get("nodeName", ""))
-        state = kubelet.machine_of(f"{namespace(pod)}/{name(pod)}") if kubelet is not None else None
+        state = kubelet.pod_state(f"{namespace(pod)}/{name(pod)}") if kubelet is not None else None
         if kubelet is not None and state is not None and state.running:
             out.append((kubelet, state))
     return out

@@ -83,7 +83,7 @@ class _TwoLeaders:
             return
         holder = self._cluster.control.store.get("leases", f"kube-system/{self._process}")
         self._taken_over = int(holder is not None and holder["spec"].get("holderIdentity") != self._host)
-        if self._cluster.holds.let_go(self._owner):
+        if self._cluster.holds.release(self._owner):
             self._cluster.world.loop.resume(self._owner)
         self._cluster.disturbed()
 

@@ -27,7 +27,7 @@ class Setting(ABC):
     @classmethod
     def of(cls, cluster: Cluster, node: str) -> Setting:
         """Return the instance that all steps on this node share."""
-        return cluster.holds.common((cls.__name__, node), lambda: cls(cluster, node))
+        return cluster.holds.shared((cls.__name__, node), lambda: cls(cluster, node))
 
     @abstractmethod
     def _read(self, node: Obj) -> bool:
@@ -48,7 +48,7 @@ class Setting(ABC):
             self._before = self.is_set()
         self._holders += 1
 
-    def let_go(self) -> None:
+    def release(self) -> None:
         """Withdraw a request. After the last one, the original value is restored."""
         self._holders -= 1
         self._cluster.user.client._rt.spawn(self.settle(), f"{type(self).__name__} of {self._node} ends")

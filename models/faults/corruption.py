@@ -57,17 +57,17 @@ def flipped(value: Any) -> Any:
     return f"{value[:-1]}{chr(ord(value[-1]) ^ 1)}"
 
 
-def changed(obj: Any, path: Path, value: Any) -> Any:
+def with_value(obj: Any, path: Path, value: Any) -> Any:
     """Return a copy of ``obj`` with ``value`` at ``path``."""
     if not path:
         return value
     if isinstance(obj, list):
         assert isinstance(path[0], int)
-        return [*obj[: path[0]], changed(obj[path[0]], path[1:], value), *obj[path[0] + 1 :]]
-    return {**obj, path[0]: changed(obj.get(path[0], {}), path[1:], value)}
+        return [*obj[: path[0]], with_value(obj[path[0]], path[1:], value), *obj[path[0] + 1 :]]
+    return {**obj, path[0]: with_value(obj.get(path[0], {}), path[1:], value)}
 
 
-def at(obj: Obj | None, path: Path) -> Any:
+def value_at(obj: Obj | None, path: Path) -> Any:
     """Return the value at ``path``, or None."""
     found: Any = obj
     for step in path:
@@ -78,7 +78,7 @@ def at(obj: Obj | None, path: Path) -> Any:
     return found
 
 
-# -- finding the field to corrupt --
+# -- finding the field to corrupt --------------------------------------------------------------------------------------
 
 
 def _pods(store: Store, target: str) -> list[tuple[Key, Obj]]:
@@ -142,7 +142,7 @@ def _claim(store: Store, target: str) -> Iterable[Field]:
 def _workload_field(*path: str | int) -> Callable[[Store, str], Iterable[Field]]:
     def fields(store: Store, target: str) -> Iterable[Field]:
         kind, space, name = parts(target)
-        if isinstance(at(store.get(_plural(kind), f"{space}/{name}"), path), int):
+        if isinstance(value_at(store.get(_plural(kind), f"{space}/{name}"), path), int):
             yield Field(_plural(kind), f"{space}/{name}", path)
 
     return fields
@@ -167,7 +167,7 @@ def _endpoints(store: Store, target: str) -> Iterable[Field]:
         space, _, name = key.partition("/")
         for slice_key, piece in sorted(store.table("endpointslices").items()):
             belongs = slice_key.startswith(f"{space}/") and labels(piece).get("kubernetes.io/service-name") == name
-            if belongs and at(piece, ("endpoints", 0, "addresses", 0)):
+            if belongs and value_at(piece, ("endpoints", 0, "addresses", 0)):
                 yield Field("endpointslices", slice_key, ("endpoints", 0, "addresses", 0))
 
 
@@ -254,14 +254,14 @@ class _Corrupted:
         self._healed = False
         self._overwritten_by = ""
         self._restored = 0
-        self._corrupted: dict[Field, Any] = cluster.holds.common("corrupted", dict)
+        self._corrupted: dict[Field, Any] = cluster.holds.shared("corrupted", dict)
         """All corrupted fields and their wrong values. A second flip would restore the value, so it is skipped."""
         if self._field is None:
             return
         resource, key, path = self._field
         obj = self._store.get(resource, key)
         assert obj is not None
-        self._before = at(obj, path)
+        self._before = value_at(obj, path)
         if self._field in self._corrupted and self._corrupted[self._field] == self._before:
             self._field = None
             return
@@ -282,7 +282,7 @@ class _Corrupted:
         )
         self._mark = cluster.recorder.mark
         self._store.subscribe(self._on_event)
-        self._store.put(resource, key, changed(obj, path, self._wrong), CORRUPTION)
+        self._store.put(resource, key, with_value(obj, path, self._wrong), CORRUPTION)
         cluster.disturbed()
 
     def _on_event(self, event: Event) -> None:
@@ -291,7 +291,7 @@ class _Corrupted:
             return
         if (event.resource, event.key) == self._field[:2]:
             gone = event.type == "DELETED"
-            if gone or at(event.obj, self._field.path) != self._wrong:
+            if gone or value_at(event.obj, self._field.path) != self._wrong:
                 self._overwritten_by, self._after_s = event.actor or "the API server", self._now() - self._since_s
                 self._corrupted.pop(self._field, None)
                 self._mark(
@@ -311,7 +311,7 @@ class _Corrupted:
         obj = self._store.get(self._field.resource, self._field.key)
         if not self._overwritten_by:
             self._corrupted.pop(self._field, None)
-        if obj is not None and at(obj, self._field.path) == self._wrong and not self._overwritten_by:
+        if obj is not None and value_at(obj, self._field.path) == self._wrong and not self._overwritten_by:
             self._restored = 1
             self._mark(
                 "corruption",
@@ -323,7 +323,7 @@ class _Corrupted:
                 field=self._field.description,
             )
             self._store.put(
-                self._field.resource, self._field.key, changed(obj, self._field.path, self._before), CORRUPTION
+                self._field.resource, self._field.key, with_value(obj, self._field.path, self._before), CORRUPTION
             )
 
     def evidence(self) -> Evidence:

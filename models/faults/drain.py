@@ -118,7 +118,7 @@ class _Drain:
             pods = sorted(self._remaining)
             self._cluster.recorder.mark("operation", what="drain", target=self._node, state="given up", left=len(pods))
         self._ended = True
-        self._cordon.let_go()
+        self._cordon.release()
 
     def evidence(self) -> Evidence:
         return {"pods_evicted": self._evicted, "refusals": self._refusals}

@@ -27,7 +27,7 @@ class _OverlayLoss:
         self._lost = sum(1 for other in self._network.peers if other != node and self._network.path(other, node))
 
     def undo(self) -> None:
-        if self._holds.let_go(("overlay", self._node)):
+        if self._holds.release(("overlay", self._node)):
             self._network.set_loss(self._node, False)
 
     def evidence(self) -> Evidence:
@@ -51,7 +51,7 @@ class _StaleEntry:
             self._changed = sum(1 for other in self._network.peers if other != node and self._network.path(node, other))
 
     def undo(self) -> None:
-        if self._holds.let_go(("entry", self._node)):
+        if self._holds.release(("entry", self._node)):
             self._network.sync_later(self._node)
 
     def evidence(self) -> Evidence:
@@ -71,7 +71,7 @@ class _StoppedProxy:
 
     def undo(self) -> None:
         self._missed = self._count()
-        last = self._proxy is not None and self._cluster.holds.let_go(self._proxy)
+        last = self._proxy is not None and self._cluster.holds.release(self._proxy)
         if last and self._proxy is not None and self._cluster.proxies.get(self._node) is self._proxy:
             owner = self._cluster.world.processes[f"{self._node}/kube-proxy"].owner
             self._cluster.world.loop.run_as(owner, self._proxy.resume)
@@ -97,7 +97,7 @@ class _DeadDns:
     def _end(self) -> None:
         if self._ended_s is None:
             self._ended_s = self._cluster.world.loop.time()
-            if self._cluster.holds.let_go("dns"):
+            if self._cluster.holds.release("dns"):
                 self._set(0)
 
     def _set(self, dead: int) -> None:
@@ -145,7 +145,7 @@ class _LostLease:
                 await self._cluster.user.client._rt.sleep(1.0)
 
     def undo(self) -> None:
-        if self._cluster.holds.let_go(("lease", self._node)) and self._annotations:
+        if self._cluster.holds.release(("lease", self._node)) and self._annotations:
             self._cluster.user.client._rt.spawn(self._patch(self._annotations), f"lease {self._node} again")
 
     def evidence(self) -> Evidence:

@@ -113,7 +113,7 @@ class _OutOfService:
         self._done = True
         self._power.undo()
         if self._tainted:
-            self._taint.let_go()
+            self._taint.release()
 
     def evidence(self) -> Evidence:
         return {**self._power.evidence(), "taints_set": int(self._tainted)}

@@ -18,7 +18,7 @@ from kchaos.models.cluster import Cluster
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Active, Evidence, Kind, Needs, Once, Trait
 from kchaos.nemesis.links import CutLinks
-from kchaos.nemesis.shapes import Cuts, apart, between, bridge, each_its_own, halves, one_way, ring
+from kchaos.nemesis.shapes import Cuts, between, bridge, halves, one_server_each, one_way, ring, separate_groups
 
 
 class _Partition(CutLinks):
@@ -114,7 +114,7 @@ def _halves(cluster: Cluster, args: dict[str, Any]) -> Active:
     """The first half keeps the majority of the masters; a minority of them, on the other side, has no quorum."""
     masters, minority = halves(cluster.control.hosts)
     first, second = halves(cluster.node_names())
-    return _Partition(cluster, apart(((*masters, *first), (*minority, *second))), minority)
+    return _Partition(cluster, separate_groups(((*masters, *first), (*minority, *second))), minority)
 
 
 def _bridge(cluster: Cluster, args: dict[str, Any]) -> Active:
@@ -132,7 +132,7 @@ def _ring(cluster: Cluster, args: dict[str, Any]) -> Active:
 def _one_server_each(cluster: Cluster, args: dict[str, Any]) -> Active:
     """Leave each node one API server, other than its first choice, so that every node has to switch."""
     masters = cluster.control.hosts
-    return _Partition(cluster, each_its_own(cluster.node_names(), (*masters[1:], *masters[:1])))
+    return _Partition(cluster, one_server_each(cluster.node_names(), (*masters[1:], *masters[:1])))
 
 
 _WAY = Argument("way", "both", choices=("both", "to", "from"))

@@ -96,7 +96,7 @@ class Scale:
 
     def __init__(self, cluster: Cluster, target: str, by: int) -> None:
         self.changed = 0
-        self._replicas = cluster.holds.common(("replicas", target), lambda: _Replicas(cluster, target))
+        self._replicas = cluster.holds.shared(("replicas", target), lambda: _Replicas(cluster, target))
         before, after = self._replicas.add(self, by)
         what = "scale-up" if by > 0 else "scale-down"
         cluster.recorder.mark("operation", what=what, target=target, state="begun", replicas=after, before=before)

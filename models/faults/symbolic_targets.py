@@ -32,7 +32,7 @@ class Symbol(NamedTuple):
 
     word: str
     argument: str
-    sorts: tuple[str, ...]
+    target_types: tuple[str, ...]
     summary: str
     resolve: Callable[[Cluster, str, str], Resolved]
 
@@ -235,8 +235,10 @@ def resolve(cluster: Cluster, kind: Kind[Cluster], target_type: str, text: str, 
 
 def words_for(kind: Kind[Any], target_type: str) -> list[str]:
     """Return the symbols that fit a target type."""
-    sorts = (target_type, "pod") if target_type == "workload" and kind.one_pod else (target_type,)
-    return [one.word for one in SYMBOLS.values() if any(target_type in one.sorts for target_type in sorts)]
+    target_types = (target_type, "pod") if target_type == "workload" and kind.one_pod else (target_type,)
+    return [
+        one.word for one in SYMBOLS.values() if any(target_type in one.target_types for target_type in target_types)
+    ]
 
 
 def check(kind: Kind[Any], target_type: str, text: str, scope: Scope, own: bool = True) -> None:

@@ -1,6 +1,6 @@
-"""IPv4 addresses and networks as integers: what every table is matched by, so it is kept small and fast.
+"""IPv4 addresses and networks as integers. Every table lookup uses them, so they are kept small and fast.
 
-IPv6 appears in rendered rules only (as text); packets that are walked are IPv4.
+IPv6 appears only as text in rendered rules; traced packets are IPv4.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ class Net(NamedTuple):
     mask: int
 
     def has(self, address: int) -> bool:
-        """Tell whether an address lies in it."""
+        """Return whether the network contains an address."""
         return address & self.mask == self.value
 
 
 @lru_cache(maxsize=4096)
 def number(text: str) -> int:
-    """Return the number of a dotted address. Raises ValueError."""
+    """Convert a dotted address to an integer. Raises ValueError."""
     parts = text.split(".")
     if len(parts) != 4:
         raise ValueError(f"not an IPv4 address: {text!r}")
@@ -47,7 +47,7 @@ def text_of(address: int) -> str:
 
 @lru_cache(maxsize=4096)
 def net(text: str) -> Net:
-    """Return the network of ``10.244.0.0/16``; a bare address is a network of one."""
+    """Parse a network such as ``10.244.0.0/16``; a bare address means /32."""
     if ":" in text:
         return Net(text, -1, 0)
     address, _, length = text.partition("/")
@@ -56,5 +56,5 @@ def net(text: str) -> Net:
 
 
 def is_loopback(address: int) -> bool:
-    """Tell whether an address is 127.0.0.0/8."""
+    """Return whether an address is 127.0.0.0/8."""
     return address & LOOPBACK_MASK == LOOPBACK

@@ -1,7 +1,8 @@
-"""A look over the whole network at one moment: one packet along each path, one question for each Service; what properties 49 to 54 judge.
+"""Probes the whole network at one moment, for properties 49 to 54: one packet per path, one DNS query per Service.
 
-Recorded as marks: ``packet`` (who asked whom, and what became of it) and ``dns`` (name, addresses). Bounded, so that a large cluster's run
-stays small: a ring over the nodes, every node port, and a few pods on either side of a NetworkPolicy.
+Results are recorded as the marks ``packet`` (source, destination, outcome) and ``dns`` (name, addresses). To keep runs
+of large clusters small, it probes only a ring over the nodes, every node port, and a few pods on each side of a
+NetworkPolicy.
 """
 
 from __future__ import annotations
@@ -29,16 +30,16 @@ Marks = Iterator[tuple[str, dict[str, Any]]]
 
 
 def audit(network: NodeNetwork, store: Store, tables: Mapping[str, Mapping[str, Table]]) -> Marks:
-    """Yield the marks of one look."""
-    fabric = _whole(network, store, tables)
+    """Yield the marks of one audit."""
+    fabric = _full_fabric(network, store, tables)
     yield from _ring(network, fabric)
     yield from _node_ports(store, fabric)
     yield from _policies(store, fabric)
     yield from _names(store)
 
 
-def _whole(network: NodeNetwork, store: Store, tables: Mapping[str, Mapping[str, Table]]) -> Fabric:
-    """Return the network with Service rules, and with those pods that are there."""
+def _full_fabric(network: NodeNetwork, store: Store, tables: Mapping[str, Mapping[str, Table]]) -> Fabric:
+    """Return the network with Service rules and the current pods added."""
     base = network.fabric()
     pods = [
         pod
@@ -59,7 +60,7 @@ def _key(pod: Obj) -> str:
 
 
 def _ring(network: NodeNetwork, fabric: Fabric) -> Marks:
-    """From one pod of each node to one of the next, and to the user: properties 50 and 51."""
+    """Probe from one pod of each node to a pod of the next node (properties 50 and 51)."""
     names = [name for name in fabric.nodes if fabric.nodes[name].ports]
     for index, name in enumerate(names):
         address = next(iter(fabric.nodes[name].ports))
@@ -85,7 +86,7 @@ def _ring(network: NodeNetwork, fabric: Fabric) -> Marks:
 
 
 def _node_ports(store: Store, fabric: Fabric) -> Marks:
-    """From the user to each node port of each node, policies left out: property 49."""
+    """Probe each node port of each node from outside, ignoring policies (property 49)."""
     homes = {port.pod: name for name, node in fabric.nodes.items() for port in node.ports.values()}
     bare = fabric._replace(nodes={key: one._replace(policies={}) for key, one in fabric.nodes.items()})
     for key, service in sorted(store.table("services").items()):
@@ -113,7 +114,7 @@ def _node_ports(store: Store, fabric: Fabric) -> Marks:
 
 
 def _policies(store: Store, fabric: Fabric) -> Marks:
-    """To a few pods that a NetworkPolicy selects, from a few others: property 54."""
+    """Probe a few pods that a NetworkPolicy selects, from a few other pods (property 54)."""
     where = [(name, at, port.pod) for name, node in fabric.nodes.items() for at, port in node.ports.items()]
     chosen = [(name, at, pod) for name, at, pod in where if at in fabric.nodes[name].policies][:PODS]
     for _, at, pod in chosen:
@@ -142,7 +143,7 @@ def _policies(store: Store, fabric: Fabric) -> Marks:
 
 
 def _names(store: Store) -> Marks:
-    """The A records of each Service: property 52."""
+    """Query the A records of each Service (property 52)."""
     objects = [one for plural in ("services", "endpointslices") for one in store.table(plural).values()]
     zone = zone_of(objects, store.table("namespaces"))
     for key in sorted(store.table("services")):

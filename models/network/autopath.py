@@ -1,7 +1,7 @@
-"""CoreDNS' autopath plugin: the server goes through a pod's search path itself, so that the first question is the last.
+"""CoreDNS' autopath plugin: the server follows a pod's search path itself, so the client needs only one query.
 
-plugin/autopath: only for A and AAAA, and only for a name in the first domain of the path; the first answer that is not NXDOMAIN counts, with
-an alias from the name that was asked; if all are NXDOMAIN, the first of them.
+As in plugin/autopath, it applies only to A and AAAA queries for a name in the first search domain. The first response
+other than NXDOMAIN wins, with a CNAME from the queried name. If all are NXDOMAIN, the first is returned.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from kchaos.models.network.dns import Answer, Record
 Ask = Callable[[str, str], Answer]
 
 
-def along(ask: Ask, search: Sequence[str], name: str, kind: str) -> Answer:
-    """Answer a question of a client with the search path ``search`` (absolute domains; the name alone is tried last)."""
+def follow_search_path(ask: Ask, search: Sequence[str], name: str, kind: str) -> Answer:
+    """Answer a query using the client's search path (absolute domains). The bare name is tried last."""
     if kind not in ("A", "AAAA") or not search or not name.lower().endswith("." + search[0].lower()):
         return ask(name, kind)
     base = name[: -len(search[0])]
@@ -23,13 +23,13 @@ def along(ask: Ask, search: Sequence[str], name: str, kind: str) -> Answer:
         answer = ask(base + domain, kind)
         first = first or answer
         if answer.rcode != "NXDOMAIN":
-            return _named(answer, name)
+            return _with_cname(answer, name)
     assert first is not None
     return first
 
 
-def _named(answer: Answer, name: str) -> Answer:
-    """Put an alias before an answer for another name."""
+def _with_cname(answer: Answer, name: str) -> Answer:
+    """Prepend a CNAME if the answer is for a different name."""
     other = next((one for one in answer.answer if one.name.lower() != name.lower()), None)
     if other is None:
         return answer

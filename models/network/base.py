@@ -1,6 +1,7 @@
-"""The chains that kube-proxy writes whatever Services there are, and flannel's ip-masq chain.
+"""The chains that kube-proxy writes regardless of Services, and flannel's ip-masq chain.
 
-pkg/proxy/iptables/proxier.go (iptablesJumpChains, KUBE-POSTROUTING, KUBE-FORWARD, KUBE-FIREWALL); flannel pkg/trafficmngr/iptables.
+pkg/proxy/iptables/proxier.go (iptablesJumpChains, KUBE-POSTROUTING, KUBE-FORWARD, KUBE-FIREWALL); flannel
+pkg/trafficmngr/iptables.
 """
 
 from __future__ import annotations
@@ -13,15 +14,15 @@ MARK_MASQ = "KUBE-MARK-MASQ"
 NODE_PORTS_NOTE = "kubernetes service nodeports; NOTE: this must be the last rule in this chain"
 _NEW = Match("ctstate", False, "NEW")
 _PORTALS = comment("kubernetes service portals")
-_SEEN = comment("kubernetes externally-visible service portals")
-_WALL = comment("kubernetes load balancer firewall")
+_EXTERNAL_PORTALS = comment("kubernetes externally-visible service portals")
+_FIREWALL = comment("kubernetes load balancer firewall")
 ACCEPT = "ACCEPT"
 
 
 def _filter(mark: str, localhost: bool) -> Table:
     services = Rule("KUBE-SERVICES", matches=(_NEW, _PORTALS))
-    external = Rule("KUBE-EXTERNAL-SERVICES", matches=(_NEW, _SEEN))
-    wall = Rule("KUBE-PROXY-FIREWALL", matches=(_NEW, _WALL))
+    external = Rule("KUBE-EXTERNAL-SERVICES", matches=(_NEW, _EXTERNAL_PORTALS))
+    firewall = Rule("KUBE-PROXY-FIREWALL", matches=(_NEW, _FIREWALL))
     block = Rule("KUBE-FIREWALL")
     forward = comment("kubernetes forwarding rules")
     known = Match("ctstate", False, "RELATED,ESTABLISHED")
@@ -36,12 +37,12 @@ def _filter(mark: str, localhost: bool) -> Table:
     chains: dict[str, Chain] = {
         "INPUT": (
             block,
-            wall,
+            firewall,
             Rule("KUBE-NODEPORTS", matches=(comment("kubernetes health check service ports"),)),
             external,
         ),
-        "FORWARD": (wall, Rule("KUBE-FORWARD", matches=(forward,)), services, external),
-        "OUTPUT": (block, wall, services),
+        "FORWARD": (firewall, Rule("KUBE-FORWARD", matches=(forward,)), services, external),
+        "OUTPUT": (block, firewall, services),
         "KUBE-EXTERNAL-SERVICES": (),
         "KUBE-FIREWALL": (local,) if localhost else (),
         "KUBE-FORWARD": (
@@ -58,7 +59,7 @@ def _filter(mark: str, localhost: bool) -> Table:
 
 
 def frame(mark: str = "0x4000", localhost: bool = True) -> dict[str, Table]:
-    """Return the tables of a node without any Service."""
+    """Return the tables of a node when there are no Services."""
     portals = (Rule("KUBE-SERVICES", matches=(_PORTALS,)),)
     nat: dict[str, Chain] = {
         "PREROUTING": portals,
@@ -85,13 +86,13 @@ def frame(mark: str = "0x4000", localhost: bool = True) -> dict[str, Table]:
 
 
 def with_masquerade(tables: dict[str, Table], network: str, subnet: str, mark: str = "0x4000") -> dict[str, Table]:
-    """Add flannel's ip-masq: what leaves the pod network gets the node's address; within it nothing is translated."""
-    pods, own = net(network), net(subnet)
+    """Add flannel's ip-masq: traffic leaving the pod network gets the node's address; internal traffic is unchanged."""
+    pods, node_subnet = net(network), net(subnet)
     chain = (
         Rule("RETURN", matches=(Match("mark", False, f"{mark}/{mark}"),)),
-        Rule("RETURN", src=own, dst=pods),
-        Rule("RETURN", src=pods, dst=own),
-        Rule("RETURN", src=pods, not_src=True, dst=own),
+        Rule("RETURN", src=node_subnet, dst=pods),
+        Rule("RETURN", src=pods, dst=node_subnet),
+        Rule("RETURN", src=pods, not_src=True, dst=node_subnet),
         Rule("MASQUERADE", "--random-fully", src=pods, dst=net("224.0.0.0/4"), not_dst=True),
         Rule("MASQUERADE", "--random-fully", src=pods, not_src=True, dst=pods),
     )

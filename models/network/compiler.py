@@ -1,8 +1,9 @@
-"""(Services, EndpointSlices, node) -> the iptables rules that kube-proxy would have written.
+"""Compiles Services and EndpointSlices into the iptables rules that kube-proxy would write on a node.
 
-pkg/proxy/iptables/proxier.go (syncProxyRules), Kubernetes 1.34: chains KUBE-SVC-* (all endpoints), KUBE-SVL-* (this node's), KUBE-EXT-*
-(traffic from outside), KUBE-FW-* (load balancer source ranges), KUBE-SEP-* (one endpoint). Every Service port compiles on its own to a
-*fragment*; a node's tables are the fragments put together, so a sync costs what changed.
+Follows pkg/proxy/iptables/proxier.go (syncProxyRules) of Kubernetes 1.34. The chains are KUBE-SVC-* (all endpoints),
+KUBE-SVL-* (local endpoints), KUBE-EXT-* (external traffic), KUBE-FW-* (load balancer source ranges) and KUBE-SEP-* (one
+endpoint). Each Service port compiles separately to a *fragment*. A node's tables combine the fragments, so a sync
+recompiles only what changed.
 """
 
 from __future__ import annotations
@@ -29,11 +30,14 @@ from kchaos.models.network.services import (
 
 UNREACHABLE = "icmp-port-unreachable"
 LAST = "KUBE-SERVICES, last"
-"""Where nftables mode's reject of a ClusterIP's other ports waits until all Services are told (pkg/proxy/nftables, set cluster-ips)."""
+"""A placeholder chain for rules that go after those of all Services.
+
+In nftables mode, these reject the other ports of a ClusterIP (pkg/proxy/nftables, set cluster-ips).
+"""
 
 
 class Options(NamedTuple):
-    """kube-proxy's flags as far as they show in rules."""
+    """The kube-proxy flags that affect the rules."""
 
     node: str
     node_ips: tuple[str, ...] = ()
@@ -45,10 +49,10 @@ class Options(NamedTuple):
     node_port_addresses: tuple[str, ...] = ()
     """Addresses with node ports; empty: every local one."""
     interface_prefix: str = ""
-    """--detect-local-mode=InterfaceNamePrefix: pods' traffic is known by its interface instead of ``cluster_cidr``."""
+    """--detect-local-mode=InterfaceNamePrefix: recognise pod traffic by its interface instead of ``cluster_cidr``."""
     family: int = 4
     mode: str = "iptables"
-    """``nftables``: the same decisions; node ports not on loopback, and other ports of a ClusterIP are rejected."""
+    """``nftables`` differs in two ways: no node ports on loopback, and other ports of a ClusterIP are rejected."""
 
     @property
     def mark(self) -> str:
@@ -57,7 +61,7 @@ class Options(NamedTuple):
 
 
 class Fragment(NamedTuple):
-    """What one Service port adds: rules for the shared chains (table, chain, rule) in order, and chains of its own in nat."""
+    """The rules of one Service port: ordered (table, chain, rule) entries for shared chains, and its own nat chains."""
 
     shared: tuple[tuple[str, str, Rule], ...]
     chains: Mapping[str, Chain]
@@ -78,7 +82,7 @@ def _host(address: str) -> str:
 
 
 def _local(rule: Rule, options: Options, inside: bool) -> Rule:
-    """Return a rule for traffic of this node's pods alone, or of all others; as it is if nothing tells them apart."""
+    """Restrict a rule to local pod traffic (``inside``) or to all other traffic, if the options can tell them apart."""
     if options.interface_prefix:
         return rule._replace(interface=options.interface_prefix + "+", not_interface=not inside)
     return rule._replace(src=net(options.cluster_cidr), not_src=not inside) if options.cluster_cidr else rule
@@ -86,7 +90,7 @@ def _local(rule: Rule, options: Options, inside: bool) -> Rule:
 
 @lru_cache(maxsize=8192)
 def fragment(port: ServicePort, categories: Categories, options: Options) -> Fragment:
-    """Compile one Service port. Pure, and kept: nodes with the same endpoints in use have the same rules (so leave the node out)."""
+    """Compile one Service port. Leave the node out of ``options`` so that nodes can share the cached result."""
     cluster, local = categories.cluster, categories.local
     inner = local if port.internal_local else cluster
     outer = local if port.external_local else cluster
@@ -115,11 +119,18 @@ def fragment(port: ServicePort, categories: Categories, options: Options) -> Fra
             at("nat", "KUBE-SERVICES", address, port.port, "external IP", names["EXT"])
         if not outer:
             blocked("KUBE-EXTERNAL-SERVICES", address, port.port)
-    walled = bool(categories.any and port.balancer_ips and port.source_ranges)
+    firewalled = bool(categories.any and port.balancer_ips and port.source_ranges)
     for address in port.balancer_ips:
         if categories.any:
-            at("nat", "KUBE-SERVICES", address, port.port, "loadbalancer IP", names["FW"] if walled else names["EXT"])
-        if walled:
+            at(
+                "nat",
+                "KUBE-SERVICES",
+                address,
+                port.port,
+                "loadbalancer IP",
+                names["FW"] if firewalled else names["EXT"],
+            )
+        if firewalled:
             at(FILTER, "KUBE-PROXY-FIREWALL", address, port.port, f"traffic not accepted by {names['FW']}", "DROP")
         if not outer:
             blocked("KUBE-EXTERNAL-SERVICES", address, port.port)
@@ -141,7 +152,7 @@ def fragment(port: ServicePort, categories: Categories, options: Options) -> Fra
             at("nat", "KUBE-NODEPORTS", "", port.node_port, "", names["EXT"])
         if not outer:
             blocked("KUBE-EXTERNAL-SERVICES", "", port.node_port, Match("addrtype", False, "dst", "LOCAL"))
-            if options.mode == "nftables":  # node ports are none of loopback's there (nodePortAddresses)
+            if options.mode == "nftables":  # no node ports on loopback in this mode (nodePortAddresses)
                 table, chain, rule = shared[-1]
                 shared[-1] = (table, chain, rule._replace(dst=net("127.0.0.0/8"), not_dst=True))
     if port.health_port:
@@ -167,7 +178,7 @@ def fragment(port: ServicePort, categories: Categories, options: Options) -> Fra
     if options.mode == "nftables":
         shared.append((FILTER, LAST, Rule("REJECT", UNREACHABLE, dst=net(_host(port.cluster_ip)))))
     if categories.any:
-        _own_chains(port, categories, options, names, chains, walled)
+        _own_chains(port, categories, options, names, chains, firewalled)
     return Fragment(tuple(shared), chains)
 
 
@@ -177,7 +188,7 @@ def _own_chains(
     options: Options,
     names: Mapping[str, str],
     chains: dict[str, Chain],
-    walled: bool,
+    firewalled: bool,
 ) -> None:
     inner = categories.local if port.internal_local else categories.cluster
     outer = categories.local if port.external_local else categories.cluster
@@ -188,7 +199,7 @@ def _own_chains(
         first.append(mark if options.masquerade_all else _local(mark, options, False))
     if port.external:
         chains[names["EXT"]] = _external(port, options, names, bool(outer))
-    if walled:
+    if firewalled:
         chains[names["FW"]] = _firewall(port, options, names)
     if categories.cluster and port.uses_cluster:
         chains[names["SVC"]] = (*([] if port.internal_local else first), *_spread(port, categories.cluster))
@@ -209,20 +220,24 @@ def _own_chains(
 
 
 def _external(port: ServicePort, options: Options, names: Mapping[str, str], outer: bool) -> Chain:
-    """Return KUBE-EXT: Cluster masquerades everything; Local keeps the source, and lets pods and the node itself reach all endpoints."""
+    """Return the KUBE-EXT chain.
+
+    Policy Cluster masquerades everything. Local keeps the source address, and lets pods and the node itself reach all
+    endpoints.
+    """
     tail = f"{port.label} external destinations"
     target = names["SVL"] if port.external_local else names["SVC"]
     last = (Rule(target),) if outer else ()
     if not port.external_local:
         return (Rule(MARK_MASQ, matches=(comment(f"masquerade traffic for {tail}"),)), *last)
-    own = (Match("addrtype", False, "src", "LOCAL"),)
+    from_node = (Match("addrtype", False, "src", "LOCAL"),)
     pods: tuple[Rule, ...] = ()
     if options.interface_prefix or options.cluster_cidr:
         pods = (_local(Rule(names["SVC"], matches=(comment(f"pod traffic for {tail}"),)), options, True),)
     return (
         *pods,
-        Rule(MARK_MASQ, matches=(comment(f"masquerade LOCAL traffic for {tail}"), *own)),
-        Rule(names["SVC"], matches=(comment(f"route LOCAL traffic for {tail}"), *own)),
+        Rule(MARK_MASQ, matches=(comment(f"masquerade LOCAL traffic for {tail}"), *from_node)),
+        Rule(names["SVC"], matches=(comment(f"route LOCAL traffic for {tail}"), *from_node)),
         *last,
     )
 
@@ -236,7 +251,10 @@ def _firewall(port: ServicePort, options: Options, names: Mapping[str, str]) -> 
 
 
 def _spread(port: ServicePort, endpoints: tuple[Endpoint, ...]) -> list[Rule]:
-    """Return the jumps to endpoints (writeServiceToEndpointRules): affinity first, then each with probability 1/n of what is left."""
+    """Return the jumps to endpoints (writeServiceToEndpointRules).
+
+    Affinity rules come first. Then each endpoint has probability 1/n, where n endpoints remain.
+    """
     out: list[Rule] = []
     notes = [(comment(f"{port.label} -> {one.key}"), chain_name("SEP", port, one)) for one in endpoints]
     if port.affinity_s:
@@ -261,16 +279,16 @@ def fragments(service: Obj, slices: Iterable[Obj], options: Options) -> dict[str
 
 def in_use(service: Obj, slices: Iterable[Obj], options: Options) -> list[tuple[ServicePort, Categories]]:
     """Return the ports of a Service with the endpoints that a node uses."""
-    own = list(slices)
+    all_slices = list(slices)
     out: list[tuple[ServicePort, Categories]] = []
     for port in service_ports(service, options.family):
-        endpoints = endpoints_of(own, port.port_name, port.protocol, options.family, options.node)
+        endpoints = endpoints_of(all_slices, port.port_name, port.protocol, options.family, options.node)
         out.append((port, categorize(port, endpoints, options.node, options.zone)))
     return out
 
 
 def assemble(parts: Iterable[Fragment], options: Options) -> dict[str, Table]:
-    """Put fragments and the fixed frame together into a node's tables."""
+    """Combine fragments with the fixed chains into a node's tables."""
     tables = {
         name: (dict(table.chains), table.policy)
         for name, table in frame(options.mark, options.localhost_node_ports and options.family == 4).items()
@@ -299,12 +317,12 @@ def assemble(parts: Iterable[Fragment], options: Options) -> dict[str, Table]:
 
 def compile_rules(services: Iterable[Obj], slices: Iterable[Obj], options: Options) -> dict[str, Table]:
     """Compile everything at once."""
-    behind: dict[str, list[Obj]] = {}
+    slices_by_service: dict[str, list[Obj]] = {}
     for one in slices:
         name = (one["metadata"].get("labels") or {}).get(SERVICE, "")
-        behind.setdefault(f"{one['metadata']['namespace']}/{name}", []).append(one)
+        slices_by_service.setdefault(f"{one['metadata']['namespace']}/{name}", []).append(one)
     parts: list[Fragment] = []
     for service in services:
         key = f"{service['metadata']['namespace']}/{service['metadata']['name']}"
-        parts.extend(fragments(service, behind.get(key, ()), options).values())
+        parts.extend(fragments(service, slices_by_service.get(key, ()), options).values())
     return assemble(parts, options)

@@ -1,9 +1,9 @@
-"""Which UDP flows kube-proxy deletes from conntrack after a sync, because they lead where no endpoint is any more.
+"""The stale UDP flows that kube-proxy deletes from conntrack after a sync.
 
-pkg/proxy/conntrack/cleanup.go (CleanStaleEntries), Kubernetes 1.34: only UDP (TCP notices by itself). A flow to a ClusterIP, external or load
-balancer address, or node port of a Service that has serving endpoints (terminating ones too) is stale if what it was translated to is none
-of them; that includes flows
-that were not translated at all, from the time before there were endpoints.
+Follows pkg/proxy/conntrack/cleanup.go (CleanStaleEntries) of Kubernetes 1.34. TCP needs no cleanup, because it detects
+dead peers itself. The cleanup covers flows to the ClusterIP, external IP, load balancer IP or node port of a Service
+that has serving endpoints, including terminating ones. A flow is stale unless it was translated to one of those
+endpoints. That includes untranslated flows from before the Service had endpoints.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from kchaos.models.network.services import Endpoint, ServicePort
 
 
 class Flow(NamedTuple):
-    """One conntrack entry: who asked whom, and who answers."""
+    """One conntrack entry: source, original destination and reply source."""
 
     proto: str
     src: str
@@ -29,7 +29,7 @@ class Flow(NamedTuple):
 def stale(
     flow: Flow, ports: Iterable[tuple[ServicePort, tuple[Endpoint, ...]]], node_addresses: frozenset[str]
 ) -> bool:
-    """Tell whether a flow is deleted."""
+    """Return whether kube-proxy deletes a flow."""
     if flow.proto != "udp":
         return False
     for port, endpoints in ports:

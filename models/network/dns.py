@@ -1,8 +1,8 @@
-"""CoreDNS' kubernetes plugin: the answer to a question, as a pure function of the objects it has seen.
+"""CoreDNS' kubernetes plugin, as a pure function from cluster objects and a query to a response.
 
-plugin/kubernetes (parse.go, kubernetes.go, reverse.go, handler.go) and plugin/backend_lookup.go, CoreDNS 1.12; the records are those of the
-Kubernetes DNS specification 1.1.0. What is no zone of ours goes to ``upstream``. Answers are whole; what of them fits a
-message says message.py.
+Follows plugin/kubernetes (parse.go, kubernetes.go, reverse.go, handler.go) and plugin/backend_lookup.go of CoreDNS
+1.12, with the records of the Kubernetes DNS specification 1.1.0. Queries for other zones go to ``upstream``. Responses
+are complete; message.py truncates them.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Server(NamedTuple):
     ignore_empty: bool = False
 
 
-class _Found(NamedTuple):
+class _Candidate(NamedTuple):
     """msg.Service: one candidate for a record."""
 
     host: str
@@ -61,21 +61,21 @@ class _Found(NamedTuple):
     """The name that an SRV record points to."""
 
 
-def _nowhere(name: str, kind: str) -> Answer:
+def _no_upstream(name: str, kind: str) -> Answer:
     return Answer("SERVFAIL", authoritative=False)
 
 
-def ask(server: Server, zone: Zone, name: str, kind: str, upstream: Upstream = _nowhere) -> Answer:
-    """Answer one question; ``name`` is absolute, its case is kept."""
+def ask(server: Server, zone: Zone, name: str, kind: str, upstream: Upstream = _no_upstream) -> Answer:
+    """Answer one query. ``name`` is absolute, and its case is preserved."""
     lower = name.lower()
-    mine = max((one for one in server.zones if lower == one or lower.endswith("." + one)), key=len, default="")
-    if not mine:
+    matched = max((one for one in server.zones if lower == one or lower.endswith("." + one)), key=len, default="")
+    if not matched:
         return upstream(name, kind)
-    return _Lookup(server, zone, mine, upstream).serve(name, kind)
+    return _Lookup(server, zone, matched, upstream).serve(name, kind)
 
 
 class _Lookup:
-    """One question under way."""
+    """The processing of one query."""
 
     def __init__(self, server: Server, data: Zone, zone: str, upstream: Upstream) -> None:
         self._server = server
@@ -98,7 +98,7 @@ class _Lookup:
             records = (
                 None
                 if found is None
-                else [self._record(name, kind, _dot(one.host)) for one in found if _sort(one.host) == kind][:1]
+                else [self._record(name, kind, _dot(one.host)) for one in found if _record_type(one.host) == kind][:1]
             )
         elif kind == "PTR":
             records = self._reverse(name)
@@ -132,10 +132,10 @@ class _Lookup:
             return None
         out: dict[Record, None] = {}
         for one in found:
-            sort = _sort(one.host)
-            if sort == kind:
+            record_type = _record_type(one.host)
+            if record_type == kind:
                 out[self._record(name, kind, one.host)] = None
-            elif sort == "CNAME":
+            elif record_type == "CNAME":
                 target = _dot(one.host)
                 alias = self._record(name, "CNAME", target)
                 if len(before) > 7 or target.lower() == name.lower() or any(target == old.data for old in before):
@@ -149,43 +149,43 @@ class _Lookup:
 
     # -- SRV -----------------------------------------------------------------------------------------------------------
 
-    def _service_records(self, name: str, found: list[_Found], extra: list[Record]) -> list[Record]:
-        inner = [one for one in found if _sort(one.host) != "CNAME"]
+    def _service_records(self, name: str, found: list[_Candidate], extra: list[Record]) -> list[Record]:
+        inner = [one for one in found if _record_type(one.host) != "CNAME"]
         out: dict[Record, None] = {}
         weight = max(1, int(100 / len(inner))) if inner else 0
         for one in inner:
             if one.port < 0:
                 continue
             out[self._record(name, "SRV", f"0 {weight} {one.port} {one.name}")] = None
-            address = self._record(one.name, _sort(one.host), one.host)
+            address = self._record(one.name, _record_type(one.host), one.host)
             if address not in extra:
                 extra.append(address)
         return list(out)
 
-    # -- who is meant --------------------------------------------------------------------------------------------------
+    # -- name lookups --------------------------------------------------------------------------------------------------
 
     def _exists(self, namespace: str) -> bool:
         server = self._server
         return namespace in self._data.namespaces and (not server.namespaces or namespace in server.namespaces)
 
-    def _find(self, lower: str) -> list[_Found] | None:
-        """Return what a name stands for; empty: it exists without records; None: there is no such name (parseRequest, Records)."""
+    def _find(self, lower: str) -> list[_Candidate] | None:
+        """Return the candidates for a name; empty if it has no records, None if unknown (parseRequest, Records)."""
         base = lower[: -len(self._zone)].rstrip(".")
         if base in ("", "svc", "pod"):
             return []
         if lower.endswith(".arpa."):
             return None
         if base == "ns.dns":
-            return [_Found(one, 0, lower) for one in self._data.name_servers]
+            return [_Candidate(one, 0, lower) for one in self._data.name_servers]
         parts = base.split(".")
-        sort, rest = parts[-1], parts[:-1]
-        if sort not in ("svc", "pod") or not self._exists(rest[-1]):
+        subdomain, rest = parts[-1], parts[:-1]
+        if subdomain not in ("svc", "pod") or not self._exists(rest[-1]):
             return None
-        if sort == "pod" and self._server.pods == "disabled":
+        if subdomain == "pod" and self._server.pods == "disabled":
             return None
         if len(rest) == 1:
             return []
-        if sort == "pod":
+        if subdomain == "pod":
             return self._pods(rest[-2], rest[-1], lower) if len(rest) <= 4 else None
         service = self._data.services.get(f"{rest[-1]}/{rest[-2]}")
         more = rest[:-2]
@@ -195,32 +195,34 @@ class _Lookup:
         port, proto = (more[0].removeprefix("_"), more[1].removeprefix("_")) if len(more) == 2 else ("", "")
         return self._services(service, endpoint, port, proto)
 
-    def _pods(self, name: str, namespace: str, lower: str) -> list[_Found] | None:
+    def _pods(self, name: str, namespace: str, lower: str) -> list[_Candidate] | None:
         address = name.replace("-", ".") if name.count("-") == 3 and "--" not in name else name.replace("-", ":")
         if self._server.pods == "insecure":
-            return [_Found(address, 0, lower)] if _sort(address) != "CNAME" else None
-        return [_Found(address, 0, lower)] if (namespace, address) in self._data.pods else None
+            return [_Candidate(address, 0, lower)] if _record_type(address) != "CNAME" else None
+        return [_Candidate(address, 0, lower)] if (namespace, address) in self._data.pods else None
 
-    def _services(self, service: Service, endpoint: str, port: str, proto: str) -> list[_Found] | None:
+    def _services(self, service: Service, endpoint: str, port: str, proto: str) -> list[_Candidate] | None:
         name = f"{service.name}.{service.namespace}.svc.{self._zone}"
         if self._server.ignore_empty and not service.headless and not service.external_name and not service.addresses:
             return None
         if service.external_name:
             return (
                 None
-                if endpoint or port or _sort(service.external_name) != "CNAME"
-                else [_Found(service.external_name, 0, name)]
+                if endpoint or port or _record_type(service.external_name) != "CNAME"
+                else [_Candidate(service.external_name, 0, name)]
             )
-        out: list[_Found] = []
+        out: list[_Candidate] = []
         if service.headless or endpoint:
             for one in service.addresses:
                 host = self._host_of(one)
                 if endpoint and endpoint != host.lower():
                     continue
-                out.extend(_Found(one.address, number, f"{host}.{name}") for number in _ports(one.ports, port, proto))
+                out.extend(
+                    _Candidate(one.address, number, f"{host}.{name}") for number in _ports(one.ports, port, proto)
+                )
             return out or None
         for number in _ports(service.ports, port, proto):
-            out.extend(_Found(address, number, name) for address in service.cluster_ips)
+            out.extend(_Candidate(address, number, name) for address in service.cluster_ips)
         return out or None
 
     def _host_of(self, one: Address) -> str:
@@ -260,8 +262,8 @@ def _dot(name: str) -> str:
     return name if name.endswith(".") else name + "."
 
 
-def _sort(host: str) -> str:
-    """Return A, AAAA or CNAME: what record a host makes (msg.Service.HostType)."""
+def _record_type(host: str) -> str:
+    """Return the record type for a host: A, AAAA or CNAME (msg.Service.HostType)."""
     if ":" in host:
         groups = host.split(":")
         plain = all(len(one) <= 4 and all(c in "0123456789abcdef" for c in one.lower()) for one in groups)
@@ -283,7 +285,7 @@ def _reversed(name: str) -> str:
     if name.endswith(".in-addr.arpa."):
         parts = name.removesuffix(".in-addr.arpa.").split(".")
         address = ".".join(reversed(parts))
-        return address if _sort(address) == "A" else ""
+        return address if _record_type(address) == "A" else ""
     if name.endswith(".ip6.arpa."):
         digits = name.removesuffix(".ip6.arpa.").split(".")
         if len(digits) == 32 and all(len(one) == 1 for one in digits):

@@ -1,9 +1,11 @@
-"""Connections that clients keep: requests go where the flow was begun, not where the rules would send a new one.
+"""Long-lived client connections, whose requests keep going to the original backend when the rules change.
 
-UDP (a client keeps its socket): conntrack remembers the endpoint until kube-proxy deletes the entry, which it does once some endpoint of the
-Service serves and that one does not (conntrack.py); nobody tells the client that its packets go nowhere.
-TCP, where kchaos.yaml says so: a flow ends when the other side says so (its process is gone, its node answers); if nothing answers, it hangs
-until the kernel gives up after 15 retransmissions (tcp(7), tcp_retries2: 924.6 s). Either way the next one goes by the rules.
+UDP (the client keeps its socket): conntrack remembers the endpoint until kube-proxy deletes the entry. It does so once
+that endpoint no longer serves and another one does (conntrack.py). The client is not notified of lost packets.
+
+TCP (if enabled in kchaos.yaml): a flow ends when the peer resets it, because the process is gone but its node responds.
+With no response it hangs until the kernel gives up after 15 retransmissions (tcp(7), tcp_retries2: 924.6 s). In both
+cases the next connection follows the current rules.
 """
 
 from __future__ import annotations
@@ -15,25 +17,25 @@ from kchaos.models.network.proxy import Backend, Entry
 
 HANG_S = 924.6
 SILENT = ("timeout", "overlay")
-"""Reasons of which a TCP client hears nothing."""
+"""Failures in which a TCP client gets no response at all."""
 Why = Callable[[Backend], str]
 
 
-class Held(NamedTuple):
-    """The flows of one node's clients to one backend: their share, and since when nothing comes back (negative: it does)."""
+class FlowShare(NamedTuple):
+    """The flows from one node to one backend: their share, and when responses stopped (negative if they have not)."""
 
     share: float
     silent_s: float = -1.0
 
 
-Flows = Mapping[Backend, Held]
+Flows = Mapping[Backend, FlowShare]
 
 
 def follow(
-    before: Flows, spread: Sequence[tuple[float, Backend]], stays: Callable[[Backend, Held], Held | None]
-) -> dict[Backend, Held]:
-    """Return the flows after a change: those that stay, and the others begun anew by the rules (nowhere, if those lead nowhere)."""
-    out: dict[Backend, Held] = {}
+    before: Flows, spread: Sequence[tuple[float, Backend]], stays: Callable[[Backend, FlowShare], FlowShare | None]
+) -> dict[Backend, FlowShare]:
+    """Return the flows after a change. Ended flows are redistributed by the rules, or lost if there is no backend."""
+    out: dict[Backend, FlowShare] = {}
     for backend, held in before.items():
         found = stays(backend, held)
         if found is not None:
@@ -41,13 +43,13 @@ def follow(
     free = 1.0 - sum(held.share for held in out.values())
     if free > 1e-9:
         for weight, backend in spread:
-            known = out.get(backend, Held(0.0))
+            known = out.get(backend, FlowShare(0.0))
             out[backend] = known._replace(share=known.share + free * weight)
     return out
 
 
-def udp(before: Flows, entry: Entry) -> dict[Backend, Held]:
-    """Follow a node's rules: conntrack loses the entries of endpoints that serve no more, if any serves."""
+def udp(before: Flows, entry: Entry) -> dict[Backend, FlowShare]:
+    """Update UDP flows: conntrack drops endpoints that no longer serve, provided that some endpoint does."""
     return follow(
         before,
         entry.spread,
@@ -55,10 +57,10 @@ def udp(before: Flows, entry: Entry) -> dict[Backend, Held]:
     )
 
 
-def tcp(before: Flows, entry: Entry, why: Why, now_s: float) -> dict[Backend, Held]:
-    """Follow what becomes of connections at ``now_s``."""
+def tcp(before: Flows, entry: Entry, why: Why, now_s: float) -> dict[Backend, FlowShare]:
+    """Update TCP flows to their state at ``now_s``."""
 
-    def stays(backend: Backend, held: Held) -> Held | None:
+    def stays(backend: Backend, held: FlowShare) -> FlowShare | None:
         reason = why(backend)
         if not reason:
             return held._replace(silent_s=-1.0)
@@ -70,7 +72,7 @@ def tcp(before: Flows, entry: Entry, why: Why, now_s: float) -> dict[Backend, He
     return follow(before, entry.spread, stays)
 
 
-def next_s(flows: Flows) -> float | None:
-    """Return when the first silent connection is given up."""
+def next_timeout_s(flows: Flows) -> float | None:
+    """Return when the first unresponsive connection times out."""
     silent = [held.silent_s for held in flows.values() if held.silent_s >= 0.0]
     return min(silent) + HANG_S if silent else None

@@ -1,8 +1,8 @@
-"""How a packet gets from one place to the next: in at a node, through its hooks, its routes, and out on the bridge, the overlay or the wire.
+"""Traces a packet through a node: its netfilter hooks, its routes, and out by the bridge, overlay or underlay.
 
-The order is the kernel's (netfilter hooks: PREROUTING, routing, INPUT or FORWARD, POSTROUTING; OUTPUT for what a node sends itself). A frame
-between two ports of one bridge passes the same hooks while bridge-nf-call-iptables is 1. conntrack is the list of what was translated where;
-an answer is translated back by it and passes no nat chain.
+The order is the kernel's: PREROUTING, routing, INPUT or FORWARD, POSTROUTING; OUTPUT for the node's own packets. A
+frame between two ports of one bridge passes the same hooks if bridge-nf-call-iptables is 1. conntrack lists the
+translations made on each node. Replies are translated back from that list and skip the nat chains.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from kchaos.models.network.addresses import is_loopback, number, text_of
-from kchaos.models.network.netfilter import Hook, through
+from kchaos.models.network.netfilter import Hook, evaluate_chain
 from kchaos.models.network.policy import lets_in, lets_out
 from kchaos.models.network.tables import BRIDGE, UNDERLAY, Fabric, NodeTables, Packet
 
@@ -32,14 +32,14 @@ class Arrival(NamedTuple):
 
     weight: float
     kind: str
-    machine: str
+    endpoint: str
     packet: Packet
     track: tuple[Entry, ...]
     reason: str = ""
 
 
 class Trip(NamedTuple):
-    """A packet under way. ``answer``: it belongs to the way back. ``port``: address of the pod whose bridge port it came in by, else 0."""
+    """A packet in transit. ``answer`` marks a reply; ``port`` is the pod address of its incoming bridge port, or 0."""
 
     fabric: Fabric
     packet: Packet
@@ -51,18 +51,18 @@ class Trip(NamedTuple):
     now_s: float = 0.0
     hits: Hits | None = None
 
-    def end(self, kind: str, machine: str, reason: str = "") -> Arrival:
-        """Return where it ended."""
-        return Arrival(self.weight, kind, machine, self.packet, self.track, reason)
+    def end(self, kind: str, endpoint: str, reason: str = "") -> Arrival:
+        """Return an Arrival that ends the trip here."""
+        return Arrival(self.weight, kind, endpoint, self.packet, self.track, reason)
 
 
 def _classify(trip: Trip, node: str) -> tuple[str, Packet]:
-    """Return the connection state and the packet after conntrack's translation back."""
+    """Return the connection state and the packet after conntrack has reversed any translation."""
     for entry in reversed(trip.track):
         if entry.node == node and entry.after.back() == trip.packet:
             return "ESTABLISHED", entry.before.back()
     if trip.answer and trip.packet.proto == "tcp":
-        return "INVALID", trip.packet  # an answer to a connection that conntrack has never seen
+        return "INVALID", trip.packet  # a reply on a connection that conntrack does not know
     return "NEW", trip.packet
 
 
@@ -80,7 +80,7 @@ def _translated(trip: Trip, node: NodeTables, chain: str, state: str, interface:
     if state != "NEW":
         yield trip, 0
         return
-    for way in through(node.rules, "nat", chain, _hook(trip, node, state, interface), 0):
+    for way in evaluate_chain(node.rules, "nat", chain, _hook(trip, node, state, interface), 0):
         packet = trip.packet
         if way.action == "DNAT":
             address, port = _destination(way.option)
@@ -89,8 +89,8 @@ def _translated(trip: Trip, node: NodeTables, chain: str, state: str, interface:
 
 
 def _filtered(trip: Trip, node: NodeTables, chain: str, state: str, mark: int, interface: str = "") -> Arrival | None:
-    """Return the end of a packet that the filter table stops."""
-    for way in through(node.rules, "filter", chain, _hook(trip, node, state, interface), mark):
+    """Return an Arrival if the filter table drops or rejects the packet, otherwise None."""
+    for way in evaluate_chain(node.rules, "filter", chain, _hook(trip, node, state, interface), mark):
         if way.action == "DROP":
             return trip.end("drop", node.name, f"dropped by {way.chain} on {node.name}")
         if way.action == "REJECT":
@@ -98,12 +98,12 @@ def _filtered(trip: Trip, node: NodeTables, chain: str, state: str, mark: int, i
     return None
 
 
-def _left(trip: Trip, node: NodeTables, before: Packet, state: str, mark: int, device: str) -> Trip:
+def _postrouting(trip: Trip, node: NodeTables, before: Packet, state: str, mark: int, device: str) -> Trip:
     """Pass nat POSTROUTING, which may masquerade, and remember the connection."""
     if state != "NEW":
         return trip
     packet = trip.packet
-    for way in through(node.rules, "nat", "POSTROUTING", _hook(trip, node, state), mark):
+    for way in evaluate_chain(node.rules, "nat", "POSTROUTING", _hook(trip, node, state), mark):
         if way.action == "MASQUERADE":
             packet = packet._replace(src=node.device_address(device))
     return trip._replace(packet=packet, track=(*trip.track, Entry(node.name, before, packet)))
@@ -145,11 +145,11 @@ def arrive(trip: Trip, name: str, interface: str) -> Iterator[Arrival]:
                 yield one.end("drop", name, "forbidden by a NetworkPolicy (egress)")
             else:
                 device = BRIDGE if bridged else route.device
-                yield from _send(_left(one, node, before, state, mark, device), node, device, route.via)
+                yield from _send(_postrouting(one, node, before, state, mark, device), node, device, route.via)
 
 
 def _may_leave(trip: Trip, one: Trip, node: NodeTables) -> bool:
-    """Tell whether the policies of the pod that a packet comes from let it go where it really goes."""
+    """Return whether the sending pod's egress policies allow the packet's translated destination."""
     return lets_out(node.policies.get(trip.port), one.packet.proto, one.packet.dst, one.packet.dport)
 
 
@@ -170,13 +170,13 @@ def output(trip: Trip, name: str) -> Iterator[Arrival]:
             continue
         route = node.route(one.packet.dst)
         if node.is_local(one.packet.dst):
-            kept = _left(one, node, before, state, mark, UNDERLAY)
+            kept = _postrouting(one, node, before, state, mark, UNDERLAY)
             stopped = _filtered(kept, node, "INPUT", changed, 0)
             yield stopped if stopped is not None else kept.end("host", name)
         elif route is None:
             yield one.end("unreachable", name, f"no route to {text_of(one.packet.dst)} on {name}")
         else:
-            yield from _send(_left(one, node, before, state, mark, route.device), node, route.device, route.via)
+            yield from _send(_postrouting(one, node, before, state, mark, route.device), node, route.device, route.via)
 
 
 def _to_port(trip: Trip, node: NodeTables) -> Iterator[Arrival]:
@@ -206,8 +206,8 @@ def _send(trip: Trip, node: NodeTables, device: str, via: int) -> Iterator[Arriv
         yield from _tunnel(trip, node, device, via or trip.packet.dst)
 
 
-def _broken(trip: Trip, source: str, target: str) -> str:
-    """Tell why nothing gets from one machine to another."""
+def _link_failure(trip: Trip, source: str, target: str) -> str:
+    """Return why one host cannot reach another, or an empty string if it can."""
     fabric = trip.fabric
     if target in fabric.dead or source in fabric.dead:
         return f"{target if target in fabric.dead else source} does not answer"
@@ -221,7 +221,7 @@ def _broken(trip: Trip, source: str, target: str) -> str:
 
 
 def _tunnel(trip: Trip, node: NodeTables, device: str, hop: int) -> Iterator[Arrival]:
-    """VXLAN: ARP gives the peer's MAC, the FDB the node that has it; a frame for another MAC is dropped there."""
+    """Send over VXLAN: ARP gives the peer's MAC and the FDB its node. A node drops frames for other MACs."""
     mac = node.neighbours.get(hop)
     outer = node.fdb.get(mac) if mac is not None else None
     if mac is None or outer is None:
@@ -230,7 +230,7 @@ def _tunnel(trip: Trip, node: NodeTables, device: str, hop: int) -> Iterator[Arr
         return
     target = trip.fabric.at_address(outer)
     peer = trip.fabric.nodes.get(target)
-    why = _broken(trip, node.name, target)
+    why = _link_failure(trip, node.name, target)
     if peer is None:
         why = f"the FDB of {node.name} points to {text_of(outer)}, which is no node"
     elif not why and peer.drops_overlay:
@@ -248,10 +248,10 @@ def _tunnel(trip: Trip, node: NodeTables, device: str, hop: int) -> Iterator[Arr
 
 
 def wire(trip: Trip, source: str, hop: int) -> Iterator[Arrival]:
-    """Send to a machine on the nodes' own network."""
+    """Send to a host on the underlay network."""
     fabric = trip.fabric
     target = fabric.at_address(hop)
-    why = _broken(trip, source, target) if target else f"nobody answers for {text_of(hop)}"
+    why = _link_failure(trip, source, target) if target else f"nobody answers for {text_of(hop)}"
     if not target and hop != trip.packet.dst:
         why = f"{source} has no route to them but by its gateway {text_of(hop)}, which drops it"
     if why:

@@ -1,7 +1,7 @@
-"""IPVS schedulers, as data beside the iptables rules: which server of a virtual service the next connection goes to.
+"""IPVS schedulers, which choose the real server for the next connection to a virtual service.
 
-net/netfilter/ipvs (ip_vs_rr.c, ip_vs_wrr.c, ip_vs_lc.c, ip_vs_wlc.c, ip_vs_sh.c, ip_vs_sed.c, ip_vs_nq.c); ipvsadm(8). kube-proxy gives every
-server weight 1 (0 while it drains), and rr unless --ipvs-scheduler says otherwise.
+Sources: net/netfilter/ipvs (ip_vs_rr.c, ip_vs_wrr.c, ip_vs_lc.c, ip_vs_wlc.c, ip_vs_sh.c, ip_vs_sed.c, ip_vs_nq.c) and
+ipvsadm(8). kube-proxy gives every server weight 1 (0 while it drains), and uses rr unless --ipvs-scheduler is set.
 """
 
 from __future__ import annotations
@@ -27,16 +27,19 @@ class Server(NamedTuple):
 
 
 class Turn(NamedTuple):
-    """What a scheduler remembers: the index it chose last, and wrr's current weight."""
+    """A scheduler's state: the index it chose last, and wrr's current weight."""
 
     last: int = -1
     current: int = 0
 
 
+_FIRST_TURN = Turn()
+
+
 def choose(
-    scheduler: str, servers: Sequence[Server], turn: Turn = Turn(), client: str = "0.0.0.0"
-) -> tuple[int | None, Turn]:  # noqa: B008
-    """Return the index of the next server, and what to remember; None if none may be used (all of weight 0)."""
+    scheduler: str, servers: Sequence[Server], turn: Turn = _FIRST_TURN, client: str = "0.0.0.0"
+) -> tuple[int | None, Turn]:
+    """Return the index of the next server (None if all have weight 0) and the new scheduler state."""
     usable = [i for i, one in enumerate(servers) if one.weight > 0]
     if not usable:
         return None, turn
@@ -63,7 +66,7 @@ def _cost(scheduler: str, one: Server) -> float:
 
 
 def _weighted(servers: Sequence[Server], turn: Turn) -> tuple[int, Turn]:
-    """Weighted round robin: go round; each round the bar falls by the greatest common divisor of the weights."""
+    """Weighted round robin: in each round the threshold drops by the greatest common divisor of the weights."""
     top = max(one.weight for one in servers)
     step = gcd(*(one.weight for one in servers))
     last, current = turn
@@ -76,10 +79,10 @@ def _weighted(servers: Sequence[Server], turn: Turn) -> tuple[int, Turn]:
 
 
 def _by_source(servers: Sequence[Server], client: int) -> int | None:
-    """Source hash: buckets are dealt to servers as often as their weight; a client stays with its bucket's server."""
-    dealt: list[int] = []
-    while len(dealt) < TABLE:
+    """Source hashing: servers get buckets in proportion to their weight, and a client always uses the same bucket."""
+    buckets: list[int] = []
+    while len(buckets) < TABLE:
         for index, one in enumerate(servers):
-            dealt.extend([index] * one.weight)
-    found = dealt[(client * 2654435761 & 0xFFFFFFFF) >> 24]
+            buckets.extend([index] * one.weight)
+    found = buckets[(client * 2654435761 & 0xFFFFFFFF) >> 24]
     return found if servers[found].weight > 0 else None

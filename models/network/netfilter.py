@@ -1,7 +1,8 @@
-"""A packet's way through the chains of one table: all outcomes, each with its probability.
+"""Evaluates the chains of one netfilter table for a packet, giving all outcomes with their probabilities.
 
-netfilter: a chain is gone through in order; a jump comes back unless something in it decided; RETURN leaves the chain; a built-in chain that
-decides nothing has its policy. ``statistic --mode random`` splits the way, so one walk gives the distribution over endpoints.
+Rules are evaluated in order. A jump returns unless the target chain gives a verdict, RETURN leaves the chain, and a
+built-in chain without a verdict uses its policy. ``statistic --mode random`` branches, so one evaluation gives the
+distribution over endpoints.
 """
 
 from __future__ import annotations
@@ -28,8 +29,8 @@ class Hook(NamedTuple):
     """If given: (node, ``table chain: rule``) of every rule that matched."""
 
 
-class Way(NamedTuple):
-    """One outcome: with what probability, what was decided, the rule's option, the mark, and the chain that decided."""
+class Outcome(NamedTuple):
+    """One outcome: its probability, the verdict, the rule's option, the mark, and the chain that gave the verdict."""
 
     probability: float
     action: str
@@ -38,19 +39,19 @@ class Way(NamedTuple):
     chain: str
 
 
-def through(tables: Mapping[str, Table], table: str, chain: str, hook: Hook, mark: int) -> list[Way]:
+def evaluate_chain(tables: Mapping[str, Table], table: str, chain: str, hook: Hook, mark: int) -> list[Outcome]:
     """Return all outcomes of a built-in chain."""
     found = tables.get(table)
     if found is None:
-        return [Way(1.0, "ACCEPT", "", mark, chain)]
+        return [Outcome(1.0, "ACCEPT", "", mark, chain)]
     policy = found.policy.get(chain, "ACCEPT")
     return [way if way.action else way._replace(action=policy) for way in _run(found, table, chain, hook, mark, 0)]
 
 
-def _run(found: Table, table: str, chain: str, hook: Hook, mark: int, depth: int) -> list[Way]:
+def _run(found: Table, table: str, chain: str, hook: Hook, mark: int, depth: int) -> list[Outcome]:
     assert depth < 32, "chains must not be circular"
     live = {mark: 1.0}
-    out: list[Way] = []
+    out: list[Outcome] = []
     for rule in found.chains.get(chain, ()):
         packet = hook.packet
         if rule.proto and rule.proto != packet.proto:
@@ -72,7 +73,7 @@ def _run(found: Table, table: str, chain: str, hook: Hook, mark: int, depth: int
         live = after
         if not live:
             break
-    out.extend(Way(weight, "", "", now, chain) for now, weight in live.items())
+    out.extend(Outcome(weight, "", "", now, chain) for now, weight in live.items())
     return out
 
 
@@ -85,14 +86,14 @@ def _apply(
     mark: int,
     weight: float,
     after: dict[int, float],
-    out: list[Way],
+    out: list[Outcome],
     depth: int,
 ) -> None:
     target = rule.target
     if target in FINAL:
-        out.append(Way(weight, target, rule.option, mark, chain))
+        out.append(Outcome(weight, target, rule.option, mark, chain))
     elif target == "RETURN":
-        out.append(Way(weight, "", "", mark, chain))
+        out.append(Outcome(weight, "", "", mark, chain))
     elif target == "MARK":
         value, mask = (int(text, 16) for text in rule.option.split("/"))
         new = (mark & ~mask) ^ value if mask else mark ^ value
@@ -108,7 +109,7 @@ def _apply(
 
 
 def _chance(rule: Rule, hook: Hook, mark: int) -> float:
-    """Return the probability that a rule matches a packet whose addresses and protocol do."""
+    """Return the probability that a rule matches, given that its addresses and protocol match."""
     if rule.interface and hook.interface.startswith(rule.interface.rstrip("+")) == rule.not_interface:
         return 0.0
     chance = 1.0
@@ -126,8 +127,8 @@ def _chance(rule: Rule, hook: Hook, mark: int) -> float:
             chance *= float(a)
             continue
         elif kind == "recent-check":
-            seen = hook.node.recent.get(a, {}).get(hook.packet.src)
-            holds = seen is not None and hook.now_s - seen < float(b)
+            last_seen_s = hook.node.recent.get(a, {}).get(hook.packet.src)
+            holds = last_seen_s is not None and hook.now_s - last_seen_s < float(b)
         else:
             continue  # comments and counters
         if holds == negated:

@@ -1,8 +1,9 @@
-"""Pod subnets leased in the store, and what each node's overlay agent makes of them: routes, ARP and FDB entries.
+"""Pod subnet leases, and the routes, ARP and FDB entries that each node's overlay agent derives from them.
 
-flannel with its Kubernetes subnet manager: the lease is spec.podCIDR of the Node, its data are annotations (public IP, the VTEP's MAC). For
-every other lease an agent keeps a permanent ARP entry (the lease's network address -> MAC), an FDB entry (MAC -> public IP) and an onlink route
-(Documentation/backends.md; recorded scenes show the kernel working with exactly these).
+Models flannel with its Kubernetes subnet manager: the lease is the Node's spec.podCIDR, plus annotations for the public
+IP and the VTEP's MAC. For every other lease, an agent keeps a permanent ARP entry (network address -> MAC), an FDB
+entry (MAC -> public IP) and an onlink route. Source: Documentation/backends.md; the recorded scenes confirm that the
+kernel works with exactly these entries.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ class Lease(NamedTuple):
 
 
 def subnet_of(index: int) -> str:
-    """Return the first three numbers of the n-th node's subnet: ``10.244.7``."""
+    """Return the first three octets of the n-th node's subnet, such as ``10.244.7``."""
     return f"10.{FIRST + index // 250}.{index % 250}"
 
 
@@ -93,7 +94,7 @@ class Backend(NamedTuple):
         return f"flannel.{self.vni}"
 
     def tunnels(self, node: str, peer: str) -> bool:
-        """Tell whether packets between two nodes go through the tunnel."""
+        """Return whether packets between two nodes go through the tunnel."""
         return self.kind == "vxlan" and (node, peer) not in self.direct and (peer, node) not in self.direct
 
     def mtu(self, underlay: int) -> int:
@@ -105,7 +106,7 @@ VXLAN = Backend()
 
 
 class Peers(NamedTuple):
-    """What one node's agent has written: the entries for the other leases."""
+    """The entries that one node's agent has written for the other leases."""
 
     routes: Mapping[str, Route]
     """By the lease's subnet."""
@@ -114,7 +115,7 @@ class Peers(NamedTuple):
 
 
 def peers_of(leases: Iterable[Lease], node: str, backend: Backend = VXLAN) -> Peers:
-    """Return the entries that a node must have: without a tunnel, only a route by way of the peer's own address."""
+    """Return the entries that a node should have. Without a tunnel, a peer needs only a route via its address."""
     routes: dict[str, Route] = {}
     neighbours: dict[int, str] = {}
     fdb: dict[str, int] = {}
@@ -131,8 +132,8 @@ def peers_of(leases: Iterable[Lease], node: str, backend: Backend = VXLAN) -> Pe
     return Peers(routes, neighbours, fdb)
 
 
-def wrong(have: Peers, want: Peers, leases: Iterable[Lease]) -> list[str]:
-    """Return the nodes whose entries differ from what they should be, those for leases that are gone as ``gone``."""
+def wrong_peers(have: Peers, want: Peers, leases: Iterable[Lease]) -> list[str]:
+    """Return the peers whose entries are wrong, plus ``gone`` if entries remain for deleted leases."""
     out: dict[str, None] = {}
     for one in leases:
         at = net(one.subnet).value
@@ -152,7 +153,7 @@ def wrong(have: Peers, want: Peers, leases: Iterable[Lease]) -> list[str]:
 
 
 def base_tables(lease: Lease) -> NodeTables:
-    """Return a node's tables before it knows any other."""
+    """Return a node's tables without any peer entries."""
     subnet = net(lease.subnet)
     bridge = subnet.value + 1
     routes = [
@@ -165,8 +166,8 @@ def base_tables(lease: Lease) -> NodeTables:
 
 def with_peers(tables: NodeTables, peers: Peers) -> NodeTables:
     """Put an agent's entries into a node's tables."""
-    own = [one for one in tables.routes if one.device != OVERLAY]
-    return tables._replace(routes=ordered([*own, *peers.routes.values()]), neighbours=peers.neighbours, fdb=peers.fdb)
+    local = [one for one in tables.routes if one.device != OVERLAY]
+    return tables._replace(routes=ordered([*local, *peers.routes.values()]), neighbours=peers.neighbours, fdb=peers.fdb)
 
 
 def describe(peers: Peers) -> list[str]:

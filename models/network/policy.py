@@ -1,8 +1,8 @@
-"""NetworkPolicy as tables: what may enter and leave each pod.
+"""Compiles NetworkPolicies into tables of the traffic that may enter and leave each pod.
 
-https://kubernetes.io/docs/concepts/services-networking/network-policies/: policies are additive; a pod that one selects for a direction lets
-through only what some policy allows; others let everything through. What goes to or comes from the pod's own node is never stopped. Egress
-is judged by where a packet really goes (after a Service's translation), as the common implementations do.
+Policies are additive. A pod that is selected for a direction accepts only what some policy allows; other pods accept
+everything. Traffic to or from the pod's own node is never blocked. Egress is checked after Service translation, as in
+the common implementations. See https://kubernetes.io/docs/concepts/services-networking/network-policies/.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from kchaos.models.network.addresses import Net, net, number
 
 
 class Block(NamedTuple):
-    """A network, less others."""
+    """An ipBlock: a network with exceptions."""
 
     net: Net
     but: tuple[Net, ...] = ()
@@ -33,7 +33,7 @@ class Allow(NamedTuple):
     """Named ports: protocol, and the number by the destination's address."""
 
     def permits(self, proto: str, peer: int, port: int, destination: int) -> bool:
-        """Tell whether a connection fits."""
+        """Return whether the rule allows a connection."""
         if self.addresses is not None and peer not in self.addresses:
             inside = any(block.net.has(peer) and not any(one.has(peer) for one in block.but) for block in self.blocks)
             if not inside:
@@ -46,14 +46,14 @@ class Allow(NamedTuple):
 
 
 class PodPolicy(NamedTuple):
-    """What binds one pod; None: no policy selects it for that direction."""
+    """The rules for one pod; None if no policy selects it for that direction."""
 
     ingress: tuple[Allow, ...] | None = None
     egress: tuple[Allow, ...] | None = None
 
 
 class Subject(NamedTuple):
-    """What a policy sees of a pod."""
+    """The attributes of a pod that policies can match."""
 
     namespace: str
     labels: Mapping[str, str]
@@ -63,7 +63,7 @@ class Subject(NamedTuple):
 
 
 def subject_of(pod: Obj) -> Subject | None:
-    """Return a pod as policies see it; None without an address, or in the node's own network."""
+    """Return a pod as policies see it; None if it has no address or uses hostNetwork."""
     address = (pod.get("status") or {}).get("podIP")
     if not address or pod["spec"].get("hostNetwork"):
         return None
@@ -93,8 +93,8 @@ def _peers(
         in_space = compile_selector(peer["namespaceSelector"]) if "namespaceSelector" in peer else None
         fits = compile_selector(peer.get("podSelector") or {})
         for pod in pods:
-            near = pod.namespace == space if in_space is None else in_space(spaces.get(pod.namespace, {}))
-            if near and fits(pod.labels):
+            namespace_matches = pod.namespace == space if in_space is None else in_space(spaces.get(pod.namespace, {}))
+            if namespace_matches and fits(pod.labels):
                 addresses.add(pod.address)
     return frozenset(addresses), tuple(blocks)
 
@@ -118,7 +118,7 @@ def _allow(rule: Obj, side: str, space: str, pods: list[Subject], spaces: Mappin
 
 
 def compile_policies(policies: Iterable[Obj], pods: Iterable[Obj], namespaces: Iterable[Obj]) -> dict[int, PodPolicy]:
-    """Return what binds each pod that any policy selects, by address."""
+    """Return the rules for each pod that a policy selects, by address."""
     subjects = [one for one in (subject_of(pod) for pod in pods) if one is not None]
     spaces = {
         one["metadata"]["name"]: {
@@ -154,14 +154,14 @@ def compile_policies(policies: Iterable[Obj], pods: Iterable[Obj], namespaces: I
 
 
 def lets_in(policy: PodPolicy | None, proto: str, source: int, destination: int, port: int) -> bool:
-    """Tell whether a pod's policies let a connection in."""
+    """Return whether a pod's policies let a connection in."""
     if policy is None or policy.ingress is None:
         return True
     return any(rule.permits(proto, source, port, destination) for rule in policy.ingress)
 
 
 def lets_out(policy: PodPolicy | None, proto: str, destination: int, port: int) -> bool:
-    """Tell whether a pod's policies let a connection out."""
+    """Return whether a pod's policies let a connection out."""
     if policy is None or policy.egress is None:
         return True
     return any(rule.permits(proto, destination, port, destination) for rule in policy.egress)

@@ -1,8 +1,8 @@
-"""kube-proxy: which rules a node has for each Service, and how late they follow Services and endpoints.
+"""kube-proxy: keeps a node's rules in sync with Services and endpoints, with a delay.
 
-pkg/proxy: BoundedFrequencyRunner (changes are bundled for --iptables-min-sync-period, 1 s); the rules are those of compiler.py. The real proxy
-spares the first change after a quiet second that wait; here every change waits, as on a cluster where something always changes. In
-iptables mode a backend is chosen at random and never retried.
+Changes are batched for --iptables-min-sync-period, 1 s (pkg/proxy: BoundedFrequencyRunner); compiler.py produces the
+rules. The real proxy applies the first change after a quiet second immediately. Here every change waits, as on a busy
+cluster. In iptables mode a backend is chosen at random, with no retry.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Informer
 from kchaos.models.network.addresses import net, number
 from kchaos.models.network.compiler import Options, assemble, fragment, in_use
-from kchaos.models.network.netfilter import Hook, through
+from kchaos.models.network.netfilter import Hook, evaluate_chain
 from kchaos.models.network.rules import Table
 from kchaos.models.network.services import SERVICE, Categories, Endpoint, ServicePort, endpoints_of
 from kchaos.models.network.tables import NodeTables, Packet
@@ -29,8 +29,8 @@ from kchaos.runtime import Runtime
 SYNC_S = 0.02
 """How long writing the rules takes."""
 ANY = Options("")
-NOBODY = Packet("tcp", number("10.244.255.254"), 40000, 0, 0)
-"""A pod that is no endpoint of anything."""
+CLIENT_PACKET = Packet("tcp", number("10.244.255.254"), 40000, 0, 0)
+"""A packet from a pod that is not an endpoint of any Service."""
 ANY_NODE = NodeTables("", 0, 0, 0, "", net("10.244.0.0/24"))
 
 
@@ -45,32 +45,36 @@ class Backend(NamedTuple):
 
 
 class Entry(NamedTuple):
-    """The rules of one Service on one node, and what they do to a request of a pod there."""
+    """The rules of one Service on one node, and where they send requests from the node's pods."""
 
     use: tuple[tuple[ServicePort, Categories], ...]
     """What the rules are compiled from."""
     spread: tuple[tuple[float, Backend], ...]
     """Endpoints with their probabilities."""
     reason: str
-    """Why a request gets to none: ``no endpoints`` (rejected) or ``dropped``."""
+    """Why requests reach no endpoint: ``no endpoints`` (rejected) or ``dropped``."""
     serving: tuple[str, ...] = ()
-    """Of UDP: addresses of all endpoints that serve, terminating ones too; to others conntrack keeps no flow."""
+    """UDP only: the addresses of all serving endpoints, even terminating ones. conntrack drops flows to others."""
 
 
 @lru_cache(maxsize=8192)
-def ways(port: ServicePort, categories: Categories, options: Options) -> tuple[tuple[tuple[float, str], ...], str]:
-    """Walk a pod's request for a Service port through its own rules: addresses with probabilities, or why there are none."""
+def destinations(
+    port: ServicePort, categories: Categories, options: Options
+) -> tuple[tuple[tuple[float, str], ...], str]:
+    """Evaluate a Service port's rules for a pod's request. Return weighted addresses, or why there are none."""
     part = fragment(port, categories, options)
     tables = assemble([part], options)
-    hook = Hook(ANY_NODE, NOBODY._replace(proto=port.protocol, dst=number(port.cluster_ip), dport=port.port), "NEW")
+    hook = Hook(
+        ANY_NODE, CLIENT_PACKET._replace(proto=port.protocol, dst=number(port.cluster_ip), dport=port.port), "NEW"
+    )
     found: dict[str, float] = {}
-    for way in through(tables, "nat", "PREROUTING", hook, 0):
+    for way in evaluate_chain(tables, "nat", "PREROUTING", hook, 0):
         if way.action == "DNAT":
             address = way.option.rpartition(":")[0]
             found[address] = found.get(address, 0.0) + way.probability
     if found:
         return tuple((weight, address) for address, weight in found.items()), ""
-    stopped = through(tables, "filter", "FORWARD", hook, 0)
+    stopped = evaluate_chain(tables, "filter", "FORWARD", hook, 0)
     return (), "dropped" if any(way.action == "DROP" for way in stopped) else "no endpoints"
 
 
@@ -86,7 +90,7 @@ def _serving(port: ServicePort, slices: Iterable[Obj]) -> tuple[str, ...]:
 
 
 class Proxy:
-    """The rules of one node by Service (namespace/name), as of the last sync. ``stopped``: it writes none until told to go on."""
+    """One node's rules by Service (namespace/name), as of the last sync. While ``stopped``, it writes no rules."""
 
     def __init__(
         self,
@@ -124,14 +128,14 @@ class Proxy:
         self._slices.start()
 
     def resume(self) -> None:
-        """Write what was missed."""
+        """Resume syncing, and catch up on the missed changes."""
         self.stopped = False
         missed, self.missed = self.missed, {}
         for service in missed:
             self._sync_due(service)
 
     def tables(self) -> dict[str, Table]:
-        """Return the node's whole tables."""
+        """Return all tables of the node."""
         return assemble((fragment(*one, ANY) for entry in self.rules.values() for one in entry.use), self._options)
 
     def _service_changed(self, old: Obj | None, new: Obj | None) -> None:
@@ -173,9 +177,9 @@ class Proxy:
             known = self.rules.get(key)
             serving = _serving(use[0][0], slices) if use[0][0].protocol == "udp" else ()
             if known is None or known.use != use or known.serving != serving:
-                found, why = ways(*use[0], ANY)
-                behind = {one.address: _backend(one, use) for one in use[0][1].reachable}
+                found, why = destinations(*use[0], ANY)
+                by_address = {one.address: _backend(one, use) for one in use[0][1].reachable}
                 self.rules[key] = Entry(
-                    use, tuple((weight, behind[address]) for weight, address in found), why, serving
+                    use, tuple((weight, by_address[address]) for weight, address in found), why, serving
                 )
         self._changed()

@@ -1,6 +1,6 @@
-"""What a DNS server has seen of the cluster, in the form that questions are answered from.
+"""A DNS server's view of the cluster, from which it answers queries.
 
-CoreDNS plugin/kubernetes/object: EndpointSlices count with their ready endpoints only; one without ports stands for port -1.
+As in CoreDNS plugin/kubernetes/object, only ready endpoints count, and an EndpointSlice without ports gets port -1.
 """
 
 from __future__ import annotations
@@ -36,12 +36,12 @@ class Service(NamedTuple):
 
     @property
     def headless(self) -> bool:
-        """Tell whether it has no address of its own."""
+        """Return whether the Service is headless."""
         return not self.cluster_ips and not self.external_name
 
 
 class Zone(NamedTuple):
-    """Everything a server knows. Plain data: a later view is another value."""
+    """An immutable snapshot of everything that a DNS server knows."""
 
     services: Mapping[str, Service]
     namespaces: frozenset[str]
@@ -49,7 +49,7 @@ class Zone(NamedTuple):
     """(namespace, address), for ``pods verified``."""
     name_servers: tuple[str, ...] = ()
     unclaimed: tuple[Service, ...] = ()
-    """Endpoints whose Service does not exist: a reverse look-up finds their addresses all the same."""
+    """Endpoints whose Service does not exist. Reverse lookups still find their addresses."""
 
 
 def addresses_of(slices: Iterable[Obj]) -> tuple[Address, ...]:
@@ -75,12 +75,19 @@ def service_of(service: Obj, slices: Iterable[Obj]) -> Service:
     """Return one Service as DNS shows it."""
     spec, meta = service["spec"], service["metadata"]
     external = spec.get("externalName", "") if spec.get("type") == "ExternalName" else ""
-    own = tuple(one for one in spec.get("clusterIPs") or [spec.get("clusterIP") or "None"] if one not in ("None", ""))
+    cluster_ips = tuple(
+        one for one in spec.get("clusterIPs") or [spec.get("clusterIP") or "None"] if one not in ("None", "")
+    )
     ports = tuple(
         (port.get("name") or "", port.get("protocol", "TCP"), port["port"]) for port in spec.get("ports") or ()
     )
     return Service(
-        meta["namespace"], meta["name"], () if external else own, ports or NO_PORT, addresses_of(slices), external
+        meta["namespace"],
+        meta["name"],
+        () if external else cluster_ips,
+        ports or NO_PORT,
+        addresses_of(slices),
+        external,
     )
 
 

@@ -1,7 +1,8 @@
 """A pod's resolver: search path, ndots, and a cache of positive and negative answers.
 
-resolv.conf(5), as the kubelet writes it (pkg/kubelet/network/dns): ``search NS.svc.ZONE svc.ZONE ZONE``, ``options ndots:5``; RFC 2308: a
-negative answer is kept as long as the smaller of the SOA's TTL and its last field. The cache is plain data that the caller keeps.
+resolv.conf(5), as the kubelet writes it (pkg/kubelet/network/dns): ``search NS.svc.ZONE svc.ZONE ZONE``, ``options
+ndots:5``; RFC 2308: a negative answer is cached for the smaller of the SOA's TTL and its last field. The cache is plain
+data that the caller keeps.
 """
 
 from __future__ import annotations
@@ -15,18 +16,18 @@ NDOTS = 5
 Ask = Callable[[str, str], Answer]
 
 
-class Kept(NamedTuple):
-    """One cached answer, until when."""
+class CacheEntry(NamedTuple):
+    """One cached response and its expiry time."""
 
     answer: Answer
     until_s: float
 
 
-Cache = Mapping[tuple[str, str], Kept]
+Cache = Mapping[tuple[str, str], CacheEntry]
 
 
 class Resolved(NamedTuple):
-    """What a lookup came to: the name that answered, the names asked of a server in order, and the cache afterwards."""
+    """The result of a lookup: the response, the name it is for, the names queried in order, and the updated cache."""
 
     answer: Answer
     name: str
@@ -49,7 +50,7 @@ def candidates(name: str, search: tuple[str, ...], ndots: int = NDOTS) -> list[s
 
 
 def lifetime_s(answer: Answer) -> float:
-    """Return how long an answer may be kept; 0 for failures."""
+    """Return how long a response may be cached; 0 for failures."""
     if answer.rcode not in ("NOERROR", "NXDOMAIN"):
         return 0.0
     if answer.answer:
@@ -61,7 +62,7 @@ def lifetime_s(answer: Answer) -> float:
 def resolve(
     name: str, kind: str, search: tuple[str, ...], ask: Ask, now_s: float = 0.0, cache: Cache | None = None
 ) -> Resolved:
-    """Look a name up: the first candidate with records wins; one that exists without them is remembered as the answer if none has."""
+    """Resolve a name. The first candidate with records wins; otherwise one that exists beats NXDOMAIN."""
     kept = dict(cache or {})
     asked: list[str] = []
     best: tuple[Answer, str] | None = None
@@ -74,7 +75,7 @@ def resolve(
             asked.append(one)
             keep_s = lifetime_s(answer)
             if keep_s > 0:
-                kept[one.lower(), kind] = Kept(answer, now_s + keep_s)
+                kept[one.lower(), kind] = CacheEntry(answer, now_s + keep_s)
         if answer.answer or answer.rcode not in ("NOERROR", "NXDOMAIN"):
             return Resolved(answer, one, tuple(asked), kept)
         if best is None or (best[0].rcode == "NXDOMAIN" and answer.rcode == "NOERROR"):

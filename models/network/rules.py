@@ -1,7 +1,8 @@
-"""iptables rules as data: one rule is its matches in order and a target; it renders to the line of `iptables-save` and is read back from it.
+"""iptables rules as data, with conversion to and from the lines of `iptables-save`.
 
-iptables-extensions(8) names the matches; the order of options in a line is that of `iptables-save` 1.8.9 (source, destination, interface,
-protocol, then the matches as they were given). Only what kube-proxy and flannel's ip-masq write is known; anything else is refused.
+A rule is an ordered list of matches and a target; iptables-extensions(8) names the matches. Options are ordered as in
+`iptables-save` 1.8.9: source, destination, interface, protocol, then the matches as given. Only the options that
+kube-proxy and flannel's ip-masq write are supported; others raise an error.
 """
 
 from __future__ import annotations
@@ -76,7 +77,10 @@ def dport(proto: str, port: int) -> Match:
 
 
 def random(probability: float) -> Match:
-    """Return ``-m statistic``: the kernel keeps round(p * 2^31) / 2^31, kube-proxy writes ten decimals (computeProbability)."""
+    """Return ``-m statistic``.
+
+    kube-proxy writes ten decimals (computeProbability), and the kernel stores round(p * 2^31) / 2^31.
+    """
     kept = round(float(f"{probability:.10f}") * 2**31) / 2**31
     return Match("random", False, f"{kept:.11f}")
 
@@ -112,7 +116,7 @@ def _option_text(target: str, option: str) -> str:
 
 
 def parse(line: str) -> Rule:
-    """Read a line as :meth:`Rule.render` writes it. Raises ValueError for what is not known."""
+    """Parse a line as :meth:`Rule.render` writes it. Raises ValueError for unknown options."""
     words = iter(shlex.split(line))
     fields: dict[str, Any] = {}
     matches: list[Match] = []
@@ -141,7 +145,7 @@ def parse(line: str) -> Rule:
         elif word == "--random-fully":
             option = word
         else:
-            raise ValueError(f"not known in a rule: {word} ({line})")
+            raise ValueError(f"unknown option in a rule: {word} ({line})")
         negated = False
     return Rule(target, option, matches=tuple(matches), **fields)
 
@@ -169,7 +173,7 @@ def _parse_match(kind: str, words: Iterator[str]) -> Iterable[Match]:
     if word == "--set":
         found = [next(words) for _ in range(5)]
         return [Match("recent-set", False, found[1])]
-    raise ValueError(f"not known in a rule: -m {kind} {word}")
+    raise ValueError(f"unknown option in a rule: -m {kind} {word}")
 
 
 def read_tables(saved: Mapping[str, Mapping[str, Mapping[str, object]]]) -> dict[str, Table]:
@@ -184,7 +188,7 @@ def read_tables(saved: Mapping[str, Mapping[str, Mapping[str, object]]]) -> dict
     return out
 
 
-def written(tables: Mapping[str, Table]) -> dict[str, dict[str, list[str]]]:
+def render_tables(tables: Mapping[str, Table]) -> dict[str, dict[str, list[str]]]:
     """Return ``{table: {chain: [line, ...]}}``."""
     return {
         table: {chain: [rule.render() for rule in rules] for chain, rules in one.chains.items()}

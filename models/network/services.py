@@ -1,7 +1,8 @@
-"""What a node must do for a Service port: the Service's fields that matter, and which endpoints are used for which traffic.
+"""Service ports as kube-proxy sees them, and the endpoints that a node uses for each type of traffic.
 
-pkg/proxy/serviceport.go (BaseServicePortInfo), endpoint.go, topology.go (CategorizeEndpoints), Kubernetes 1.34. Terminating endpoints that
-still serve are the fallback when none is ready (KEP-1669); topology hints of node and zone (KEP-2433, KEP-3015).
+pkg/proxy/serviceport.go (BaseServicePortInfo), endpoint.go, topology.go (CategorizeEndpoints), Kubernetes 1.34.
+Terminating endpoints that still serve are the fallback when none is ready (KEP-1669); topology hints of node and zone
+(KEP-2433, KEP-3015).
 """
 
 from __future__ import annotations
@@ -57,22 +58,25 @@ class ServicePort(NamedTuple):
 
     @property
     def label(self) -> str:
-        """Return ``namespace/name[:port]``, as rules' comments have it."""
+        """Return ``namespace/name[:port]``, as used in rule comments."""
         return f"{self.namespace}/{self.name}" + (f":{self.port_name}" if self.port_name else "")
 
     @property
     def external(self) -> bool:
-        """Tell whether anything outside the cluster can reach it (ExternallyAccessible)."""
+        """Return whether anything outside the cluster can reach it (ExternallyAccessible)."""
         return bool(self.node_port or self.external_ips or self.balancer_ips)
 
     @property
     def uses_cluster(self) -> bool:
-        """Tell whether endpoints of all nodes are used: for external traffic of pods and of the node itself even where it is Local."""
+        """Return whether endpoints on all nodes are used.
+
+        Even with policy Local, they are used when pods or the node itself connect to an external address.
+        """
         return not self.internal_local or self.external
 
     @property
     def uses_local(self) -> bool:
-        """Tell whether endpoints of this node matter on their own."""
+        """Return whether some traffic is restricted to this node's endpoints."""
         return self.internal_local or (self.external_local and self.external)
 
 
@@ -95,8 +99,8 @@ def service_ports(service: Obj, family: int = 4) -> list[ServicePort]:
     labels = meta.get("labels") or {}
     if spec.get("type") == "ExternalName" or spec.get("clusterIP") in (None, "", "None") or PROXY_NAME in labels:
         return []
-    own = _of_family(spec.get("clusterIPs") or [spec["clusterIP"]], family)
-    if not own:
+    cluster_ips = _of_family(spec.get("clusterIPs") or [spec["clusterIP"]], family)
+    if not cluster_ips:
         return []
     balanced = [
         one["ip"]
@@ -113,7 +117,7 @@ def service_ports(service: Obj, family: int = 4) -> list[ServicePort]:
             meta["name"],
             port.get("name", ""),
             port.get("protocol", "TCP").lower(),
-            own[0],
+            cluster_ips[0],
             port["port"],
             port.get("nodePort", 0) if spec.get("type") in ("NodePort", "LoadBalancer") else 0,
             _of_family(spec.get("externalIPs") or (), family),
@@ -148,7 +152,8 @@ def endpoints_of(
 ) -> tuple[Endpoint, ...]:
     """Return the endpoints behind a port name, in byte order of ``ip:port``.
 
-    An address in several slices counts as the first, by the slices' names, says; on its own node as the last (endpointslicecache.go).
+    If an address is in several slices, the first slice by name wins. On the endpoint's own node the last one wins
+    (endpointslicecache.go).
     """
     wanted = "IPv6" if family == 6 else "IPv4"
     found: dict[str, Endpoint] = {}
@@ -167,7 +172,7 @@ def endpoints_of(
             hints = endpoint.get("hints") or {}
             target = endpoint.get("targetRef") or {}
             for number in numbers:
-                made = Endpoint(
+                parsed = Endpoint(
                     endpoint["addresses"][0],
                     number,
                     endpoint.get("nodeName") or "",
@@ -180,13 +185,16 @@ def endpoints_of(
                     tuple(hint["name"] for hint in hints.get("forZones") or ()),
                     tuple(hint["name"] for hint in hints.get("forNodes") or ()),
                 )
-                if made.key not in found or (node and made.node == node):
-                    found[made.key] = made
+                if parsed.key not in found or (node and parsed.node == node):
+                    found[parsed.key] = parsed
     return tuple(found[key] for key in sorted(found))
 
 
 def _topology(endpoints: Iterable[Endpoint], node: str, zone: str) -> str:
-    """Return ``node``, ``zone`` or nothing (topologyModeFromHints): hints count only if every ready endpoint has them and one fits."""
+    """Return ``node``, ``zone`` or an empty string (topologyModeFromHints).
+
+    Hints are used only if every ready endpoint has them and at least one matches.
+    """
     ready = [one for one in endpoints if one.ready]
     if all(one.nodes for one in ready) and any(node in one.nodes for one in ready):
         return "node"
@@ -207,8 +215,10 @@ def categorize(port: ServicePort, endpoints: tuple[Endpoint, ...], node: str, zo
         ) or tuple(one for one in endpoints if one.serving and one.terminating)
     if not port.uses_local:
         return Categories(cluster, (), cluster, bool(cluster))
-    near = [one for one in endpoints if one.node == node and node]
-    local = tuple(one for one in near if one.ready) or tuple(one for one in near if one.serving and one.terminating)
+    on_node = [one for one in endpoints if one.node == node and node]
+    local = tuple(one for one in on_node if one.ready) or tuple(
+        one for one in on_node if one.serving and one.terminating
+    )
     exists = bool(cluster or local) or any(one.ready or (one.serving and one.terminating) for one in endpoints)
     if not port.uses_cluster:
         return Categories((), local, local, exists)
@@ -217,7 +227,7 @@ def categorize(port: ServicePort, endpoints: tuple[Endpoint, ...], node: str, zo
 
 
 class Health(NamedTuple):
-    """What a node answers on a Service's healthCheckNodePort: a load balancer takes 200 for a node with pods."""
+    """A node's response on a Service's healthCheckNodePort. For a load balancer, 200 means that the node has pods."""
 
     service: str
     port: int
@@ -226,18 +236,21 @@ class Health(NamedTuple):
 
 
 def health_checks(service: Obj, slices: Iterable[Obj], node: str) -> list[Health]:
-    """Return the answer of a node for a Service; none if it has no such port (pkg/proxy/healthcheck/service_health.go).
+    """Return a node's health check response for a Service; empty if the Service has no healthCheckNodePort.
 
-    An address counts once, however many ports it serves; what is terminating does not count, so that balancers turn away early.
+    Each address counts once, however many ports it serves. Terminating endpoints do not count, so load balancers stop
+    sending traffic early (pkg/proxy/healthcheck/service_health.go).
     """
     ports = service_ports(service)
     if not ports or not ports[0].health_port:
         return []
-    own = list(slices)
-    near = {
+    all_slices = list(slices)
+    on_node = {
         one.address: None
         for port in ports
-        for one in endpoints_of(own, port.port_name, port.protocol, node=node)
+        for one in endpoints_of(all_slices, port.port_name, port.protocol, node=node)
         if one.node == node and one.ready
     }
-    return [Health(f"{ports[0].namespace}/{ports[0].name}", ports[0].health_port, 200 if near else 503, len(near))]
+    return [
+        Health(f"{ports[0].namespace}/{ports[0].name}", ports[0].health_port, 200 if on_node else 503, len(on_node))
+    ]

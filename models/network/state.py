@@ -1,7 +1,7 @@
-"""The node network of a running cluster: every node's overlay entries as its agent last wrote them, and the paths between nodes.
+"""The node network of a running cluster: each node's current overlay entries, and the paths between nodes.
 
-An agent follows the leases in the store ``AGENT_S`` late, and not at all while its node is off, frozen or cut off from every API server; it
-catches up then. A path's verdict is walked once for each (node, address) and kept until an entry anywhere changes.
+An agent follows the stored leases with a delay of ``AGENT_S``. It pauses while its node is off, frozen or cut off from
+all API servers, and catches up afterwards. Each path is traced once and cached until any entry changes.
 """
 
 from __future__ import annotations
@@ -12,22 +12,31 @@ from functools import lru_cache
 from kchaos.models.apiserver.store import Event, Store
 from kchaos.models.network.addresses import text_of
 from kchaos.models.network.base import frame, with_masquerade
-from kchaos.models.network.overlay import NETWORK, Lease, Peers, base_tables, lease_of, peers_of, with_peers, wrong
+from kchaos.models.network.overlay import (
+    NETWORK,
+    Lease,
+    Peers,
+    base_tables,
+    lease_of,
+    peers_of,
+    with_peers,
+    wrong_peers,
+)
 from kchaos.models.network.tables import Fabric, NodeTables, Port
 from kchaos.models.network.walk import Client, Verdict, probe
 
 AGENT_S = 0.2
 RETRY_S = 5.0
-TOLD_NODES = 20
-"""Up to this many nodes it is recorded which of them do not reach which."""
+MAX_RECORDED_NODES = 20
+"""Broken paths between nodes are recorded only for clusters of up to this size."""
 CLIENT_HOST = 254
-"""The last number of the address of the pods that send requests."""
+"""The last octet of the address of the pods that send requests."""
 Later = Callable[[float, Callable[[], None]], None]
 Mark = Callable[..., None]
 
 
-class _Every(Mapping[int, Port]):
-    """Bridge ports of a node on which every address is taken: whether a pod is there is asked afterwards, and changes more often."""
+class _AllPorts(Mapping[int, Port]):
+    """Bridge ports that accept every address. Pods change more often than paths, so they are checked separately."""
 
     def __getitem__(self, address: int) -> Port:
         return Port(text_of(address))
@@ -42,11 +51,14 @@ class _Every(Mapping[int, Port]):
         return 0
 
 
-EVERY = _Every()
+ALL_PORTS = _AllPorts()
 
 
 class NodeNetwork:
-    """Overlay tables of all nodes. ``reachable``: can a node's agent follow the store? ``cuts``: the directions between hosts that are cut."""
+    """The overlay tables of all nodes.
+
+    ``reachable`` returns whether a node's agent can reach the store; ``cuts`` returns the directed links that are cut.
+    """
 
     def __init__(
         self,
@@ -63,19 +75,19 @@ class NodeNetwork:
         self._mark = mark
         self._cuts = cuts
         self._cut: frozenset[tuple[str, str]] = frozenset()
-        """Directions between nodes."""
+        """The directed links between nodes that are cut."""
         self._stale: dict[str, None] | None = None
-        """Nodes whose entries are not those of the leases; None: not known since the last change."""
+        """Nodes whose entries differ from the leases; None if not computed since the last change."""
         self.leases: dict[str, Lease] = {}
         self.home: dict[str, Lease] = {}
-        """Each node's own lease: its bridge and pods keep their addresses when others no longer know of it."""
+        """Each node's last lease. Its bridge and pods keep their addresses even if the lease is deleted."""
         self.peers: dict[str, Peers] = {}
         self.drops_overlay: dict[str, None] = {}
         self.touched = False
         """A fault has changed a table."""
-        self._told: dict[str, list[str]] = {}
+        self._recorded: dict[str, list[str]] = {}
         self._lost: list[list[str]] = []
-        self._telling = False
+        self._record_pending = False
         self._due: dict[str, None] = {}
         self._fabric: Fabric | None = None
         self._paths: dict[tuple[str, str], str] = {}
@@ -103,12 +115,12 @@ class NodeNetwork:
         if before == after:
             return
         self._learn(event.obj["metadata"]["name"], after)
-        self.moved()
+        self.invalidate()
         for name in self.peers:
             self.sync_later(name)
 
     def sync_later(self, name: str, after_s: float = AGENT_S) -> None:
-        """Let a node's agent look at the leases soon."""
+        """Schedule a node's agent to sync with the leases."""
         if name not in self._due:
             self._due[name] = None
             self._later(after_s, lambda: self._sync(name))
@@ -121,56 +133,56 @@ class NodeNetwork:
         want = peers_of(self.leases.values(), name)
         if self.peers.get(name) != want:
             self.peers[name] = want
-            self.moved()
-        if not self._telling:  # once for all agents of this instant
-            self._telling = True
-            self._later(0.0, self.tell)
+            self.invalidate()
+        if not self._record_pending:  # once for all agents of this instant
+            self._record_pending = True
+            self._later(0.0, self.record_changes)
 
     # -- changes -------------------------------------------------------------------------------------------------------
 
     def set_loss(self, name: str, on: bool) -> None:
-        """Drop overlay packets to a node, or no longer."""
+        """Start or stop dropping overlay packets to a node."""
         if on:
             self.drops_overlay[name] = None
         else:
             self.drops_overlay.pop(name, None)
         self.touched = True
-        self.moved()
-        self.tell()
+        self.invalidate()
+        self.record_changes()
 
-    def moved(self) -> None:
-        """A table changed: forget what was walked."""
-        self._forget()
+    def invalidate(self) -> None:
+        """Clear the cached paths after a table has changed."""
+        self._clear_cache()
         self._changed()
 
-    def _forget(self) -> None:
+    def _clear_cache(self) -> None:
         self._fabric = self._stale = None
         self._paths.clear()
 
     def links_changed(self) -> None:
-        """Links may have been cut or healed."""
+        """Update the paths after links may have been cut or healed."""
         now = frozenset(pair for pair in self._cuts() if pair[0] in self.home and pair[1] in self.home)
         if now != self._cut:
             self._cut = now
-            self._forget()
-            self.tell()
+            self._clear_cache()
+            self.record_changes()
 
     def set_peers(self, name: str, peers: Peers) -> None:
-        """Put other entries on a node, as a fault does."""
+        """Overwrite a node's entries; used by faults."""
         self.peers[name] = peers
         self.touched = True
-        self.moved()
-        self.tell()
+        self.invalidate()
+        self.record_changes()
 
-    def tell(self) -> None:
+    def record_changes(self) -> None:
         """Record which nodes' entries differ from the leases, when that changes."""
-        self._telling = False
+        self._record_pending = False
         for name, peers in self.peers.items():
-            found = wrong(peers, peers_of(self.leases.values(), name), self.leases.values())
-            if self._told.get(name, []) != found:
-                self._told[name] = found
+            found = wrong_peers(peers, peers_of(self.leases.values(), name), self.leases.values())
+            if self._recorded.get(name, []) != found:
+                self._recorded[name] = found
                 self._mark("overlay", node=name, wrong=found)
-        if (self.touched or self._cut or self._lost) and len(self.peers) <= TOLD_NODES:
+        if (self.touched or self._cut or self._lost) and len(self.peers) <= MAX_RECORDED_NODES:
             nodes = [name for name in self.peers if name in self.home]
             lost = [[a, b, self.path(a, b)] for a in nodes for b in nodes if a != b and self.path(a, b)]
             if lost != self._lost:
@@ -183,7 +195,7 @@ class NodeNetwork:
         """Return a node's tables, without Service rules."""
         node = with_peers(base_tables(self.home[name]), self.peers[name])
         rules = with_masquerade(frame(), NETWORK, self.home[name].subnet)
-        return node._replace(ports=EVERY, drops_overlay=name in self.drops_overlay, rules=rules)
+        return node._replace(ports=ALL_PORTS, drops_overlay=name in self.drops_overlay, rules=rules)
 
     def fabric(self) -> Fabric:
         """Return the network as it is now."""
@@ -197,30 +209,30 @@ class NodeNetwork:
         return Client("pod", text_of(address), node, address)
 
     def verdict(self, node: str, target: str) -> Verdict:
-        """Walk from a pod on one node to a pod on another."""
+        """Trace a connection from a pod on one node to a pod on another."""
         address = self.fabric().nodes[target].subnet.value + CLIENT_HOST - 1
         return probe(self.fabric(), self.client(node), "tcp", f"{text_of(address)}:1")[0]
 
     def path(self, node: str, target: str) -> str:
-        """Tell why nothing gets from a pod on one node to the pods on another and back; empty if it does.
+        """Return why a round trip between pods on two nodes fails, or an empty string if it works.
 
-        Only a pod's subnet decides that, so one walk stands for all its addresses.
+        The result depends only on the subnets, so one trace covers all their addresses.
         """
         key = (node, target)
         found = self._paths.get(key)
         if found is None:
             nodes = self.fabric().nodes
             if node not in nodes or target not in nodes:
-                found = ""  # not of this network (a hand-made endpoint)
-            elif self._sound(node) and self._sound(target) and not {key, (target, node)} & self._cut:
+                found = ""  # outside this network (a manually created endpoint)
+            elif self._is_intact(node) and self._is_intact(target) and not {key, (target, node)} & self._cut:
                 found = healthy(tuple(self.home.values()), tuple(self.leases.values()), node, target)
             else:
                 found = reason_of(self.verdict(node, target))
             self._paths[key] = found
         return found
 
-    def _sound(self, name: str) -> bool:
-        """Tell whether a node's entries are as the leases want them, and no overlay packet is lost there."""
+    def _is_intact(self, name: str) -> bool:
+        """Return whether a node's entries match the leases and it drops no overlay packets."""
         if self._stale is None:
             leases = self.leases.values()
             self._stale = {one: None for one, peers in self.peers.items() if peers != peers_of(leases, one)}
@@ -228,18 +240,18 @@ class NodeNetwork:
 
 
 def reason_of(verdict: Verdict) -> str:
-    """Return why a walk failed; empty if it did not."""
+    """Return why a traced connection failed, or an empty string."""
     return "" if verdict.verdict == "answered" else verdict.reason
 
 
 @lru_cache(maxsize=16384)
 def healthy(home: tuple[Lease, ...], leases: tuple[Lease, ...], node: str, target: str) -> str:
-    """Walk between two nodes whose entries are as the leases want them: the same in every example, so it is walked once."""
+    """Trace between two nodes with correct entries. The result is the same in every example, so it is cached."""
     nodes: dict[str, NodeTables] = {}
     for one in home:
         if one.node in (node, target):
             tables = with_peers(base_tables(one), peers_of(leases, one.node))
-            nodes[one.node] = tables._replace(ports=EVERY, rules=with_masquerade(frame(), NETWORK, one.subnet))
+            nodes[one.node] = tables._replace(ports=ALL_PORTS, rules=with_masquerade(frame(), NETWORK, one.subnet))
     address = nodes[node].subnet.value + CLIENT_HOST
     to = text_of(nodes[target].subnet.value + CLIENT_HOST - 1)
     return reason_of(probe(Fabric(nodes), Client("pod", text_of(address), node, address), "tcp", f"{to}:1")[0])

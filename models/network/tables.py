@@ -1,7 +1,7 @@
-"""What decides a packet's fate, as plain data: the tables of each node, the machines outside, and what is broken between them.
+"""The data that decides where a packet goes: each node's tables, the outside hosts, and the broken links.
 
-Devices are ``cni0`` (the bridge to which each pod's veth is a port), ``flannel.<VNI>`` (the overlay) and ``eth0``. Nothing here is mutable:
-a change makes new tables, so a verdict can be kept as long as the tables are the same.
+The devices are ``cni0`` (the bridge, with a port for each pod's veth), ``flannel.<VNI>`` (the overlay) and ``eth0``.
+Everything is immutable: a change creates new tables, so a verdict can be cached while the tables stay the same.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ Listeners = frozenset[tuple[str, int]]
 
 
 class Packet(NamedTuple):
-    """The first packet of a connection, or of its answer."""
+    """The first packet of a connection, or its reply."""
 
     proto: str
     src: int
@@ -27,7 +27,7 @@ class Packet(NamedTuple):
     dport: int
 
     def back(self) -> Packet:
-        """Return the answer to it."""
+        """Return the reply packet."""
         return Packet(self.proto, self.dst, self.dport, self.src, self.sport)
 
 
@@ -65,7 +65,7 @@ class NodeTables(NamedTuple):
     ports: Mapping[int, Port] = {}
     rules: Mapping[str, Table] = {}
     policies: Mapping[int, PodPolicy] = {}
-    """NetworkPolicies as they bind this node's pods, by address."""
+    """The NetworkPolicy rules for this node's pods, by address."""
     listens: Listeners = frozenset()
     """(protocol, port) that the node itself serves."""
     forwarding: bool = True
@@ -77,7 +77,7 @@ class NodeTables(NamedTuple):
     """Session affinity: chain -> client -> when it was last sent there."""
 
     def is_local(self, address: int) -> bool:
-        """Tell whether an address is one of the node's own."""
+        """Return whether an address is one of the node's own."""
         return address in (self.address, self.bridge, self.vtep) or is_loopback(address)
 
     def route(self, address: int) -> Route | None:
@@ -95,7 +95,7 @@ class NodeTables(NamedTuple):
 
 
 class Outside(NamedTuple):
-    """A machine outside the cluster, on the nodes' own network."""
+    """A host outside the cluster, on the underlay network."""
 
     name: str
     address: int
@@ -110,14 +110,14 @@ class Fabric(NamedTuple):
     listens: Mapping[str, Listeners] | None = None
     """What pods serve, by name; None: every pod answers on every port."""
     cut: frozenset[tuple[str, str]] = frozenset()
-    """Directed pairs of machines between which nothing gets through."""
+    """Directed pairs of hosts whose link is cut."""
     dead: frozenset[str] = frozenset()
-    """Machines without power, or frozen."""
+    """Hosts that are powered off or frozen."""
     link: tuple[Net, ...] = ()
-    """Networks that machines outside take to be directly attached."""
+    """Networks that outside hosts treat as directly attached."""
 
     def at_address(self, address: int) -> str:
-        """Return the machine with that address on the underlay."""
+        """Return the host with this underlay address."""
         for node in self.nodes.values():
             if node.address == address:
                 return node.name
@@ -125,5 +125,5 @@ class Fabric(NamedTuple):
 
 
 def ordered(routes: list[Route]) -> tuple[Route, ...]:
-    """Return routes as a lookup goes through them: longest prefix first."""
+    """Return routes in lookup order: longest prefix first."""
     return tuple(sorted(routes, key=lambda one: (-one.to.mask, one.to.value, one.device)))

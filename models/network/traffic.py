@@ -1,19 +1,20 @@
-"""The requests that users send to Services, and what becomes of them: piecewise constant between changes, never one event per request.
+"""Simulated requests to Services, modelled as rates that are constant between changes, not as single events.
 
-Each Service gets ``rate`` requests a second, spread evenly over the nodes that have power. A client there is a pod outside the application, or,
-where NetworkPolicies let only some in, one with the labels that they ask for (admits.py). Its node's rules say with
-what probability which endpoint is asked (proxy.py), the overlay's tables whether a packet gets there and back (state.py). Whenever rules,
-tables, what runs, or a link changes, the interval is closed and what was lost in it is counted by reason:
+Each Service gets ``rate`` requests per second, spread evenly over the running nodes. The client is a pod outside the
+application; if NetworkPolicies admit only some clients, it has the required labels (admits.py). The node's rules give
+the probability of each endpoint (proxy.py), and the overlay tables decide whether a round trip succeeds (state.py).
+When rules, tables, containers or links change, the current interval is closed and its losses are counted by reason:
 
-- ``no endpoints``: the rules reject the connection; ``dropped``: they drop it (no local endpoint);
-- ``refused``: the backend's process does not listen (not started up yet, or past SIGTERM);
-- ``timeout``: the backend's node is dead, frozen or cut off;
-- ``overlay``: a route, ARP or FDB entry leads nowhere, or overlay packets are lost;
-- ``policy``: NetworkPolicies let nobody in to that pod;
-- ``no record``, ``stale record``: a headless Service's name has, or had when it was looked up, other addresses (names.py);
-- ``dns``: the client's resolver asked only DNS replicas that are dead.
+- ``no endpoints``: the rules reject the connection;
+- ``dropped``: the rules drop it (no local endpoint);
+- ``refused``: the backend's process is not listening (still starting, or past SIGTERM);
+- ``timeout``: the backend's node is down, frozen or cut off;
+- ``overlay``: a route, ARP or FDB entry is wrong, or overlay packets are lost;
+- ``policy``: NetworkPolicies admit no client to that pod;
+- ``no record``, ``stale record``: the cached DNS response for a headless Service is empty or outdated (names.py);
+- ``dns``: the client's resolver reached only dead DNS replicas.
 
-Every request is a connection of its own, but for UDP and where kchaos.yaml says that clients keep their connections (flows.py).
+Each request opens a new connection, except with UDP or if kchaos.yaml specifies long-lived connections (flows.py).
 """
 
 from __future__ import annotations
@@ -21,48 +22,49 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from kchaos.models.network.flows import Held, next_s, tcp, udp
+from kchaos.models.network.flows import FlowShare, next_timeout_s, tcp, udp
 from kchaos.models.network.names import STALE, Names
 from kchaos.models.network.proxy import Backend, Entry
 
 Rules = Mapping[str, Entry]
 RATE = 10.0
-"""Requests a second, if nothing else is said."""
+"""The default number of requests per second."""
 SOON_S = 1e-3
-"""Nothing is looked at again sooner: the end of a connection must lie behind by then, whatever was rounded."""
+"""The minimum delay before a recheck, so that a connection's timeout has passed despite rounding."""
 ATTEMPTS = 2
-"""resolv.conf(5): a resolver asks twice; each time the rules choose a replica anew."""
+"""A resolver tries twice (resolv.conf(5)), and the rules choose a replica for each try."""
 
 
-Way = tuple[str, str, str, float]
-"""From which node, to a pod on which node, why lost, and what share of all requests."""
-ON_THE_WAY = ("overlay", "timeout")
-"""Reasons of which it is told where requests are lost."""
-WAYS = 8
-"""Ways that are told at most: those on which most is lost."""
+LossyPath = tuple[str, str, str, float]
+"""A path that loses requests: (source node, backend node, reason, share of all requests)."""
+PATH_REASONS = ("overlay", "timeout")
+"""The reasons for which the affected paths are recorded."""
+MAX_PATHS = 8
+"""The maximum number of recorded paths; those with the highest loss are kept."""
 
 
-class Fate(NamedTuple):
-    """What becomes of a Service's requests: share lost by reason, how many backends answer, and where most is lost."""
+class TrafficOutcome(NamedTuple):
+    """The outcome of a Service's requests: the share lost by reason, the responding backends, and the worst paths."""
 
     lost: dict[str, float]
     ready: int
-    ways: tuple[Way, ...] = ()
+    ways: tuple[LossyPath, ...] = ()
 
 
 class Interval(NamedTuple):
-    """A stretch of time in which a Service's fate was constant, at so many requests a second."""
+    """A period in which a Service's outcome was constant; ``rate`` is in requests per second."""
 
     start_s: float
     end_s: float
-    fate: Fate
+    fate: TrafficOutcome
     rate: float
 
 
 class Traffic:
-    """Watches a set of Services. ``check(backend, from_node)`` returns why a request would fail, or an empty string.
+    """Tracks the requests to a set of Services.
 
-    ``asked(service, pods)`` is told whenever the pods that any node's rules send requests to are others.
+    ``check(backend, from_node)`` returns why a request would fail, or an empty string. ``asked(service, pods)`` is
+    called whenever the set of pods that receive a Service's requests changes.
     """
 
     def __init__(
@@ -79,51 +81,52 @@ class Traffic:
         self._rules = rules
         self._check = check
         self._closed = closed
-        self._asked = asked
+        self._backends_changed = asked
         self._names = names
         self._later = later
         self._due: dict[float, None] = {}
-        """When connections that are kept end: for these moments a look is due already."""
+        """The connection timeouts for which a recheck is already scheduled."""
         self._pods: dict[str, tuple[str, ...]] = {}
-        self._flows: dict[tuple[str, str], dict[Backend, Held]] = {}
-        """Connections that are kept, by Service and node."""
-        self._kept: dict[str, None] = {}
-        self._open: dict[str, tuple[float, Fate]] = {}
+        self._flows: dict[tuple[str, str], dict[Backend, FlowShare]] = {}
+        """Long-lived connections, by Service and node."""
+        self._long_lived: dict[str, None] = {}
+        self._open: dict[str, tuple[float, TrafficOutcome]] = {}
         self.services: dict[str, float] = {}
-        """Requests a second, by Service."""
+        """Requests per second, by Service."""
         self.rules_changed = True
-        """A node has other rules than before, or there are other nodes with power."""
+        """A node's rules or the set of running nodes has changed."""
         self._entries: dict[str, list[Entry | None]] = {}
-        """Each Service's entries in the nodes' rules, when they were looked at last."""
+        """Each Service's entries in the nodes' rules at the last check."""
         self._sources: tuple[str, ...] = ()
         """The nodes of those rules."""
         self._all = True
         self._pods_changed: dict[str, None] = {}
-        """What changed since the last look: anything at all; or these pods."""
+        """The pods that changed since the last check. ``_all`` means that anything may have changed."""
         self.dns_dead = 0.0
-        """Share of DNS replicas that are dead and still asked."""
+        """The share of DNS replicas that are dead but still receive queries."""
 
     def watch(self, service: str, rate: float = RATE, kept: bool = False) -> None:
-        """Send requests to a Service (namespace/name) from the next change on. ``kept``: over TCP connections that clients keep."""
+        """Send requests to a Service (namespace/name) from the next change on; with ``kept``, over long-lived TCP."""
         self.services[service] = rate
         if kept:
-            self._kept[service] = None
+            self._long_lived[service] = None
 
     def changed(self, pod: str = "") -> None:
-        """Something changed that decides the fate of requests: of those to that pod, or of any. Look at it with :meth:`recompute`."""
+        """Mark the requests to one pod, or all requests, for the next :meth:`recompute`."""
         if pod:
             self._pods_changed[pod] = None
         else:
             self._all = True
 
     def recompute(self) -> None:
-        """Close the intervals whose fate is another from now on."""
+        """Close the intervals of the Services whose outcome has changed."""
         now = self._now()
         tables = self._rules()
+        # Always recheck headless Services: their pods change while the DNS response is cached.
         concerned = {
             **self._touched(),
             **dict.fromkeys(self._names.entries),
-        }  # names are kept while what they say changes
+        }
         if self.rules_changed:
             self.rules_changed = False
             concerned |= self._compare(tables)
@@ -141,7 +144,7 @@ class Traffic:
         self._all = False
 
     def _touched(self) -> dict[str, None]:
-        """Return the Services of which some client's requests go to pods that have changed."""
+        """Return the Services that send requests to pods that have changed."""
         pods, self._pods_changed = self._pods_changed, {}
         if not pods or self._all:
             return {}
@@ -152,16 +155,16 @@ class Traffic:
         return found
 
     def _compare(self, tables: Mapping[str, Rules]) -> dict[str, None]:
-        """Return the Services of which a node's rules are others than before, and tell which pods they send requests to."""
+        """Return the Services whose rules changed on any node, and report their backend pods."""
         sources = tuple(tables)
-        others = sources != self._sources
+        nodes_changed = sources != self._sources
         self._sources = sources
         found: dict[str, None] = {}
         for service in self.services:
             entries = [table.get(service) for table in tables.values()]
             before = self._entries.get(service)
             if (
-                not others
+                not nodes_changed
                 and before is not None
                 and all(one is other for one, other in zip(entries, before, strict=True))
             ):
@@ -171,7 +174,7 @@ class Traffic:
             pods = tuple(sorted({backend.pod for entry in entries if entry is not None for _, backend in entry.spread}))
             if self._pods.get(service, ()) != pods:
                 self._pods[service] = pods
-                self._asked(service, pods)
+                self._backends_changed(service, pods)
         return found
 
     def finish(self) -> None:
@@ -183,14 +186,14 @@ class Traffic:
         self._open.clear()
 
     def unresolved(self) -> float:
-        """Return the share of look-ups that fail: all tries of a resolver reach dead replicas."""
+        """Return the share of lookups that fail because every try reaches a dead replica."""
         return self.dns_dead**ATTEMPTS
 
-    def _fate(self, service: str, tables: Mapping[str, Rules]) -> Fate:
+    def _fate(self, service: str, tables: Mapping[str, Rules]) -> TrafficOutcome:
         lost: dict[str, float] = {}
         if not tables:
-            return Fate(lost, 0)
-        unresolved = 0.0 if service in self._kept else self.unresolved()  # who keeps a connection looks no name up
+            return TrafficOutcome(lost, 0)
+        unresolved = 0.0 if service in self._long_lived else self.unresolved()  # long-lived connections need no lookup
         if unresolved:
             lost["dns"] = unresolved
         share = (1.0 - unresolved) / len(tables)
@@ -201,8 +204,8 @@ class Traffic:
             entry = named or table.get(service)
             sent = entry.spread if entry is not None else ()
             left = 0.0 if sent else 1.0
-            if entry is not None and (service in self._kept or entry.use[0][0].protocol == "udp"):
-                sent = self._held(service, node, entry)
+            if entry is not None and (service in self._long_lived or entry.use[0][0].protocol == "udp"):
+                sent = self._update_flows(service, node, entry)
                 left = max(0.0, 1.0 - sum(weight for weight, _ in sent))
             if left > 1e-9:
                 why = entry.reason if entry is not None else "no endpoints"
@@ -211,39 +214,40 @@ class Traffic:
                 why = STALE if named is not None and self._names.stale(backend) else self._check(backend, node)
                 if why:
                     lost[why] = lost.get(why, 0.0) + share * weight
-                    if why in ON_THE_WAY:
+                    if why in PATH_REASONS:
                         way = (node, backend.node, why)
                         ways[way] = ways.get(way, 0.0) + share * weight
                 else:
                     answering[backend.pod or backend.address] = None
         if self._flows:
-            self._forget(service, tables)
-        worst = sorted(ways.items(), key=lambda one: (-one[1], one[0]))[:WAYS] if ways else ()
-        told = tuple((*way, round(value, 6)) for way, value in worst)
-        return Fate({reason: round(value, 6) for reason, value in sorted(lost.items())}, len(answering), told)
+            self._drop_flows(service, tables)
+        worst = sorted(ways.items(), key=lambda one: (-one[1], one[0]))[:MAX_PATHS] if ways else ()
+        worst_paths = tuple((*way, round(value, 6)) for way, value in worst)
+        return TrafficOutcome(
+            {reason: round(value, 6) for reason, value in sorted(lost.items())}, len(answering), worst_paths
+        )
 
-    # -- connections that are kept -------------------------------------------------------------------------------------
+    # -- long-lived connections ----------------------------------------------------------------------------------------
 
-    def _held(self, service: str, node: str, entry: Entry) -> tuple[tuple[float, Backend], ...]:
-        """Return where the kept connections of a node's clients go now."""
+    def _update_flows(self, service: str, node: str, entry: Entry) -> tuple[tuple[float, Backend], ...]:
+        """Return the current backends of a node's long-lived connections."""
         before = self._flows.get((service, node), {})
         if entry.use[0][0].protocol == "udp":
             flows = udp(before, entry)
         else:
             now = self._now()
             flows = tcp(before, entry, lambda backend: self._check(backend, node), now)
-            end_s = next_s(flows)
+            end_s = next_timeout_s(flows)
             self._due = {due: None for due in self._due if due > now + SOON_S}
-            if (
-                end_s is not None and end_s not in self._due
-            ):  # each end once: every look at many flows would ask again otherwise
+            # Schedule each timeout only once, or every recheck would add more timers.
+            if end_s is not None and end_s not in self._due:
                 self._due[end_s] = None
                 self._later(max(SOON_S, end_s - now))
         self._flows[service, node] = flows
         return tuple((held.share, backend) for backend, held in flows.items())
 
-    def _forget(self, service: str, tables: Mapping[str, Rules]) -> None:
-        """Clients on a node without power are gone with their connections; so are those of a Service that is gone."""
+    def _drop_flows(self, service: str, tables: Mapping[str, Rules]) -> None:
+        """Drop the connections of powered-off nodes and of deleted Services."""
         named = service in self._names.entries
         for key in [
             key for key in self._flows if key[0] == service and not named and service not in tables.get(key[1], ())

@@ -1,8 +1,9 @@
-"""A packet's verdict, as a pure function of the tables: who answers, from where it seems to come, or why nobody does.
+"""Traces a connection through the tables: who responds and which source address it sees, or why it fails.
 
-The five paths: same pod (its own loopback, no table), same node (the bridge), other node (route, ARP, FDB, VXLAN), Service (translated by the
-client's node), outside (node ports, external addresses, masquerade). The way back is walked as well: a connection stands only if the answer
-comes back to the client from the address that it asked.
+The functions are pure. There are five paths: same pod (loopback, no table), same node (the bridge), other node (route,
+ARP, FDB, VXLAN), Service (translated on the client's node) and outside (node ports, external addresses, masquerade).
+The reply is traced too: a connection succeeds only if the reply reaches the client from the address that it connected
+to.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ CLIENT_PORT = 40000
 
 
 class Client(NamedTuple):
-    """Who asks: ``kind`` is pod, node or outside; a pod has its node and address."""
+    """The source of a connection. ``kind`` is pod, node or outside; a pod also has a node and an address."""
 
     kind: str
     name: str
@@ -38,12 +39,12 @@ class Verdict(NamedTuple):
 
     @property
     def result(self) -> tuple[str, str, str, str]:
-        """Return what a client and a server could tell of it."""
+        """Return the part of the verdict that a client and a server can observe."""
         return self.verdict, self.by, self.at, self.source
 
 
 def source_of(fabric: Fabric, client: Client, destination: int) -> int:
-    """Return the address that a client's packets bear."""
+    """Return the source address of a client's packets."""
     if client.kind == "outside":
         return fabric.outside[client.name].address
     if client.kind == "pod":
@@ -67,7 +68,7 @@ def probe(
 ) -> tuple[Verdict, ...]:
     """Return all possible results of one connection to ``address:port``, most likely first.
 
-    ``via``: the node by which a machine outside reaches that address. ``answers=False`` leaves the way back out.
+    ``via`` is the node through which an outside host reaches that address. ``answers=False`` skips the reply.
     """
     address, _, port = to.rpartition(":")
     destination = number(address)
@@ -76,7 +77,7 @@ def probe(
     if client.kind == "pod" and (client.address == destination or is_loopback(destination)):
         return (_same_pod(fabric, client, packet),)
     found: dict[tuple[str, ...], float] = {}
-    for arrival in _first(trip, client, via):
+    for arrival in _send_first(trip, client, via):
         verdict = _judge(fabric, client, packet, arrival, via, now_s, hits, answers)
         key = (*verdict.result, verdict.reason)
         found[key] = found.get(key, 0.0) + verdict.probability
@@ -91,8 +92,8 @@ def _same_pod(fabric: Fabric, client: Client, packet: Packet) -> Verdict:
     return Verdict(1.0, "refused", reason=f"{client.name} does not listen")
 
 
-def _first(trip: Trip, client: Client, via: str) -> list[Arrival]:
-    """Send a client's packet on its way."""
+def _send_first(trip: Trip, client: Client, via: str) -> list[Arrival]:
+    """Send a client's first packet."""
     if client.kind == "pod":
         return list(arrive(trip._replace(port=client.address), client.node, f"veth{client.address:x}"))
     if client.kind == "node":
@@ -101,7 +102,7 @@ def _first(trip: Trip, client: Client, via: str) -> list[Arrival]:
 
 
 def _from_outside(trip: Trip, name: str, via: str) -> list[Arrival]:
-    """Send from a machine outside: by ``via``, directly on its link, or to the node that has the pod's subnet."""
+    """Send from an outside host: through ``via``, directly on its link, or to the node that has the pod's subnet."""
     fabric, destination = trip.fabric, trip.packet.dst
     if via:
         return list(wire(trip, name, fabric.nodes[via].address))
@@ -116,7 +117,7 @@ def _from_outside(trip: Trip, name: str, via: str) -> list[Arrival]:
 def _judge(
     fabric: Fabric,
     client: Client,
-    asked: Packet,
+    request: Packet,
     arrival: Arrival,
     via: str,
     now_s: float,
@@ -129,7 +130,7 @@ def _judge(
     if kind == "refused here":
         return Verdict(weight, "refused", reason=arrival.reason)
     if kind == "unreachable":
-        if client.kind == "pod" and arrival.machine != client.node:
+        if client.kind == "pod" and arrival.endpoint != client.node:
             return Verdict(weight, "timeout", reason=arrival.reason)
         return Verdict(weight, "unreachable", reason=arrival.reason)
     refusal = (
@@ -137,28 +138,28 @@ def _judge(
         if kind == "reject"
         else ""
         if _listens(fabric, arrival)
-        else f"{arrival.machine} does not listen"
+        else f"{arrival.endpoint} does not listen"
     )
     if answers:
-        why = _way_back(fabric, client, asked, arrival, now_s, hits)
+        why = _reply_failure(fabric, client, request, arrival, now_s, hits)
         if why:
             return Verdict(weight, "timeout", reason=why)
     if refusal:
         return Verdict(weight, "refused", reason=refusal)
-    return Verdict(weight, "answered", arrival.machine, f"{text_of(packet.dst)}:{packet.dport}", text_of(packet.src))
+    return Verdict(weight, "answered", arrival.endpoint, f"{text_of(packet.dst)}:{packet.dport}", text_of(packet.src))
 
 
 def _listens(fabric: Fabric, arrival: Arrival) -> bool:
     key = (arrival.packet.proto, arrival.packet.dport)
     if arrival.kind == "pod":
-        return fabric.listens is None or key in fabric.listens.get(arrival.machine, frozenset())
+        return fabric.listens is None or key in fabric.listens.get(arrival.endpoint, frozenset())
     if arrival.kind == "host":
-        return key in fabric.nodes[arrival.machine].listens
-    return key in fabric.outside[arrival.machine].listens
+        return key in fabric.nodes[arrival.endpoint].listens
+    return key in fabric.outside[arrival.endpoint].listens
 
 
-def _home(fabric: Fabric, name: str, track: tuple[Entry, ...], address: int) -> str:
-    """Return the node on whose bridge a pod's address is."""
+def _node_of_pod(fabric: Fabric, name: str, track: tuple[Entry, ...], address: int) -> str:
+    """Return the node whose bridge has a pod's address."""
     return next(
         (
             one.name
@@ -169,23 +170,25 @@ def _home(fabric: Fabric, name: str, track: tuple[Entry, ...], address: int) -> 
     )
 
 
-def _way_back(fabric: Fabric, client: Client, asked: Packet, arrival: Arrival, now_s: float, hits: Hits | None) -> str:
-    """Tell why the answer does not come back; nothing if it does."""
+def _reply_failure(
+    fabric: Fabric, client: Client, request: Packet, arrival: Arrival, now_s: float, hits: Hits | None
+) -> str:
+    """Return why the reply does not reach the client, or an empty string if it does."""
     answer = arrival.packet.back()
     trip = Trip(fabric, answer, arrival.track, answer=True, now_s=now_s, hits=hits)
     if arrival.kind == "pod":
-        home = _home(fabric, arrival.machine, arrival.track, answer.src)
+        home = _node_of_pod(fabric, arrival.endpoint, arrival.track, answer.src)
         ends = list(arrive(trip._replace(port=answer.src), home, f"veth{answer.src:x}"))
     elif arrival.kind == "outside":
-        ends = _from_outside(trip, arrival.machine, "")
+        ends = _from_outside(trip, arrival.endpoint, "")
     else:
-        ends = list(output(trip, arrival.machine))
+        ends = list(output(trip, arrival.endpoint))
     for end in ends:
         if end.kind not in ("pod", "host", "outside"):
             return f"the answer: {end.reason}"
-        if end.machine != client.name:
-            return f"the answer went to {end.machine}"
-        if end.packet != asked.back() and arrival.kind != "reject":
+        if end.endpoint != client.name:
+            return f"the answer went to {end.endpoint}"
+        if end.packet != request.back() and arrival.kind != "reject":
             return f"the answer came from {text_of(end.packet.src)}, which was not asked"
     return ""
 

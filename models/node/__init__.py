@@ -1,1 +1,5 @@
-"""kubelet, container runtime and volumes of a node."""
+"""A worker node: the kubelet, its container runtime, and the assumed behaviour of application containers.
+
+It may import ``controllers``, ``client``, ``apiserver``, ``security`` and ``api``, but not ``network``, ``scheduler``
+or ``cluster``.
+"""

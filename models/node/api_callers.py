@@ -1,8 +1,9 @@
-"""API calls of an application's pods: what they ask of the API server, under their service account, while a container of theirs runs.
+"""The API calls that an application's pods make with their service account while their containers run.
 
-One process on each node sends the calls of its pods, over the network and through authentication, authorisation and admission like any
-other request. What is written is sent as a dry run: what an application writes is not known, whether it may is. A call that is *needed*
-keeps its pod from serving, and its readiness probe from succeeding, until it is answered; liveness and startup probes do not follow.
+One process per node sends the calls over the network. They pass authentication, authorisation and admission like any
+other request. Writes are dry runs, because only the permission can be checked: the real content is unknown. Until a
+*needed* call succeeds, its pod does not serve and fails its readiness probe. Liveness and startup probes are not
+affected.
 """
 
 from __future__ import annotations
@@ -20,41 +21,41 @@ from kchaos.models.security.authentication import ServiceAccountToken
 from kchaos.runtime import Runtime
 
 RETRY_S = 2.0
-"""A needed call that was not answered is sent again after this long, if its own interval is longer."""
+"""A failed needed call is retried after this long, unless its own interval is shorter."""
 WATCH_OPEN_S = 1.0
-"""A watch that has not ended after this long is open: of one that has nothing to tell, the server says nothing."""
+"""A watch counts as open if it has not ended after this long, because the server sends nothing on an idle watch."""
 WATCH_BACKOFF_S = (0.8, 30.0)
-"""A watch that ends is opened again after this long, twice as long each time, at most the second (client-go's reflector)."""
-_ANSWERED = (400, 404, 405, 409, 415, 422)
-"""Codes that say no more than that what was sent is not what the application sends; for a read, 404 says that it is not there."""
+"""The initial and maximum delay before a watch is reopened. The delay doubles each time (client-go's reflector)."""
+_HARMLESS_CODES = (400, 404, 405, 409, 415, 422)
+"""Errors caused only by the placeholder request, which count as success. For a read, 404 means a missing object."""
 
 
 Mark = Callable[..., None]
 TokenOf = Callable[[Obj], ServiceAccountToken]
 Stored = Callable[[str, str], Obj | None]
-"""Called with (plural, key): the object as the application has last read it."""
+"""Takes (plural, key) and returns the object as the application last read it."""
 Held = Callable[[PodMachine, bool], None]
 
 
 class _Caller:
-    """The calls of one pod: since when its containers run, and how each call was last answered."""
+    """The calls of one running pod, and the last outcome of each."""
 
-    def __init__(self, machine: PodMachine, token: ServiceAccountToken, held: Held, unknown: bool) -> None:
-        self.machine = machine
-        self.calls: tuple[ApiCall, ...] = machine.assumptions.calls
+    def __init__(self, pod_state: PodMachine, token: ServiceAccountToken, held: Held, assume_success: bool) -> None:
+        self.pod_state = pod_state
+        self.calls: tuple[ApiCall, ...] = pod_state.assumptions.calls
         self.token = token
         self.held = held
-        self.good = [unknown or not call.needed for call in self.calls]
+        self.succeeded = [assume_success or not call.needed for call in self.calls]
         self.state = [""] * len(self.calls)
-        self.over = False
+        self.stopped = False
         self.close: dict[int, Callable[[], None]] = {}
         self.backoff_s = [WATCH_BACKOFF_S[0]] * len(self.calls)
         self.opened = [0] * len(self.calls)
 
     @property
     def waits(self) -> bool:
-        """Tell whether a needed call has no good answer."""
-        return any(call.needed and not good for call, good in zip(self.calls, self.good, strict=True))
+        """Return whether any needed call has not succeeded."""
+        return any(call.needed and not succeeded for call, succeeded in zip(self.calls, self.succeeded, strict=True))
 
 
 class PodCalls:
@@ -72,31 +73,31 @@ class PodCalls:
 
     # -- life ----------------------------------------------------------------------------------------------------------
 
-    def begin(self, machine: PodMachine, held: Held, adopted: bool = False) -> None:
-        """A container of a pod runs; ``adopted``: it has done so for long, and its needed calls were answered unless it was held."""
-        if machine.uid in self._callers:
+    def begin(self, pod_state: PodMachine, held: Held, adopted: bool = False) -> None:
+        """Start a pod's calls. For an ``adopted`` pod, needed calls count as successful unless it was blocked."""
+        if pod_state.uid in self._callers:
             return
-        caller = self._callers[machine.uid] = _Caller(
-            machine, self._token_of(machine.pod), held, adopted and not machine.held
+        caller = self._callers[pod_state.uid] = _Caller(
+            pod_state, self._token_of(pod_state.pod), held, adopted and not pod_state.held
         )
-        held(machine, caller.waits)
+        held(pod_state, caller.waits)
         for index in range(len(caller.calls)):
             self._rt.call_soon(self._send, caller, index)
 
-    def changed(self, machine: PodMachine) -> None:
-        """A container of a pod ended: with the last one its calls end."""
-        caller = self._callers.get(machine.uid)
-        if caller is None or any(c.state == "running" for c in machine.app):
+    def changed(self, pod_state: PodMachine) -> None:
+        """Stop a pod's calls if its last container has exited."""
+        caller = self._callers.get(pod_state.uid)
+        if caller is None or any(c.state == "running" for c in pod_state.app):
             return
-        caller.over = True
+        caller.stopped = True
         for close in caller.close.values():
             close()
-        del self._callers[machine.uid]
+        del self._callers[pod_state.uid]
 
-    # -- requests --------------------------------------------------------------------------------------------------------
+    # -- requests ------------------------------------------------------------------------------------------------------
 
     def _send(self, caller: _Caller, index: int) -> None:
-        if caller.over:
+        if caller.stopped:
             return
         call = caller.calls[index]
         if call.verb == "watch":
@@ -109,10 +110,11 @@ class PodCalls:
         space = call.space(caller.token.namespace)
         options: Obj = {} if call.verb in READS else {"dry_run": True}
         name = call.name
+        # A field selector narrows the call to one object, which a role may allow.
         if name and call.verb in (
             "list",
             "deletecollection",
-        ):  # narrowed to one by a field selector, which roles may allow
+        ):
             options["field_selector"], name = f"metadata.name={name}", ""
         body = None
         if call.verb in ("create", "update"):
@@ -132,60 +134,60 @@ class PodCalls:
         return {"apiVersion": known.api_version if known else "", "kind": known.kind if known else "", "metadata": meta}
 
     def _answered(self, caller: _Caller, index: int, sent_s: float, error: ApiError | None) -> None:
-        if caller.over:
+        if caller.stopped:
             return
-        self._judge(caller, index, error)
+        self._handle_outcome(caller, index, error)
         call = caller.calls[index]
-        wait = min(call.every_s, RETRY_S) if call.needed and not caller.good[index] else call.every_s
+        wait = min(call.every_s, RETRY_S) if call.needed and not caller.succeeded[index] else call.every_s
         self._rt.call_later(max(0.0, sent_s + wait - self._rt.now()), self._send, caller, index, background=True)
 
-    # -- watches ---------------------------------------------------------------------------------------------------------
+    # -- watches -------------------------------------------------------------------------------------------------------
 
     def _watch(self, caller: _Caller, index: int) -> None:
         call = caller.calls[index]
         caller.opened[index] += 1
-        turn = caller.opened[index]
+        attempt = caller.opened[index]
         fields = f"metadata.name={call.name}" if call.name else ""
         caller.close[index] = self._client.watch(
             call.resource,
             0,
-            lambda _: self._opened(caller, index, turn),
+            lambda _: self._opened(caller, index, attempt),
             lambda status: self._ended(caller, index, status),
             call.space(caller.token.namespace),
             "",
             fields,
             credential=caller.token,
         )
-        self._rt.call_later(WATCH_OPEN_S, self._opened, caller, index, turn, background=True)
+        self._rt.call_later(WATCH_OPEN_S, self._opened, caller, index, attempt, background=True)
 
-    def _opened(self, caller: _Caller, index: int, turn: int) -> None:
-        if not caller.over and index in caller.close and caller.opened[index] == turn:
+    def _opened(self, caller: _Caller, index: int, attempt: int) -> None:
+        if not caller.stopped and index in caller.close and caller.opened[index] == attempt:
             caller.backoff_s[index] = WATCH_BACKOFF_S[0]
-            self._judge(caller, index, None)
+            self._handle_outcome(caller, index, None)
 
     def _ended(self, caller: _Caller, index: int, status: Obj | None) -> None:
         caller.close.pop(index, None)
-        if caller.over:
+        if caller.stopped:
             return
         lost = ApiError("ConnectionLost", "the watch ended without an answer", code=0)
-        self._judge(caller, index, ApiError.from_status(status) if status is not None else lost)
+        self._handle_outcome(caller, index, ApiError.from_status(status) if status is not None else lost)
         wait = caller.backoff_s[index]
         caller.backoff_s[index] = min(wait * 2, WATCH_BACKOFF_S[1])
         self._rt.call_later(wait, self._send, caller, index, background=True)
 
-    # -- answers ---------------------------------------------------------------------------------------------------------
+    # -- answers -------------------------------------------------------------------------------------------------------
 
-    def _judge(self, caller: _Caller, index: int, error: ApiError | None) -> None:
-        """Take an answer over: tell of it if it is of another sort than the last one, and hold or release the pod."""
+    def _handle_outcome(self, caller: _Caller, index: int, error: ApiError | None) -> None:
+        """Record a response if its outcome differs from the previous one, and block or unblock the pod."""
         call = caller.calls[index]
         state = state_of(call, error)
-        caller.good[index] = state == "answered"
+        caller.succeeded[index] = state == "answered"
         if state != (caller.state[index] or "answered"):
-            told = {"message": error.message[:300]} if error is not None and state != "answered" else {}
+            details = {"message": error.message[:300]} if error is not None and state != "answered" else {}
             self._mark(
                 "call",
-                pod=caller.machine.key,
-                uid=caller.machine.uid,
+                pod=caller.pod_state.key,
+                uid=caller.pod_state.uid,
                 call=index,
                 account=f"{caller.token.namespace}/{caller.token.name}",
                 verb=call.verb,
@@ -195,15 +197,15 @@ class PodCalls:
                 name=call.name,
                 needed=call.needed,
                 state=state,
-                **told,
+                **details,
             )
         caller.state[index] = state
         if call.needed:
-            caller.held(caller.machine, caller.waits)
+            caller.held(caller.pod_state, caller.waits)
 
 
 def state_of(call: ApiCall, error: ApiError | None) -> str:
-    """Return what an answer means: answered, forbidden, unauthorized, refused (by admission), missing, or unanswered."""
+    """Classify a response: answered, forbidden, unauthorized, refused (by admission), missing or unanswered."""
     if error is None:
         return "answered"
     if error.code == 401:
@@ -212,13 +214,14 @@ def state_of(call: ApiCall, error: ApiError | None) -> str:
         return "forbidden" if 'User "' in error.message and '" cannot ' in error.message else "refused"
     if error.code == 404 and call.verb in READS and call.resource in BY_PLURAL:
         return "missing"
-    return "answered" if error.code in _ANSWERED else "unanswered"
+    return "answered" if error.code in _HARMLESS_CODES else "unanswered"
 
 
 def token_of(pod: Obj, accounts: Mapping[str, Obj]) -> ServiceAccountToken:
-    """Return the token that a pod's containers are given: bound to the pod and to its service account as that is now.
+    """Return a token that is bound to the pod and to its current service account.
 
-    It is handed out at once: TokenRequest is not modelled. A service account that is not there gives a token of nobody.
+    It is issued immediately, because TokenRequest is not modelled. If the service account does not exist, the token is
+    invalid.
     """
     meta, account = pod["metadata"], pod["spec"].get("serviceAccountName") or "default"
     found = accounts.get(f"{meta['namespace']}/{account}")

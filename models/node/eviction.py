@@ -1,9 +1,11 @@
-"""Node-pressure eviction: what a kubelet does when its disk runs full. Pure decisions, and the loop that acts on them.
+"""Node-pressure eviction when a node's disk fills up: pure decisions, and the loop that acts on them.
 
-pkg/kubelet/eviction/{eviction_manager,helpers}.go with the defaults of 1.34 (pkg/kubelet/apis/config/v1beta1/defaults_linux.go): hard
-thresholds nodefs.available<10% and imagefs.available<15% (one disk holds both here), a look every ten seconds, one pod each time, a
-grace period of one second whatever the pod asks for, budgets are not asked. DiskPressure stays for five minutes after the disk has
-room again. Inodes and memory are not modelled; what pods have written is a few MiB each, unless a fault says otherwise.
+Follows pkg/kubelet/eviction/{eviction_manager,helpers}.go with the defaults of 1.34
+(pkg/kubelet/apis/config/v1beta1/defaults_linux.go). The hard thresholds are nodefs.available<10% and
+imagefs.available<15%; one disk holds both here. Every ten seconds one pod is evicted, with a grace period of one second
+regardless of its spec, and ignoring PodDisruptionBudgets. DiskPressure lasts for five minutes after space is freed.
+
+Inodes and memory are not modelled. Each pod has written a few MiB, unless a fault changes that.
 """
 
 from __future__ import annotations
@@ -22,14 +24,14 @@ GRACE_S = 1
 """immediateEvictionGracePeriodSeconds."""
 SYSTEM_CRITICAL = 2_000_000_000
 WRITTEN = 4 * 2**20
-"""Bytes of logs and layers that a pod is taken to have written."""
+"""The bytes of logs and layers that a pod is assumed to have written."""
 PRESSURE = ("True", "KubeletHasDiskPressure", "kubelet has disk pressure")
 NO_PRESSURE = ("False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure")
 REJECTED = "Pod was rejected: The node had condition: [DiskPressure]. "
 
 
-class End(NamedTuple):
-    """How a kubelet ended a pod against its will; ``disrupted``: it ran, and gets the condition DisruptionTarget."""
+class Termination(NamedTuple):
+    """Why the kubelet terminated or rejected a pod. ``disrupted``: it was running and gets DisruptionTarget."""
 
     reason: str
     message: str
@@ -37,7 +39,7 @@ class End(NamedTuple):
 
 
 def critical(pod: Obj) -> bool:
-    """Tell whether a pod is never evicted for pressure (IsCriticalPod: mirror pods, system priority classes)."""
+    """Return whether a pod is never evicted for pressure (IsCriticalPod: mirror pods, system priority classes)."""
     mirror = "kubernetes.io/config.mirror" in (pod["metadata"].get("annotations") or {})
     return mirror or int(pod["spec"].get("priority") or 0) >= SYSTEM_CRITICAL
 
@@ -49,7 +51,7 @@ def requested(pod: Obj) -> int:
 
 
 def ranked(pods: Iterable[Obj], written: Mapping[str, int]) -> list[Obj]:
-    """Return pods in the order in which they are evicted (rankDiskPressureFunc): those beyond their request first, then by priority, then by use."""
+    """Return pods in eviction order: over their request first, then by priority, then by use (rankDiskPressureFunc)."""
 
     def rank(pod: Obj) -> tuple[Any, ...]:
         meta = pod["metadata"]
@@ -68,13 +70,17 @@ def ranked(pods: Iterable[Obj], written: Mapping[str, int]) -> list[Obj]:
 def message(free: float, size: int) -> str:
     """Return the message of an evicted pod (evictionMessage)."""
     threshold = NODEFS if free < NODEFS else IMAGEFS
-    return f"The node was low on resource: ephemeral-storage. Threshold quantity: {int(threshold * size)}, available: {int(free * size) // 1024}Ki. "
+    return (
+        f"The node was low on resource: ephemeral-storage. Threshold quantity: {int(threshold * size)}, available: "
+        f"{int(free * size) // 1024}Ki. "
+    )
 
 
 class Eviction:
-    """The loop of one kubelet; it does not turn before the disk has been full once (``look``).
+    """One kubelet's eviction loop. It runs only after ``look`` has found the disk full.
 
-    ``running``: the pods that run; ``evict(pod, end)`` ends one; ``tell(status, reason, message)`` sets the condition DiskPressure.
+    ``running()`` returns the running pods, ``evict(pod, end)`` terminates one, and ``set_pressure(status, reason,
+    message)`` sets the DiskPressure condition.
     """
 
     def __init__(
@@ -82,42 +88,42 @@ class Eviction:
         rt: Runtime,
         size: int,
         running: Callable[[], list[Obj]],
-        evict: Callable[[Obj, End], None],
-        tell: Callable[[str, str, str], None],
+        evict: Callable[[Obj, Termination], None],
+        set_pressure: Callable[[str, str, str], None],
         reclaim: Callable[[], None],
     ) -> None:
         self._rt = rt
         self._size = size
-        self._running, self._evict, self._tell, self._reclaim = running, evict, tell, reclaim
+        self._running, self._evict, self._set_pressure, self._reclaim = running, evict, set_pressure, reclaim
         self.written: dict[str, int] = {}
-        """Bytes written by pods (by uid) of which more is known."""
+        """Bytes written, by pod uid, where they differ from the default."""
         self.pressure = False
-        self._met_s = 0.0
-        self._turning = False
+        self._last_full_s = 0.0
+        self._active = False
 
     def look(self) -> None:
-        """The disk may have run full: look now, and then every ten seconds until it has had room for long enough."""
-        if not self._turning:
-            self._turning = True
-            self._turn()
+        """Check the disk now, and then every ten seconds until it has had free space for long enough."""
+        if not self._active:
+            self._active = True
+            self._check()
 
-    def _turn(self) -> None:
+    def _check(self) -> None:
         now, free = self._rt.now(), self._rt.disk.free_share()
         if free < IMAGEFS:
-            self._met_s = now
+            self._last_full_s = now
             if not self.pressure:
                 self.pressure = True
-                self._tell(*PRESSURE)
+                self._set_pressure(*PRESSURE)
             self._reclaim()
             victims = ranked(self._running(), self.written)
             if victims:
-                self._evict(victims[0], End("Evicted", message(free, self._size), True))
-            self._rt.call_later(PERIOD_S, self._turn, background=len(victims) < 2)
-        elif self.pressure and now < self._met_s + TRANSITION_S - 0.001:
-            # in the foreground: a run must not end before the node takes pods again
-            self._rt.call_later(PERIOD_S, self._turn)
+                self._evict(victims[0], Termination("Evicted", message(free, self._size), True))
+            self._rt.call_later(PERIOD_S, self._check, background=len(victims) < 2)
+        elif self.pressure and now < self._last_full_s + TRANSITION_S - 0.001:
+            # A foreground timer, because a run must not end before the node accepts pods again.
+            self._rt.call_later(PERIOD_S, self._check)
         else:
-            self._turning = False
+            self._active = False
             if self.pressure:
                 self.pressure = False
-                self._tell(*NO_PRESSURE)
+                self._set_pressure(*NO_PRESSURE)

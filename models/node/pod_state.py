@@ -1,6 +1,7 @@
-"""One pod on its node: which containers exist, in what state; and the status the kubelet reports of it. No timers, no I/O.
+"""The state of one pod's containers on its node, and the status that the kubelet reports. No timers, no I/O.
 
-pkg/kubelet/kubelet_pods.go (getPhase, convertStatusToAPIStatus), pkg/kubelet/status/generate.go (conditions).
+Sources: pkg/kubelet/kubelet_pods.go (getPhase, convertStatusToAPIStatus) and pkg/kubelet/status/generate.go
+(conditions).
 """
 
 from __future__ import annotations
@@ -12,16 +13,16 @@ from kchaos.models.api.pods import controller_of, is_true
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.node.assumptions import Assumptions
-from kchaos.models.node.eviction import End
+from kchaos.models.node.eviction import Termination
 
 NEVER = float("inf")
-_ORDINARY = ("ContainerCreating", "PodInitializing", "Pulling")
-"""Reasons to wait that say nothing of trouble: a container found dead is then still reported as ended."""
+_NORMAL_WAITING = ("ContainerCreating", "PodInitializing", "Pulling")
+"""Waiting reasons that are not errors. With these, a container lost in a reboot is still reported as terminated."""
 
 
 @dataclass(slots=True)
 class Container:
-    """One container's life; times are virtual seconds of the run."""
+    """The state of one container; times are virtual seconds of the run."""
 
     name: str
     image: str
@@ -42,18 +43,18 @@ class Container:
     pull_backoff_s: float = 0.0
     epoch: int = 0
     """Counts starts: timers of an earlier start are stale."""
-    given_up: bool = False
-    """A probe has failed for good: the kubelet is stopping it, and asks no more."""
+    probe_failed: bool = False
+    """A probe has reached its failure threshold: the kubelet is stopping the container and no longer probes it."""
     found: Obj | None = None
-    """How it ended, of a container that the kubelet found dead when the node came back; until it is started again."""
+    """The terminated state of a container that was found dead after a reboot; cleared when it starts again."""
 
     @property
     def has_run(self) -> bool:
-        """Tell whether it has run and ended."""
+        """Return whether it has run and ended."""
         return self.state == "terminated" or bool(self.restarts) or self.last is not None or self.found is not None
 
-    def recall(self, before: Obj) -> None:
-        """Take over what was reported of it before the node lost power: it has ended meanwhile, and counts as often restarted as it was."""
+    def restore(self, before: Obj) -> None:
+        """Restore the restart count and last state from before a power loss, and treat the container as dead."""
         state, last = before.get("state") or {}, get(before, "lastState", "terminated")
         self.restarts = int(before.get("restartCount") or 0)
         if state.get("running"):
@@ -68,14 +69,14 @@ class Container:
             self.found = last
 
     def stays_dead(self) -> None:
-        """It was found dead and is not started again."""
+        """Mark a container that was found dead as terminated, because it will not be restarted."""
         if self.found is not None and self.state == "waiting":
             self.state, self.exit_code = "terminated", int(self.found.get("exitCode", 255))
 
 
 @dataclass(slots=True)
 class PodMachine:
-    """One pod. ``pod`` is the object as last seen."""
+    """The kubelet's state for one pod. ``pod`` is the latest known API object."""
 
     pod: Obj
     key: str
@@ -86,30 +87,30 @@ class PodMachine:
     started_s: float = 0.0
     stopping: bool = False
     grace_s: float = float("inf")
-    """What the stop under way gives its containers: a later one counts only if it gives less (pod_workers.go: calculateEffectiveGracePeriod)."""
+    """The grace period of the current stop; it can only shrink (pod_workers.go: calculateEffectiveGracePeriod)."""
     finished: bool = False
     admitted: bool = False
-    ended_by: End | None = None
-    """The kubelet ended or refused it: its phase is Failed as soon as nothing of it runs."""
+    ended_by: Termination | None = None
+    """Set if the kubelet terminated or rejected the pod. Its phase is Failed once no container runs."""
     waiting: str = ""
-    """Why the pod's containers are not begun yet, if something out of the ordinary holds them."""
+    """Why the pod's containers cannot start yet, such as a missing volume."""
     held: bool = False
-    """It waits for an answer of the API server that it can't do without."""
-    by_hand: bool = False
-    """It waits for a person (``manual_start``)."""
-    held_turn: int = 0
+    """The pod cannot serve until a needed API call succeeds."""
+    awaits_manual_start: bool = False
+    """The pod waits for a manual start (``manual_start``)."""
+    held_epoch: int = 0
     """Counts changes of ``held``: timers of an earlier one are stale."""
 
     @classmethod
     def of(cls, pod: Obj, key: str, assumptions: Assumptions) -> PodMachine:
-        """Return the machine of a pod that nothing has been done for."""
+        """Return the initial state for a pod that this kubelet has not handled yet."""
         spec = pod["spec"]
         containers = [
             Container(c["name"], c.get("image") or "", init=True, sidecar=c.get("restartPolicy") == "Always")
             for c in spec.get("initContainers") or ()
         ]
         containers += [Container(c["name"], c.get("image") or "") for c in spec["containers"]]
-        # after a reboot the old containers are found dead, and start again if the restart policy lets them (computePodActions)
+        # After a reboot the old containers are dead. They restart if the restart policy allows (computePodActions).
         statuses = [
             *get(pod, "status", "initContainerStatuses", default=()),
             *get(pod, "status", "containerStatuses", default=()),
@@ -118,7 +119,7 @@ class PodMachine:
         policy = spec.get("restartPolicy", "Always")
         for one in containers:
             if one.name in known:
-                one.recall(known[one.name])
+                one.restore(known[one.name])
             if policy == "Never" or (policy == "OnFailure" and not one.init and (one.found or {}).get("exitCode") == 0):
                 one.stays_dead()
         return cls(pod, key, pod["metadata"]["uid"], assumptions, containers)
@@ -131,7 +132,7 @@ class PodMachine:
 
     @property
     def app(self) -> list[Container]:
-        """Return the containers proper."""
+        """Return the app containers: all except init containers and sidecars."""
         return [c for c in self.containers if not c.init]
 
     @property
@@ -141,31 +142,32 @@ class PodMachine:
 
     @property
     def found_dead(self) -> bool:
-        """Tell whether a reboot ended containers that have not been started again."""
+        """Return whether a reboot ended containers that have not been started again."""
         return any(c.found is not None for c in self.containers)
 
     @property
     def over(self) -> bool:
-        """Tell whether all containers proper have ended and none starts again."""
+        """Return whether all app containers have exited and none will restart."""
         return self.phase() in ("Succeeded", "Failed")
 
     @property
     def running(self) -> bool:
-        """Tell whether any process of the pod runs."""
+        """Return whether any process of the pod runs."""
         return any(c.state == "running" for c in self.containers)
 
     def serving(self, now_s: float, ports: Collection[tuple[str, int]] = ()) -> bool:
-        """Tell whether the pod would answer a request now: who is asked runs, has started up and still accepts, and nothing holds the pod."""
-        asked = self.asked(ports)
-        able = bool(asked) and not self.held
+        """Return whether the pod is not blocked and its containers for ``ports`` are up and accept requests."""
+        containers = self.containers_for(ports)
+        able = bool(containers) and not self.held
         return able and all(
-            c.state == "running" and c.serves_from_s <= now_s + 1e-9 and c.refuses_from_s > now_s + 1e-9 for c in asked
+            c.state == "running" and c.serves_from_s <= now_s + 1e-9 and c.refuses_from_s > now_s + 1e-9
+            for c in containers
         )
 
-    def asked(self, ports: Collection[tuple[str, int]]) -> list[Container]:
-        """Return who answers at these ports (protocol, number): the containers that declare them.
+    def containers_for(self, ports: Collection[tuple[str, int]]) -> list[Container]:
+        """Return the containers that declare these (protocol, number) ports.
 
-        All containers proper if a port is declared by none, as nothing says then whose it is.
+        If any port is undeclared its owner is unknown, so all app containers are returned.
         """
         if not ports or len(self.containers) == 1:
             return self.app
@@ -179,7 +181,7 @@ class PodMachine:
         return found if len(found) == len(ports) else self.app
 
     def initialised(self) -> bool:
-        """Tell whether all init containers have succeeded (sidecars: have started)."""
+        """Return whether all init containers have succeeded (sidecars: have started)."""
         return all(
             (c.state == "running" and c.started) if c.sidecar else (c.state == "terminated" and c.exit_code == 0)
             for c in self.containers
@@ -187,7 +189,7 @@ class PodMachine:
         )
 
     def next_init(self) -> Container | None:
-        """Return the init container whose turn it is."""
+        """Return the init container to start next, if any."""
         for one in self.containers:
             if not one.init:
                 return None
@@ -234,8 +236,8 @@ class PodMachine:
         gates = [g["conditionType"] for g in self.pod["spec"].get("readinessGates") or ()]
         ready = containers_ready and all(is_true(self.pod, gate) for gate in gates)
         reason = {"Succeeded": "PodCompleted", "Failed": "PodFailed"}.get(phase, "ContainersNotReady")
-        late = [c.name for c in app if not c.ready]
-        message = f"containers with unready status: [{' '.join(late)}]" if late and not done else ""
+        unready = [c.name for c in app if not c.ready]
+        message = f"containers with unready status: [{' '.join(unready)}]" if unready and not done else ""
         off: Obj = {"reason": reason, **({"message": message} if message else {})}
         initialised = self.initialised() or phase != "Pending"
         status: Obj = {
@@ -250,7 +252,7 @@ class PodMachine:
             ],
             "hostIP": host_ip,
             "startTime": stamp(epoch_s + self.started_s),
-            "containerStatuses": [self._one(c, epoch_s) for c in app],
+            "containerStatuses": [self._container_status(c, epoch_s) for c in app],
         }
         end = self.ended_by
         if end is not None and phase == "Failed":
@@ -260,7 +262,7 @@ class PodMachine:
                 return status
             why = {"reason": "TerminationByKubelet", "message": end.message}
             status["conditions"].append({"type": "DisruptionTarget", "status": "True", **why})
-        inits = [self._one(c, epoch_s) for c in self.containers if c.init]
+        inits = [self._container_status(c, epoch_s) for c in self.containers if c.init]
         if inits:
             status["initContainerStatuses"] = inits
         if self.ip and any(c.state != "waiting" for c in self.containers):
@@ -272,11 +274,11 @@ class PodMachine:
         return {"type": kind, "status": "True"} if true else {"type": kind, "status": "False", **off}
 
     @staticmethod
-    def _one(c: Container, epoch_s: float) -> Obj:
+    def _container_status(c: Container, epoch_s: float) -> Obj:
         last = c.last
         if c.state == "running":
             state: Obj = {"running": {"startedAt": stamp(epoch_s + c.begun_s)}}
-        elif c.found is not None and (c.state == "terminated" or c.reason in _ORDINARY):
+        elif c.found is not None and (c.state == "terminated" or c.reason in _NORMAL_WAITING):
             state = {"terminated": c.found}
         elif c.state == "terminated":
             state = {"terminated": _ended(c, epoch_s)}

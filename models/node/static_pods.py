@@ -1,8 +1,8 @@
-"""Static pods: a kubelet runs them from files of its own node, and shows them to the API server as mirror pods.
+"""Static pods, which a kubelet runs from local files and represents in the API as mirror pods.
 
-pkg/kubelet/config/common.go (node, toleration), pkg/kubelet/pod/mirror_client.go (annotation, owner), pkg/kubelet/kubelet.go (SyncPod makes a
-mirror pod again that somebody deleted). As the Node owns them, no drain or taint takes them away, no budget or replica count is asked of
-them, and they start again with their node.
+The Node owns them, so drains and taints do not remove them, they need no PodDisruptionBudget or replicas, and they
+restart with their node. Sources: pkg/kubelet/config/common.go (node, toleration), pkg/kubelet/pod/mirror_client.go
+(annotation, owner), pkg/kubelet/kubelet.go (SyncPod recreates a deleted mirror pod).
 """
 
 from __future__ import annotations
@@ -19,17 +19,18 @@ from kchaos.runtime import Runtime
 
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 SOURCE = "kubernetes.io/config.source"
-"""Annotation of all pods that a kubelet knows: ``file`` for those of its manifests folder. In a file it says what the pod is."""
-AGAIN_S = 2.0
-SOON_S = 0.1
-"""Until it looks again whether a deleted mirror pod is gone: a finalizer may keep it."""
+"""The annotation for where a kubelet got a pod: ``file`` for a static pod. A manifest can set it explicitly."""
+RETRY_S = 2.0
+POLL_S = 0.1
+"""The interval for checking whether a deleted mirror pod is gone; a finalizer may delay that."""
 
 
 def is_static(obj: Obj) -> bool:
-    """Tell whether an object is a mirror pod that was exported, or a file as people keep it for a kubelet's manifests folder.
+    """Return whether an object is an exported mirror pod or a static pod manifest.
 
-    Such a file (kube-vip, etcd, a load balancer before the API servers) seldom says what it is: it is a bare pod of kube-system on the
-    network of its node. What else has to run there comes from a DaemonSet. Any other one is static if its annotation :data:`SOURCE` says so.
+    Such manifests (kube-vip, etcd, a load balancer for the API servers) are rarely marked, so a bare hostNetwork pod in
+    kube-system counts as static: other pods of that type come from a DaemonSet. The annotation :data:`SOURCE` overrides
+    this.
     """
     if obj["kind"] != "Pod":
         return False
@@ -45,23 +46,23 @@ def is_static(obj: Obj) -> bool:
 
 
 def is_mirror(pod: Obj | None) -> bool:
-    """Tell whether a stored pod stands for a static one."""
+    """Return whether a stored pod is the mirror of a static pod."""
     return pod is not None and MIRROR in notes_of(pod)
 
 
 def mirror(obj: Obj, nodes: Mapping[str, Obj]) -> Obj:
-    """Return the mirror pod of a static pod: on the node that it names, else on the first one of the control plane, else on the first."""
+    """Return a static pod's mirror pod: on its nodeName, else the first control-plane node, else the first node."""
     masters = [name for name, node in sorted(nodes.items()) if CONTROL_PLANE in (node["metadata"].get("labels") or {})]
     named = get(obj, "spec", "nodeName")
-    home = named if named in nodes else next(iter([*masters, *sorted(nodes)]))
+    node_name = named if named in nodes else next(iter([*masters, *sorted(nodes)]))
     meta, spec = obj["metadata"], obj.get("spec") or {}
-    stays = {"operator": "Exists", "effect": "NoExecute"}
-    others = [one for one in spec.get("tolerations") or () if one != stays]
+    toleration = {"operator": "Exists", "effect": "NoExecute"}
+    others = [one for one in spec.get("tolerations") or () if one != toleration]
     owner = {
         "apiVersion": "v1",
         "kind": "Node",
-        "name": home,
-        "uid": nodes[home]["metadata"]["uid"],
+        "name": node_name,
+        "uid": nodes[node_name]["metadata"]["uid"],
         "controller": True,
     }
     kept = {key: meta[key] for key in ("name", "namespace", "labels") if key in meta}
@@ -73,40 +74,40 @@ def mirror(obj: Obj, nodes: Mapping[str, Obj]) -> Obj:
             "annotations": {MIRROR: "file", SOURCE: "file", **notes_of(obj)},
             "ownerReferences": [owner],
         },
-        "spec": {**spec, "nodeName": home, "tolerations": [*others, stays]},
+        "spec": {**spec, "nodeName": node_name, "tolerations": [*others, toleration]},
     }
 
 
 class StaticPods:
-    """The static pods of one node: their containers run whatever becomes of the mirror pods, which are made again."""
+    """The static pods of one node. If a mirror pod is deleted, it is recreated and its containers keep running."""
 
     def __init__(self, rt: Runtime, api: Session, node: str) -> None:
         self._rt, self._api, self._node = rt, api, node
         self._pods: dict[str, Obj] = {}
         self._busy: dict[str, None] = {}
 
-    def keep(self, pod: Obj) -> None:
+    def remember(self, pod: Obj) -> None:
         """Remember a pod if it is static."""
         if MIRROR in notes_of(pod):
             self._pods[key_of(pod)] = pod
 
     def inherit(self, before: StaticPods) -> None:
-        """Find the files again after a reboot, and make the mirror pods that are gone."""
+        """Restore the static pods after a reboot, and recreate missing mirror pods."""
         for key, pod in before._pods.items():
             self._pods[key] = pod
-            self.again(key)
+            self.recreate(key)
 
     def has(self, key: str) -> bool:
-        """Tell whether ``namespace/name`` is a static pod of this node."""
+        """Return whether ``namespace/name`` is a static pod of this node."""
         return key in self._pods
 
-    def again(self, key: str) -> None:
-        """Make a mirror pod again that was deleted, or is being deleted."""
+    def recreate(self, key: str) -> None:
+        """Recreate a mirror pod that was deleted or is terminating."""
         if key not in self._busy:
             self._busy[key] = None
-            self._rt.spawn(self._make(key), f"mirror pod {key}")
+            self._rt.spawn(self._create_mirror(key), f"mirror pod {key}")
 
-    async def _make(self, key: str) -> None:
+    async def _create_mirror(self, key: str) -> None:
         pod = self._pods[key]
         while True:
             try:
@@ -117,12 +118,12 @@ class StaticPods:
                 if error.reason == "AlreadyExists" and not await self._removed(pod):
                     break
                 if error.reason in ("Forbidden", "Invalid"):
-                    break  # it runs all the same, and nobody sees it
-                await self._rt.sleep(AGAIN_S if error.reason != "AlreadyExists" else SOON_S, background=True)
+                    break  # the pod keeps running without a mirror pod
+                await self._rt.sleep(RETRY_S if error.reason != "AlreadyExists" else POLL_S, background=True)
         del self._busy[key]
 
     async def _removed(self, pod: Obj) -> bool:
-        """Let a mirror pod go that is being deleted; tell whether it must be made again."""
+        """Finish deleting a terminating mirror pod. Return whether it must be recreated."""
         try:
             current = await self._api.get("pods", namespace(pod), name(pod))
             if not terminating(current):
@@ -132,5 +133,5 @@ class StaticPods:
             )
         except ApiError as error:
             if error.reason != "NotFound":
-                await self._rt.sleep(AGAIN_S, background=True)
+                await self._rt.sleep(RETRY_S, background=True)
         return True

@@ -1,4 +1,4 @@
-"""Whom an autoscaler scales and between which numbers; what KEDA makes of a ScaledObject."""
+"""The targets and bounds of autoscalers, including those that KEDA creates for a ScaledObject."""
 
 from __future__ import annotations
 
@@ -35,19 +35,19 @@ def scaled(annotations: dict[str, str] | None = None, **spec: Any) -> dict[str, 
 
 @pytest.mark.parametrize(("replicas", "comes_to"), [(0, 0), (1, 3), (3, 3), (7, 7), (12, 10)])
 def test_bounds_hold(replicas: int, comes_to: int) -> None:
-    """Below the minimum it is raised, above the maximum lowered, between them left alone; none at all turns the autoscaler off."""
+    """The count is clamped to the bounds, except that zero disables the autoscaler."""
     assert replicas_of(autoscalers([hpa("a", 3)])[WEB], replicas) == comes_to
 
 
 def test_a_minimum_left_out_is_one() -> None:
-    """As the API server fills it in."""
+    """This is the API server's default."""
     found = autoscaler_of([hpa("a")], WEB)
     assert found is not None and found.minimum == 1
     assert autoscaler_of([hpa("a", kind="StatefulSet")], WEB) is None
 
 
-def test_two_at_one_workload() -> None:
-    """Each holds its own bounds; where these contradict each other nothing can be said, so nothing is changed."""
+def test_two_autoscalers_on_one_workload() -> None:
+    """Each autoscaler applies its bounds. If they contradict each other, the count is unchanged."""
     agreed, at_odds = (
         autoscalers([hpa("a", 2, 5), hpa("b", 4, 9)])[WEB],
         autoscalers([hpa("a", 2, 3), hpa("b", 4, 9)])[WEB],
@@ -59,23 +59,27 @@ def test_two_at_one_workload() -> None:
 
 
 @pytest.mark.parametrize(
-    ("spec", "minimum", "maximum", "sleeps"),
+    ("spec", "minimum", "maximum", "scales_to_zero"),
     [
         ({}, 1, 100, True),
         ({"minReplicaCount": 2}, 2, 100, False),
         ({"minReplicaCount": 3, "idleReplicaCount": 0, "maxReplicaCount": 5}, 3, 5, True),
     ],
 )
-def test_keda(spec: dict[str, int], minimum: int, maximum: int, sleeps: bool) -> None:
-    """Its defaults, and that it may take the last pod away: what runs is what runs while there is work."""
+def test_keda(spec: dict[str, int], minimum: int, maximum: int, scales_to_zero: bool) -> None:
+    """KEDA's defaults apply. It may scale to zero, but the model assumes that there is work."""
     found = autoscaler_of(made_by_keda([scaled(**spec)]), WEB)
-    assert found is not None and (found.minimum, found.maximum, found.sleeps) == (minimum, maximum, sleeps)
+    assert found is not None and (found.minimum, found.maximum, found.scales_to_zero) == (
+        minimum,
+        maximum,
+        scales_to_zero,
+    )
     assert found.at_least(2) == "minReplicaCount: 2 in ScaledObject queue"
-    assert found.wanted(0) == minimum  # it wakes what it has put to sleep
+    assert found.wanted(0) == minimum  # KEDA scales up from zero
 
 
 def test_keda_paused() -> None:
-    """Paused it leaves the number alone; paused at a number it keeps that, none too."""
+    """Paused, KEDA leaves the count alone. Paused at a count, it keeps that count, even zero."""
     assert made_by_keda([scaled({"autoscaling.keda.sh/paused": "true"}, minReplicaCount=3)]) == []
     for count in (0, 4):
         found = autoscaler_of(

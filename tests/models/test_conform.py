@@ -1,4 +1,4 @@
-"""Recorded stories of real controllers hold here; a story that can't be executed counts as not held, never as nothing."""
+"""The models match recordings of real controllers. A story that cannot run counts as failed, not as skipped."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def test_recordings_hold(path: Path) -> None:
 def test_a_story_that_fails_counts(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
-    """Nor does it hide the others."""
+    """A story that crashes counts as failed, and the other stories are still checked."""
     for path in RECORDINGS[:2]:
         (tmp_path / path.name).write_bytes(path.read_bytes())
     command.conform((str(tmp_path),), True, False)
@@ -40,6 +40,6 @@ def test_a_story_that_fails_counts(
     monkeypatch.setattr(command, "run_story", broken)
     assert command.conform((str(tmp_path),), True, False) == 1
     after = json.loads(capsys.readouterr().out)
-    assert after["facts"]["of"] > 0.9 * before["facts"]["of"]  # objects that never came have fewer details to compare
+    assert after["facts"]["of"] > 0.9 * before["facts"]["of"]  # missing objects have fewer facts to compare
     assert after["facts"]["held"] == after["stories"][1]["held"] == before["stories"][1]["held"]
     assert after["not_executed"] == [RECORDINGS[0].stem]

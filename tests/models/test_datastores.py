@@ -1,4 +1,4 @@
-"""Which workloads keep data, where it lies, and how long that lasts."""
+"""Which workloads store data, where they store it, and how long it survives."""
 
 import pytest
 
@@ -70,17 +70,17 @@ def test_an_image_is_known_by_the_words_of_its_name(image, name):
     assert (found.name if found else None) == name
 
 
-def test_a_database_that_does_not_say_which_is_known_by_its_port():
-    """``catalogue-db`` at 3306 is a MySQL; ``catalogue`` at 3306 is whatever it is."""
+def test_a_generically_named_database_is_recognised_by_its_port():
+    """``catalogue-db`` on port 3306 is MySQL; ``catalogue`` on that port is unknown."""
     assert program_of("acme/catalogue-db:0.3", (3306,)).name == "MySQL"
     assert program_of("acme/catalogue:0.3", (3306,)) is None
 
 
 def test_every_program_names_its_source_and_its_folders():
-    """The table is complete: a source a row, and absolute paths."""
+    """Every row has a source and absolute paths."""
     for one in PROGRAMS:
         assert one.source.startswith("https://")
-        assert all(path.startswith("/") for path in (*one.paths, one.declares or "/"))
+        assert all(path.startswith("/") for path in (*one.paths, one.image_volume or "/"))
 
 
 def test_data_without_a_volume_is_in_the_container():
@@ -102,41 +102,41 @@ def test_data_without_a_volume_is_in_the_container():
         ({"ephemeral": {"volumeClaimTemplate": {}}}, Lasts.POD),
         ({}, Lasts.POD),
         ({"hostPath": {"path": "/mnt"}}, Lasts.NODE),
-        ({"persistentVolumeClaim": {"claimName": "x"}}, Lasts.BEYOND),
-        ({"nfs": {"server": "a", "path": "/"}}, Lasts.BEYOND),
-        ({"csi": {"driver": "nfs.csi.k8s.io"}}, Lasts.BEYOND),
+        ({"persistentVolumeClaim": {"claimName": "x"}}, Lasts.PERSISTENT),
+        ({"nfs": {"server": "a", "path": "/"}}, Lasts.PERSISTENT),
+        ({"csi": {"driver": "nfs.csi.k8s.io"}}, Lasts.PERSISTENT),
         ({"csi": {"driver": "secrets-store.csi.k8s.io"}}, Lasts.POD),
-        ({"gcePersistentDisk": {"pdName": "x"}}, Lasts.BEYOND),
+        ({"gcePersistentDisk": {"pdName": "x"}}, Lasts.PERSISTENT),
     ],
 )
-def test_how_long_each_sort_of_volume_lasts(volume, lasts):
-    """Claims, disks and shares outlast a pod; what is made with it goes with it."""
+def test_lifetime_of_each_volume_type(volume, lasts):
+    """Claims, disks and shares outlive a pod; volumes created with the pod are deleted with it."""
     found = store(workload("mysql:8", mounts={"/var/lib/mysql": "data"}, volumes=[{"name": "data", **volume}]))
     assert (found.lasts, found.volume) == (lasts, "data")
 
 
 @pytest.mark.parametrize("volume", [{"emptyDir": {}}, {"hostPath": {"path": "/mnt"}}])
 def test_the_volume_that_is_replaced_is_named(volume):
-    """Whatever sort it is."""
+    """The advice names the volume, whatever its type."""
     obj = workload("mysql:8", mounts={"/var/lib/mysql": "data"}, volumes=[{"name": "data", **volume}])
     assert "in place of the volume data, mounted at /var/lib/mysql" in words(obj, store(obj))
 
 
 def test_a_claim_template_of_a_statefulset_lasts():
-    """The twin of a StatefulSet with an emptyDir is fine."""
+    """The same StatefulSet loses its data with an emptyDir and keeps it with a claim template."""
     kept = store(workload("postgres:16", "StatefulSet", {"/var/lib/postgresql/data": "data"}, claims=["data"]))
     lost = store(workload("postgres:16", "StatefulSet", {"/var/lib/postgresql/data": "data"}, [EMPTY]))
     assert (kept.lost, lost.lost) == (False, True)
 
 
 def test_a_volume_at_the_wrong_path_does_not_hold_the_data():
-    """It is there, and the database writes elsewhere: said with where it is mounted."""
+    """The database writes elsewhere, and the result includes the volume's mount path."""
     found = store(workload("mysql:8", mounts={"/var/lib/mysqldata": "data"}, volumes=[CLAIM]))
     assert (found.lost, found.path, found.beside) == (True, "/var/lib/mysql", ("data", "/var/lib/mysqldata"))
 
 
-def test_an_image_of_its_own_may_keep_its_data_elsewhere():
-    """Of ``acme-mysql`` with a volume of its own nobody knows the path better than its owner."""
+def test_a_custom_image_may_store_its_data_elsewhere():
+    """For a custom image with a persistent volume, the owner's mount path is trusted."""
     assert not store(workload("acme/acme-mysql:8", mounts={"/srv/data": "data"}, volumes=[CLAIM])).lost
 
 
@@ -185,7 +185,7 @@ def test_the_folder_may_be_named_in_variables_and_arguments(more):
     ],
 )
 def test_what_a_program_keeps_depends_on_how_it_is_started(image, args, worth):
-    """A cache is no database, and what runs in memory loses nothing."""
+    """A cache is not a database, and an in-memory program has nothing to lose."""
     assert store(workload(image, args=args)).worth is worth
 
 
@@ -200,8 +200,8 @@ def test_a_client_in_a_database_image_keeps_nothing():
     assert store(workload("postgres:16", "Job")) is None
 
 
-def test_members_of_one_database_are_not_two():
-    """A StatefulSet of several, or one that is told how to find others, may grow; a single one may not, whatever its kind."""
+def test_cluster_members_are_not_separate_databases():
+    """A StatefulSet with several replicas or with peer settings may be scaled up; a standalone database may not."""
     assert store(workload("postgres:16", "StatefulSet", claims=["data"])).single
     assert store(workload("postgres:16", "Deployment", replicas=2)).single
     assert not store(workload("mongo:7", "StatefulSet", replicas=3)).single
@@ -221,14 +221,14 @@ def test_databases_in_sidecars_and_bare_pods_count():
     assert store(native).container == "mongo"
 
 
-def test_a_workload_without_any_known_program_keeps_nothing_that_is_known():
-    """Nothing is claimed, also of text that is no manifest yet."""
+def test_an_unknown_program_has_no_store():
+    """No store is reported, even for an incomplete manifest."""
     assert store(workload("nginx")) is None
     assert store({"kind": "Deployment", "spec": {"template": None}}) is None
 
 
 def test_variables_are_understood_by_their_hashes():
-    """The loader keeps no value of a variable: what it says is told by comparing hashes."""
+    """The loader keeps only hashes of variable values, so values are recognised by comparing hashes."""
     arbiter = {"env": [{"name": "MONGODB_REPLICA_SET_MODE", "value": hashed("arbiter")}]}
     assert store(workload("bitnami/mongodb:8", "StatefulSet", **arbiter)).worth is Worth.NOTHING
     folder = {"env": [{"name": "PGDATA", "value": hashed("/pg/data")}]}
@@ -239,6 +239,6 @@ def test_variables_are_understood_by_their_hashes():
 
 
 def test_members_in_a_deployment_are_one_database():
-    """Told how to find each other, three pods are no three databases; each lacks a disk of its own."""
+    """With peer settings, three pods form one database, but each still lacks its own disk."""
     found = store(workload("acme/etcd:3", replicas=3, args=["--initial-cluster", "a=http://a:2380"]))
     assert (found.single, found.lost) == (False, True)

@@ -1,4 +1,4 @@
-"""Targets of faults on clusters that are none."""
+"""Fault targets backed by fake etcd clusters."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.nemesis.etcd_fakes import Clock, FakeCluster, calm_down
 
 @pytest.fixture
 def make(monkeypatch: pytest.MonkeyPatch) -> Callable[[int], Target]:
-    """Return what makes a target of so many members at 0 s, calm and m1 leading; no member has trouble with its peers, and each serves at once."""
+    """Return a factory for healthy targets of a given size: at 0 s, m1 leads and every member serves at once."""
     monkeypatch.setattr(targets, "peer_trouble", lambda endpoint: 0.0)
     monkeypatch.setattr(targets, "serves", lambda endpoint: True)
 

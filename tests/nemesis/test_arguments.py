@@ -1,4 +1,4 @@
-"""Arguments of faults: one declaration that checks, completes and bounds what is drawn."""
+"""One declaration of a fault argument provides its validation, its default and its range for random values."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MASTERS = Argument("masters", "minority()", target="master")
 SKEW = Argument("by_s", 120.0, low=-math.inf)
 
 
-def test_what_is_left_out_has_its_default() -> None:
+def test_an_omitted_argument_gets_its_default() -> None:
     assert complete("x", (LOSS, PHASE), {"target": "a", "loss": 0.5}) == {"loss": 0.5, "phase": "before", "target": "a"}
 
 
@@ -37,7 +37,7 @@ def test_what_is_left_out_has_its_default() -> None:
         (MASTERS, "", "args.masters must be the name of a master"),
     ],
 )
-def test_what_does_not_fit_is_refused(argument: Argument, value: Any, says: str) -> None:
+def test_an_invalid_value_is_refused(argument: Argument, value: Any, says: str) -> None:
     with pytest.raises(InvalidScenario, match=says):
         complete("x", (argument,), {argument.name: value})
 
@@ -48,8 +48,8 @@ def test_an_unknown_argument_is_refused() -> None:
     assert caught.value.hint == "did you mean loss?"
 
 
-def test_every_fault_can_be_drawn() -> None:
-    """Defaults are allowed, and the bounds for drawing are finite and allowed."""
+def test_every_fault_can_be_generated() -> None:
+    """Defaults are valid, and the bounds for random values are finite and valid."""
     for kind in catalog():
         for one in kind.arguments:
             assert one.has(one.default), (kind.name, one.name)

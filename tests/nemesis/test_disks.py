@@ -1,4 +1,4 @@
-"""A full disk takes no writes that need room, keeps what it has, and gives the room back."""
+"""A full disk rejects writes that need space and keeps its files; healing frees the space."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from kchaos.nemesis.disks import FullDisk
 from kchaos.sim.world import World
 
 
-def test_a_full_disk_takes_nothing_more() -> None:
+def test_a_full_disk_rejects_writes() -> None:
     world = World()
     disk = world.add_host("a").disk
     disk.write("x", b"12345678")
@@ -20,7 +20,7 @@ def test_a_full_disk_takes_nothing_more() -> None:
         with pytest.raises(OSError, match="no space") as caught:
             write()
         assert caught.value.errno == errno.ENOSPC
-    disk.write("x", b"1234")  # less than before needs no room
+    disk.write("x", b"1234")  # shrinking a file needs no space
     assert disk.read("x") == b"1234"
     assert full.evidence() == {"share_taken": 1.0, "writes_failed": 2}
     full.undo()
@@ -29,8 +29,8 @@ def test_a_full_disk_takes_nothing_more() -> None:
     assert disk.free_share() == 1.0
 
 
-def test_a_part_is_left() -> None:
-    """With a capacity, what is left is counted in bytes."""
+def test_some_space_can_be_left_free() -> None:
+    """If the disk has a capacity, free space is counted in bytes."""
     world = World()
     disk = world.add_host("a").disk
     disk.capacity_bytes = 100
@@ -44,7 +44,7 @@ def test_a_part_is_left() -> None:
     assert disk.free_share() == 0.7
 
 
-def test_two_that_fill_one_disk_are_undone_one_by_one() -> None:
+def test_two_faults_on_one_disk_are_undone_separately() -> None:
     world = World()
     disk = world.add_host("a").disk
     first, second = FullDisk(world, "a", 0.5), FullDisk(world, "a", 0.2)

@@ -12,7 +12,7 @@ from kchaos.scenario import At, Nth, Step
 
 
 class Counted:
-    """A fault that writes down what happens to it."""
+    """A fault that logs its injection and undo."""
 
     def __init__(self, log: list[str], args: dict[str, Any]) -> None:
         self._log, self._name = log, f"{args['target']}{args.get('from', '')}"
@@ -26,7 +26,7 @@ class Counted:
 
 
 class World:
-    """Time, a log, and what the word ``leader`` means now."""
+    """A fake backend with timers, a log and the current leaders."""
 
     def __init__(self, *steps: Step) -> None:
         self.leaders: tuple[str, ...] = ("a",)
@@ -35,8 +35,10 @@ class World:
         self.due: list[tuple[float, Any]] = []
         kinds: Catalog[World] = Catalog(self._resolve)
         kinds.add(Kind(name="cut", summary="", klass="network", target="node", inject=self._inject))
-        own = Argument("from", "leader()", target="node")
-        kinds.add(Kind(name="apart", summary="", klass="network", target="node", arguments=(own,), inject=self._inject))
+        argument = Argument("from", "leader()", target="node")
+        kinds.add(
+            Kind(name="apart", summary="", klass="network", target="node", arguments=(argument,), inject=self._inject)
+        )
         self.nemesis = Nemesis(
             self, kinds, steps, self._later, lambda what, **data: self.marks.append({"what": what, **data})
         )
@@ -53,7 +55,7 @@ class World:
         self.due.append((delay_s, callback))
 
     def pass_time(self) -> None:
-        """Do what whoever drives the run does: fire the steps that have a time."""
+        """Fire the timed steps, as the driver of a run would."""
         for index, step in enumerate(self.nemesis.steps):
             if isinstance(step.when, At):
                 self.nemesis.fire(index)
@@ -92,7 +94,7 @@ def test_several_targets_are_several_faults_of_one_step() -> None:
     assert world.nemesis.report()[0]["evidence"] == {"times": 2, "who": "b"}
 
 
-def test_a_target_that_is_nothing_makes_the_step_inert() -> None:
+def test_an_unmatched_target_makes_the_step_inert() -> None:
     world = World(Step(do="cut", args={"target": "leader()"}, for_s=3.0))
     world.leaders = ()
     world.pass_time()
@@ -128,7 +130,7 @@ def test_healing_disarms_first() -> None:
 
 
 def test_a_step_can_be_added_and_undone_while_the_run_goes_on() -> None:
-    """As a state machine does it: what it lasted is written down, and it is undone once."""
+    """State machines do this. The step's duration is recorded, and it is undone only once."""
     world = World()
     index = world.nemesis.add(Step(do="cut", args={"target": "a"}, when=At(3.0)))
     world.nemesis.fire(index)
@@ -141,7 +143,7 @@ def test_a_step_can_be_added_and_undone_while_the_run_goes_on() -> None:
 
 
 def test_a_step_that_waited_for_an_event_is_undone_after_its_time() -> None:
-    """When it fires is not known beforehand: the nemesis itself asks to be woken."""
+    """Its firing time is not known in advance, so the nemesis sets the timer itself."""
     world = World(Step(do="cut", args={"target": "a"}, when=Nth({"on": "x"}, 2), for_s=4.0))
     world.nemesis.observe({"on": "x"})
     assert world.log == [] and world.nemesis.listens
@@ -155,7 +157,7 @@ def test_together_is_inert_without_parts() -> None:
     assert Together(()).evidence() == {}
 
 
-def test_how_calls_are_written() -> None:
+def test_symbolic_target_syntax() -> None:
     assert Call.of("node-of( Deployment/default/web )") == Call("node-of", "Deployment/default/web")
     assert Call.of("minority()") == Call("minority", "")
     assert [Call.of(text) for text in ("node-1", "leader(", "leader(a)(b)", "Leader(a)", "")] == [None] * 5

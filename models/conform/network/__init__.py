@@ -1,1 +1,4 @@
-"""Recordings of the node network: kube-proxy's rules and conntrack, packet verdicts of the kernel, CoreDNS' answers, overlay entries."""
+"""Checks ``kchaos.models.network`` against recordings of kube-proxy, conntrack, the kernel, CoreDNS and the overlay.
+
+Like its parent package, it may import all other models.
+"""

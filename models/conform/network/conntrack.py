@@ -1,4 +1,4 @@
-"""Recorded flows in a node's conntrack table: which of them are left after each sync of kube-proxy."""
+"""Checks which conntrack flows remain after each kube-proxy sync against the recordings."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from kchaos.models.network.conntrack import Flow, after_sync
 from kchaos.models.network.services import SERVICE, Endpoint, ServicePort, endpoints_of, service_ports
 
 NODE_ADDRESSES = {"n1": "192.0.2.11", "n2": "192.0.2.12", "n3": "192.0.2.13"}
-"""The recordings' machines."""
+"""The nodes of the recordings."""
 
 
 def _flow(one: Obj) -> Flow:
@@ -25,26 +25,27 @@ def ports_of(objects: list[Obj], node: str) -> list[tuple[ServicePort, tuple[End
         if service["kind"] != "Service":
             continue
         meta = service["metadata"]
-        own = [
+        service_slices = [
             one
             for one in slices
             if one["metadata"]["namespace"] == meta["namespace"]
             and (one["metadata"].get("labels") or {}).get(SERVICE) == meta["name"]
         ]
         out.extend(
-            (port, endpoints_of(own, port.port_name, port.protocol, node=node)) for port in service_ports(service)
+            (port, endpoints_of(service_slices, port.port_name, port.protocol, node=node))
+            for port in service_ports(service)
         )
     return out
 
 
 def judge_conntrack(story: Obj) -> Iterator[Fact]:
-    """Judge each step of a story: the flows that it leaves of those before it."""
+    """Check which of the previous flows remain after each step of a story."""
     node = story["node"]
     addresses = frozenset({NODE_ADDRESSES[node]})
     left: list[Flow] | None = None
     for index, step in enumerate(story["steps"]):
         recorded = [_flow(one) for one in step["conntrack"]]
-        if left is None:  # put in by hand after the first sync
+        if left is None:  # the recorder inserted these after the first sync
             left = recorded
             continue
         found = after_sync(left, ports_of(step["objects"], node), addresses)

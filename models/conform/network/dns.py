@@ -1,7 +1,8 @@
-"""Recorded questions to CoreDNS and its answers, against ours from the same objects.
+"""Compares recorded CoreDNS responses with the model's responses for the same objects.
 
-Five servers (Corefiles) were asked, A to E; what is none of theirs goes to one outside resolver. Records of a section are compared as
-multisets, aliases in order. Of a truncated reply the number of records must agree, and each must be one of the full answer.
+Five servers (Corefiles A to E) were queried; they forward other zones to one outside resolver. The records of a section
+are compared as multisets, and CNAMEs in order. A truncated reply must have the same number of records, all from the
+full response.
 """
 
 from __future__ import annotations
@@ -12,9 +13,9 @@ from functools import partial
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.conform.judge import Fact
-from kchaos.models.network.autopath import along
+from kchaos.models.network.autopath import follow_search_path
 from kchaos.models.network.dns import Answer, Record, Server, ask
-from kchaos.models.network.message import fitted, room
+from kchaos.models.network.message import max_size, truncate
 from kchaos.models.network.records import Zone, zone_of
 from kchaos.models.network.resolver import search_of
 
@@ -29,7 +30,7 @@ SERVERS: Mapping[str, Server] = {
 }
 WITH_AUTOPATH = ("D",)
 LOOPBACK = "127.0.0.1"
-"""Where all questions came from: autopath takes the pod with that address for the client."""
+"""The source of all recorded queries. autopath treats the pod with this address as the client."""
 OUTSIDE: Mapping[tuple[str, str], str] = {
     ("db.example.org.", "A"): "203.0.113.80",
     ("www.example.com.", "A"): "203.0.113.81",
@@ -42,8 +43,8 @@ OUTSIDE: Mapping[tuple[str, str], str] = {
 def outside(name: str, kind: str) -> Answer:
     """Answer as the outside resolver of the recordings does."""
     lower = name.lower()
-    for (zone, sort), data in OUTSIDE.items():
-        if sort == kind and (lower == zone or lower.endswith("." + zone)):
+    for (zone, record_type), data in OUTSIDE.items():
+        if record_type == kind and (lower == zone or lower.endswith("." + zone)):
             return Answer("NOERROR", (Record(name, 300, kind, data),))
     known = next((zone for zone, _ in OUTSIDE if lower == zone or lower.endswith("." + zone)), "")
     soa = Record(known or ".", 60, "SOA", "ns.upstream.test. admin.upstream.test. SERIAL 3600 600 86400 60")
@@ -51,7 +52,7 @@ def outside(name: str, kind: str) -> Answer:
 
 
 def _client_search(story: Obj, server: Server) -> tuple[str, ...]:
-    """Return the search path of the pod that asks; nothing if none has its address."""
+    """Return the search path of the querying pod; empty if no pod has the client's address."""
     for one in story["objects"]:
         if one["kind"] == "Pod" and (one.get("status") or {}).get("podIP") == LOOPBACK:
             return tuple(
@@ -63,24 +64,24 @@ def _client_search(story: Obj, server: Server) -> tuple[str, ...]:
 def _answer(story: Obj, zone: Zone, letter: str, name: str, kind: str) -> Answer:
     server = SERVERS[letter]
     search = _client_search(story, server) if letter in WITH_AUTOPATH else ()
-    return along(partial(ask, server, zone, upstream=outside), search, name, kind)
+    return follow_search_path(partial(ask, server, zone, upstream=outside), search, name, kind)
 
 
 def judge_dns(story: Obj) -> Iterator[Fact]:
-    """Judge each answer of a story."""
+    """Check each response of a story."""
     zone = zone_of(story["objects"], story["namespaces"])
     for question in story["questions"]:
         name, kind, letter = question["name"], question["type"], question["server"]
         size, edns = question["ednsBufsize"], question["ednsBufsize"] is not None
         whole = _answer(story, zone, letter, name, kind)
-        sent = fitted(name, _as_sent(whole, question["reply"]), room(question["transport"], size), edns)
+        sent = truncate(name, _as_sent(whole, question["reply"]), max_size(question["transport"], size), edns)
         wrong = _difference(question["reply"], whole, sent.answer, sent.truncated)
         more = f" over {question['transport']}" + (f" with {size} bytes" if edns else "")
         yield Fact("dns", f"server {letter}, {name} {kind}{more}: {question['reply']['rcode']}", not wrong, wrong)
 
 
 def _as_sent(whole: Answer, reply: Obj) -> Answer:
-    """Return an answer in the order in which it was sent: that of endpoints is not defined, and decides how many records fit."""
+    """Sort an answer into the recorded order. Endpoint order is undefined, but decides how many records fit."""
     places: dict[str, int] = {}
     for index, text in enumerate(reply["answer"]):
         places.setdefault(text, index)
@@ -100,9 +101,12 @@ def _difference(reply: Obj, whole: Answer, sent: Answer, truncated: bool) -> str
             if len(want) != len(have) or Counter(want) - Counter(full):
                 return f"{section}: {len(have)} records of {len(full)} fit, {len(want)} were sent"
         elif Counter(want) != Counter(have):
-            return f"{section}: missed {list(Counter(want) - Counter(have))[:3]}, besides {list(Counter(have) - Counter(want))[:3]}"
+            return (
+                f"{section}: missing {list(Counter(want) - Counter(have))[:3]}, "
+                f"unexpected {list(Counter(have) - Counter(want))[:3]}"
+            )
         elif _aliases(want) != _aliases(have):
-            return f"{section}: aliases in another order"
+            return f"{section}: aliases in a different order"
     return ""
 
 

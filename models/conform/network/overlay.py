@@ -1,6 +1,6 @@
-"""Recorded scenes of an overlay: the entries that each node makes of the leases, and which pings get through, with an entry removed or wrong.
+"""Checks recorded overlay scenes: each node's entries, and which pings succeed when an entry is missing or wrong.
 
-Time to live is not compared.
+The TTL is not compared.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ HEADERS = 28
 
 
 class _Scene(NamedTuple):
-    """A scene's nodes and how they are joined."""
+    """A scene's nodes and how they are connected."""
 
     leases: list[Lease]
     backend: Backend
@@ -64,7 +64,7 @@ def _node(lease: Lease, leases: list[Lease], backend: Backend, pods: dict[str, s
 
 
 def judge_overlay(story: Obj) -> Iterator[Fact]:
-    """Judge each node's entries and each ping of a scene."""
+    """Check each node's entries and each ping of a scene."""
     scene = _scene(story)
     for node, state in story["state"].items():
         recorded = sorted(
@@ -79,7 +79,7 @@ def judge_overlay(story: Obj) -> Iterator[Fact]:
             "entries",
             f"{node} has {len(recorded)} entries for its peers",
             not lost and not more,
-            f"missed {lost[:2]}, besides {more[:2]}",
+            f"missing {lost[:2]}, unexpected {more[:2]}",
         )
     fabric = scene.fabric
     for ping in story["pings"]:

@@ -1,8 +1,8 @@
-"""Recorded rule sets of kube-proxy: are those that we compile from the same Services and EndpointSlices equal to them?
+"""Compares recorded kube-proxy rule sets with those compiled from the same Services and EndpointSlices.
 
-A rule set is equal if each table has the same chains and each chain the same rules. Among Services the real proxy's order in the shared
-chains is not defined, so there rules are compared as multisets, but for what the order decides: the jump to the node ports comes last, and a
-port's loopback rule before its plain one.
+Each table must have the same chains, and each chain the same rules. The real proxy's order of Services in the shared
+chains is undefined, so those are compared as multisets. Order is checked only where it matters: the jump to the node
+ports comes last, and a port's loopback rule comes before its plain one.
 """
 
 from __future__ import annotations
@@ -13,19 +13,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.conform.judge import Fact
 from kchaos.models.network.compiler import Options, compile_rules
-from kchaos.models.network.rules import written
+from kchaos.models.network.rules import render_tables
 from kchaos.models.network.services import SERVICE, ZONE, Health, health_checks
 
 SHARED = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-NODEPORTS", "KUBE-PROXY-FIREWALL")
 TABLES = ("mangle", "filter", "nat")
-"""Those that kube-proxy writes; a machine may have more."""
+"""The tables that kube-proxy writes; a host may have more."""
 LOOPBACK = "-d 127.0.0.0/8 "
 Saved = Mapping[str, Mapping[str, Sequence[str]]]
 """Table -> chain -> lines of `iptables-save`."""
 
 
 def zone_of_node(node: Obj) -> str:
-    """Return a Node's zone; of one recorded with labels beside its name as well."""
+    """Return a Node's zone, from its metadata or from the top-level labels that recordings use."""
     labels = node.get("labels") or get(node, "metadata", "labels", default={})
     return str(labels.get(ZONE, ""))
 
@@ -35,7 +35,7 @@ def _address(node: Obj) -> str:
 
 
 def options_of(variant: str, nodes: Iterable[Obj], node: str, cidr: str = "10.244.0.0/16") -> Options | None:
-    """Return the flags that a recorded variant ran with; None if its rules are of another kind than iptables'."""
+    """Return the flags of a recorded variant; None if it does not use iptables."""
     table = {one["name"]: one for one in nodes}
     me = table["n2" if variant == "iptables_node_n2" else node]
     plain = Options(me["name"], (_address(me),), zone_of_node(me), cidr)
@@ -63,7 +63,7 @@ def difference(want: Saved, have: Saved) -> str:
         ours, theirs = have.get(table, {}), want.get(table, {})
         for chain in sorted({*ours, *theirs}):
             if chain not in ours or chain not in theirs:
-                return f"{table} {chain}: {'missing' if chain in theirs else 'not there'}"
+                return f"{table} {chain}: {'missing' if chain in theirs else 'unexpected'}"
             found = _chain_difference(chain, list(theirs[chain]), list(ours[chain]))
             if found:
                 return f"{table} {chain}: {found}"
@@ -89,7 +89,7 @@ def _chain_difference(chain: str, want: list[str], have: list[str]) -> str:
 
 
 def judge_rules(story: Obj) -> Iterator[Fact]:
-    """Judge each recorded rule set and health answer of a story."""
+    """Check each recorded rule set and health check response of a story."""
     for index, step in enumerate(story["steps"]):
         services = [one for one in step["objects"] if one["kind"] == "Service"]
         slices = [one for one in step["objects"] if one["kind"] == "EndpointSlice"]
@@ -97,17 +97,17 @@ def judge_rules(story: Obj) -> Iterator[Fact]:
             options = options_of(variant, step["nodes"], story["node"])
             if options is None:
                 continue
-            found = difference(lines_of(recorded), written(compile_rules(services, slices, options)))
+            found = difference(lines_of(recorded), render_tables(compile_rules(services, slices, options)))
             yield Fact("rules", f"step {index} ({step['note']}): {variant}", not found, found)
         for answer in step.get("health") or ():
             yield _health(index, answer, services, slices)
 
 
 def _health(index: int, answer: Obj, services: list[Obj], slices: list[Obj]) -> Fact:
-    """Judge what a node answers on a healthCheckNodePort."""
+    """Check a node's response on a healthCheckNodePort."""
     body = answer["body"]
     want = Health(answer["service"], answer["port"], answer["status"], body["localEndpoints"])
-    own = [
+    service_slices = [
         one
         for one in slices
         if f"{one['metadata']['namespace']}/{(one['metadata'].get('labels') or {}).get(SERVICE, '')}"
@@ -116,6 +116,6 @@ def _health(index: int, answer: Obj, services: list[Obj], slices: list[Obj]) -> 
     service = next(
         one for one in services if f"{one['metadata']['namespace']}/{one['metadata']['name']}" == answer["service"]
     )
-    found = health_checks(service, own, answer["node"])
+    found = health_checks(service, service_slices, answer["node"])
     text = f"step {index}: {answer['service']} on {answer['node']} answers {want.status} ({want.endpoints} local)"
     return Fact("health", text, want in found, f"got {found}")

@@ -1,4 +1,4 @@
-"""A recorded scene (machines, addresses, routes, objects) as the tables that a packet is walked through; and the scene with one thing broken."""
+"""Builds network tables from a recorded scene (hosts, addresses, routes, objects), and applies faults to them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from kchaos.models.network.tables import Fabric, Listeners, NodeTables, Outside,
 
 
 class Scene(NamedTuple):
-    """Machines and their tables; ``objects``: what kube-proxy last followed."""
+    """Hosts and their tables. ``objects`` are those that kube-proxy last synced."""
 
     story: Obj
     fabric: Fabric
@@ -42,7 +42,7 @@ def _route(line: str) -> Route:
 
 
 def mac_of(name: str) -> str:
-    """Return a stand-in for the MAC of a node's overlay device, which a scene does not tell."""
+    """Return a placeholder for the MAC of a node's overlay device, which scenes do not record."""
     return f"vtep of {name}"
 
 
@@ -56,9 +56,9 @@ def _peers(name: str, topology: Obj) -> tuple[dict[int, str], dict[str, int]]:
 
 
 def _node(name: str, topology: Obj) -> NodeTables:
-    mine = topology["nodes"][name]
+    recorded = topology["nodes"][name]
     address, bridge, vtep = (
-        number(mine.get(key, "0.0.0.0/0").partition("/")[0]) for key in ("eth0", "cni0", "flannel.1")
+        number(recorded.get(key, "0.0.0.0/0").partition("/")[0]) for key in ("eth0", "cni0", "flannel.1")
     )
     neighbours, fdb = _peers(name, topology)
     ports = {
@@ -72,7 +72,7 @@ def _node(name: str, topology: Obj) -> NodeTables:
         bridge,
         vtep,
         mac_of(name),
-        net(mine["podCIDR"]),
+        net(recorded["podCIDR"]),
         ordered([_route(line) for line in topology["routes"][name]]),
         neighbours,
         fdb,
@@ -85,11 +85,11 @@ def _node(name: str, topology: Obj) -> NodeTables:
 def options_of(story: Obj, node: str) -> Options:
     """Return the flags of a node's kube-proxy."""
     topology = story["topology"]
-    mine = topology["nodes"][node]
+    recorded = topology["nodes"][node]
     return Options(
         node,
-        (mine["eth0"].partition("/")[0],),
-        zone_of_node(mine),
+        (recorded["eth0"].partition("/")[0],),
+        zone_of_node(recorded),
         topology["clusterCIDR"],
         masquerade_all="--masquerade-all" in story.get("flags", ()),
         mode=story["mode"],
@@ -100,32 +100,32 @@ def rules_of(story: Obj, node: str, objects: Iterable[Obj]) -> dict[str, Table]:
     """Compile a node's rules."""
     known = list(objects)
     services, slices = ([one for one in known if one["kind"] == kind] for kind in ("Service", "EndpointSlice"))
-    made = compile_rules(services, slices, options_of(story, node))
+    compiled = compile_rules(services, slices, options_of(story, node))
     topology = story["topology"]
     return (
-        with_masquerade(made, topology["clusterCIDR"], topology["nodes"][node]["podCIDR"])
+        with_masquerade(compiled, topology["clusterCIDR"], topology["nodes"][node]["podCIDR"])
         if topology["masqueradeToOutside"]
-        else made
+        else compiled
     )
 
 
 def scene_of(story: Obj) -> Scene:
-    """Return a scene as it was built."""
+    """Return a scene in its initial state."""
     topology, objects = story["topology"], story["objects"]
     nodes = {name: _node(name, topology)._replace(rules=rules_of(story, name, objects)) for name in topology["nodes"]}
-    heard = topology["listeners"]
+    listeners = topology["listeners"]
     outside = {
-        name: Outside(name, number(one["ip"]), _listeners(heard["outside"]))
+        name: Outside(name, number(one["ip"]), _listeners(listeners["outside"]))
         for name, one in topology["outside"].items()
     }
-    return Scene(story, Fabric(nodes, outside, dict.fromkeys(topology["pods"], _listeners(heard["pods"]))), objects)
+    return Scene(story, Fabric(nodes, outside, dict.fromkeys(topology["pods"], _listeners(listeners["pods"]))), objects)
 
 
 # -- one thing broken --------------------------------------------------------------------------------------------------
 
 
 class Broken(NamedTuple):
-    """A scene with a fault; ``lasting``: what the next cases begin with."""
+    """A scene with a fault applied (``now``), and the scene that later cases start from (``lasting``)."""
 
     now: Scene
     lasting: Scene
@@ -156,7 +156,7 @@ def _flushed(scene: Scene, chain: str, table: str, name: str) -> Scene:
 
 
 def _stopped(scene: Scene, name: str, objects: list[Obj]) -> Scene:
-    """Every kube-proxy but one follows the objects."""
+    """Sync every kube-proxy except the named one."""
     for node in scene.fabric.nodes:
         if node != name:
             scene = _with(scene, node, rules=rules_of(scene.story, node, objects))
@@ -181,7 +181,7 @@ FAULTS: Mapping[str, Callable[..., Scene]] = {
     r"UDP 8472 dropped on (\S+)": partial(_with, drops_overlay=True),
     r"FLANNEL-POSTRTG rules absent on (\S+)": _without_masquerade,
 }
-"""What a case may break for its own probes, by what it says."""
+"""Faults that last for one case, by the pattern of their description."""
 LASTING: Mapping[str, Callable[..., Scene]] = {
     r"kube-proxy stopped on (\S+); .*": _stopped,
     r"kube-proxy on (\S+) started again": lambda scene, name, objects: _with(
@@ -194,11 +194,11 @@ LASTING: Mapping[str, Callable[..., Scene]] = {
         scene, name, rules={}
     ),
 }
-"""What a case changes for those after it too; given the objects that the API then has."""
+"""Faults that also affect later cases. Each function receives the current API objects."""
 
 
 def broken(scene: Scene, case: Obj) -> Broken | None:
-    """Return a scene as a case of a fault recording has it; None if the fault is not known."""
+    """Apply the fault of a recorded case to a scene; None if the fault is unknown."""
     for pattern, change in FAULTS.items():
         found = re.fullmatch(pattern, case["fault"])
         if found:

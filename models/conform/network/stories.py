@@ -1,4 +1,4 @@
-"""Which judge a recording of the node network belongs to. All of them are pure functions of the story."""
+"""Selects the checker for a network recording. Every checker is a pure function of the story."""
 
 from __future__ import annotations
 
@@ -22,14 +22,16 @@ JUDGES: Mapping[str, Callable[[Obj], Iterator[Fact]]] = {
     "overlay": judge_overlay,
 }
 """By a recording's ``group``."""
-_CLAIMS = ("questions", "probes", "pings", "cases", "steps")
-"""Where a recording has what it claims."""
+_CASE_KEYS = ("questions", "probes", "pings", "cases", "steps")
+"""The keys under which a recording lists its expected results."""
 
 
 def is_network(found: Obj) -> bool:
-    """Tell whether a document is a recording of the node network."""
+    """Return whether a document is a recording of the node network."""
     return (
-        found.get("group") in JUDGES and ("story" in found or "scene" in found) and any(key in found for key in _CLAIMS)
+        found.get("group") in JUDGES
+        and ("story" in found or "scene" in found)
+        and any(key in found for key in _CASE_KEYS)
     )
 
 
@@ -39,12 +41,12 @@ def name_of(story: Obj) -> str:
 
 
 def judge_network(story: Obj) -> list[Fact]:
-    """Return all facts of a recording, judged."""
+    """Check and return all facts of a recording."""
     return list(JUDGES[story["group"]](story))
 
 
 def unheld(story: Obj, why: str) -> list[Fact]:
-    """Return what a recording claims that could not be judged: none of it holds."""
-    claims = next(story[key] for key in _CLAIMS if key in story)
-    probes = [probe for claim in claims if isinstance(claim, dict) for probe in claim.get("probes") or (claim,)]
-    return [Fact(story["group"], "the recording could not be judged", False, why) for _ in probes]
+    """Return a failed fact for each expected result of a recording that could not be checked."""
+    cases = next(story[key] for key in _CASE_KEYS if key in story)
+    probes = [probe for case in cases if isinstance(case, dict) for probe in case.get("probes") or (case,)]
+    return [Fact(story["group"], "the recording could not be checked", False, why) for _ in probes]

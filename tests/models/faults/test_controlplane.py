@@ -1,4 +1,4 @@
-"""Faults of the control plane bite, are healed, and leave the cluster as it was: controllers are level-triggered and survive them."""
+"""Control-plane faults have an effect, and the level-triggered controllers recover fully once they are healed."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ MOVES = (
     Step(do="scale-down", args={"target": "StatefulSet/default/store"}, when=At(5.0)),
     Step(do="pod-kill", args={"target": "StatefulSet/default/store"}, when=At(9.0)),
 )
-"""What the cluster is busy with while a fault lasts."""
+"""Operations that keep the cluster busy during a fault."""
 
 
 @functools.cache
@@ -44,7 +44,7 @@ def outcome(do: str, target: str, masters: int = 1, **args: object) -> Outcome:
 
 
 def safety(found: Outcome) -> list[str]:
-    """Return what was violated, availability aside: that a fault may cost."""
+    """Return all violations except those of availability, which a fault may legitimately cause."""
     return [f"{prop.id} {violation.summary}" for prop, violation in found.violations if not prop.id.startswith("KC2")]
 
 
@@ -53,24 +53,24 @@ def _cases() -> list[tuple[str, str, int]]:
     for masters in (1, 3):
         system, image = booted(masters)
         plan = sweep(system, image, choose("process,api,watch,network,clock", catalog()))
-        seen: dict[str, int] = {}
+        counts: dict[str, int] = {}
         for (step,) in plan.level1[1:]:
-            seen[step.do] = seen.get(step.do, 0) + 1
-            if catalog().get(step.do).target != "node" or seen[step.do] <= 2:  # two nodes tell as much as six
+            counts[step.do] = counts.get(step.do, 0) + 1
+            if catalog().get(step.do).target != "node" or counts[step.do] <= 2:  # two nodes are enough
                 out.append((step.do, step.args["target"], masters))
     return out
 
 
 @pytest.mark.parametrize(("do", "target", "masters"), _cases())
-def test_it_bites_and_heals(do: str, target: str, masters: int) -> None:
+def test_fault_has_an_effect_and_heals(do: str, target: str, masters: int) -> None:
     found = outcome(do, target, masters)
     assert safety(found) == []
     if (do, target) != ("events-reordered", "replicasets"):  # too few of these events to overtake each other
         assert found.steps[0]["status"] == "bit"
 
 
-def test_an_answer_that_is_lost_was_carried_out() -> None:
-    """The replicaset-controller hears nothing of some pods that it made, and makes none twice."""
+def test_a_write_with_a_lost_response_is_committed() -> None:
+    """The ReplicaSet controller gets no response for some pods that it creates, yet creates no duplicates."""
     found = outcome("answer-lost", "replicaset-controller")
     assert found.steps[0]["evidence"]["requests_failed"] > 0
     new = [
@@ -88,7 +88,7 @@ def test_two_leaders_take_turns() -> None:
 
 
 def test_a_wrong_clock_makes_a_node_flap() -> None:
-    """Set back by two minutes, its Lease seems not to be renewed until it has caught up."""
+    """After the clock jumps back by two minutes, the Lease looks unrenewed until the clock catches up."""
     found = outcome("clock-skew", "node-1")
     ready = [
         condition["status"]
@@ -109,13 +109,13 @@ def test_a_wrong_clock_makes_a_node_flap() -> None:
         ("request-refused", "*", {"phase": "during"}),
     ],
 )
-def test_mistakes_are_said(do: str, target: str, args: dict[str, object]) -> None:
+def test_invalid_steps_are_rejected(do: str, target: str, args: dict[str, object]) -> None:
     with pytest.raises(InvalidScenario):
         outcome(do, target, **args)
 
 
-def test_level_1_leaves_them_out() -> None:
-    """They are tried when they are named, by name or by group."""
+def test_the_default_sweep_skips_control_plane_faults() -> None:
+    """They are tried only when selected by name or by group."""
     kinds = catalog()
     assert "leader-crash" not in choose(None, kinds)
     assert choose("process", kinds) == [

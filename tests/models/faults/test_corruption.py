@@ -1,4 +1,4 @@
-"""Corrupted objects: who owns the field repairs it, what users wrote is followed, and what breaks is the corruption's doing."""
+"""Corrupted statuses are repaired, corrupted specs are followed, and any damage is blamed on the corruption."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.story.sentences import story
 from kchaos.history.record import CORRUPTION, Write
 from kchaos.models.controllers.deployment import DeploymentController
-from kchaos.models.faults.corruption import CLASSES, at, changed, flipped
+from kchaos.models.faults.corruption import CLASSES, flipped, value_at, with_value
 from kchaos.scenario import Scenario, Step
 from tests.models.faults.test_symbolic_targets import API, STORE, booted, outcome
 
@@ -24,9 +24,14 @@ def corrupted(do: str, target: str) -> Outcome:
 def test_a_field_changes_by_one_bit() -> None:
     assert (flipped(3), flipped(2), flipped("a0"), flipped(True)) == (2, 3, "a1", False)
     obj = {"a": [{"b": 1}, {"b": 2}], "c": {}}
-    new = changed(obj, ("a", 1, "b"), 3)
+    new = with_value(obj, ("a", 1, "b"), 3)
     assert new == {"a": [{"b": 1}, {"b": 3}], "c": {}} and obj["a"] == [{"b": 1}, {"b": 2}]
-    assert (at(new, ("a", 1, "b")), at(new, ("a", 7)), at(new, ("x", "y")), at(None, ("a",))) == (3, None, None, None)
+    assert (
+        value_at(new, ("a", 1, "b")),
+        value_at(new, ("a", 7)),
+        value_at(new, ("x", "y")),
+        value_at(None, ("a",)),
+    ) == (3, None, None, None)
 
 
 def _cases() -> list[tuple[str, str]]:
@@ -40,8 +45,8 @@ def test_a_workload_without_the_field_is_left_out() -> None:
 
 
 @pytest.mark.parametrize(("do", "target"), _cases())
-def test_it_bites_is_attributed_and_heals(do: str, target: str) -> None:
-    """What has an owner is repaired by it; nothing is called an error of the application or of the model."""
+def test_corruption_has_an_effect_is_attributed_and_heals(do: str, target: str) -> None:
+    """A field's owner repairs it, and no error is blamed on the application or the model."""
     found = corrupted(do, target)
     (line,) = found.steps
     assert line["status"] == "bit" and line["evidence"]["fields_changed"] == 1
@@ -54,8 +59,8 @@ def test_it_bites_is_attributed_and_heals(do: str, target: str) -> None:
     assert len(writes) == 1 + line["evidence"].get("restored", 0)
 
 
-def test_what_users_wrote_is_followed_until_it_is_put_back() -> None:
-    """spec.replicas is what the user wants, as far as anybody can know: one pod goes, and comes back."""
+def test_a_corrupted_spec_is_followed_until_restored() -> None:
+    """Controllers must trust spec.replicas, so one pod is deleted and later recreated."""
     found = corrupted("corrupt-replicas", API)
     assert found.steps[0]["evidence"]["restored"] == 1
     pods = [e.type for e in found.run.entries if isinstance(e, Write) and e.resource == "pods" and e.type != "MODIFIED"]
@@ -63,13 +68,13 @@ def test_what_users_wrote_is_followed_until_it_is_put_back() -> None:
 
 
 def test_a_wrong_address_loses_requests() -> None:
-    """One of three endpoints has an address that nobody has."""
+    """One of three endpoints gets an unused address."""
     found = corrupted("corrupt-endpoints", API)
     assert any(m.data["lost"].get("timeout") == pytest.approx(1 / 3, abs=1e-3) for m in found.run.marks("traffic"))
 
 
 def test_an_orphan_is_collected_and_replaced() -> None:
-    """A reference to an owner that there is not makes a pod garbage."""
+    """A pod whose owner does not exist is garbage-collected."""
     found = corrupted("corrupt-owner", API)
     pods = [
         (e.type, e.actor)

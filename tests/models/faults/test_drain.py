@@ -1,4 +1,4 @@
-"""A drain is given the flags that kubectl asks for, and says so."""
+"""A drain uses the flags that kubectl requires, and reports them."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_flags(pods: list[dict[str, Any]], flags: tuple[str, ...]) -> None:
     assert drain_flags(pods) == flags
 
 
-def test_a_bare_pod_is_told_with_the_flag() -> None:
+def test_the_finding_for_a_bare_pod_names_the_force_flag() -> None:
     outcome = one(system_of(POD, nodes=1, zones=1), step("drain", "node-1"))
     commands = [
         entry.data["command"]
@@ -50,5 +50,5 @@ def test_a_bare_pod_is_told_with_the_flag() -> None:
         if isinstance(entry, Mark) and entry.data.get("state") == "listed"
     ]
     assert commands == ["kubectl drain node-1 --delete-emptydir-data --force"]
-    (said,) = (violation.summary for prop, violation in outcome.violations if prop.id == "KC202")
-    assert "nothing makes a bare Pod again (kubectl drain takes one only with --force)" in said
+    (summary,) = (violation.summary for prop, violation in outcome.violations if prop.id == "KC202")
+    assert "nothing makes a bare Pod again (kubectl drain takes one only with --force)" in summary

@@ -1,4 +1,4 @@
-"""Faults of the node network lose requests while they last, tell what they did, and leave nothing behind."""
+"""Node network faults lose requests while they last, report their evidence, and heal completely."""
 
 from __future__ import annotations
 
@@ -45,10 +45,10 @@ def test_a_stopped_proxy_sends_requests_to_pods_that_are_gone() -> None:
     assert _lost(outcome, "refused")
 
 
-def test_it_is_recorded_which_pods_are_asked() -> None:
-    """What KC048 judges: after a rollout, the rules of all nodes send requests to the new pods and to no other."""
+def test_backend_pods_are_recorded() -> None:
+    """KC048 relies on this: after a rollout, all nodes send requests only to the new pods."""
     outcome = one(system_of(WEB, nodes=3, zones=1), step("rollout", "Deployment/default/api"))
-    told = [mark.data["pods"] for mark in outcome.run.entries if isinstance(mark, Mark) and mark.what == "asked"]
-    assert len(told) > 2
-    assert len(told[-1]) == len(told[0])
-    assert not set(told[-1]) & set(told[0])
+    backends = [mark.data["pods"] for mark in outcome.run.entries if isinstance(mark, Mark) and mark.what == "asked"]
+    assert len(backends) > 2
+    assert len(backends[-1]) == len(backends[0])
+    assert not set(backends[-1]) & set(backends[0])

@@ -1,4 +1,4 @@
-"""Two faults of one sort on one target: each is in force until it is undone itself, and after both all is as before, whatever the order."""
+"""Overlapping faults on one target: each lasts until it is undone, and undoing both in any order restores the state."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ FORCE: tuple[tuple[Step, Callable[[Cluster], Any]], ...] = (
 
 @pytest.mark.parametrize("first_ends_first", [True, False], ids=["in order", "last first"])
 @pytest.mark.parametrize(("fault", "state"), FORCE, ids=lambda one: one.do if isinstance(one, Step) else "")
-def test_a_fault_stays_while_another_of_its_sort_ends(
+def test_a_fault_stays_when_another_of_its_kind_ends(
     shop: tuple[System, Boot], fault: Step, state: Callable[[Cluster], Any], first_ends_first: bool
 ) -> None:
     session = Session(*shop, Scenario())
@@ -85,7 +85,7 @@ def test_a_fault_stays_while_another_of_its_sort_ends(
 
 
 @pytest.mark.parametrize("order", [(0, 1), (1, 0)])
-def test_a_node_is_back_in_service_when_all_say_so(shop: tuple[System, Boot], order: tuple[int, int]) -> None:
+def test_a_node_is_back_in_service_after_the_last_fault(shop: tuple[System, Boot], order: tuple[int, int]) -> None:
     session = Session(*shop, Scenario())
     both = [session.inject(step("out-of-service", "node-1")) for _ in range(2)]
     session.advance(120.0)
@@ -99,7 +99,7 @@ def test_a_node_is_back_in_service_when_all_say_so(shop: tuple[System, Boot], or
     session.close()
 
 
-def test_a_node_that_is_back_before_it_was_given_up_gets_no_taint(shop: tuple[System, Boot]) -> None:
+def test_a_node_that_returns_early_gets_no_taint(shop: tuple[System, Boot]) -> None:
     session = Session(*shop, Scenario())
     early = session.inject(step("out-of-service", "node-1"))
     while all(
@@ -127,7 +127,7 @@ def test_a_node_that_was_cordoned_before_a_drain_stays_so(shop: tuple[System, Bo
 
 
 def test_a_pause_outlasts_a_power_loss(shop: tuple[System, Boot]) -> None:
-    """What is started on a frozen host is frozen."""
+    """A process that starts on a frozen host is frozen too."""
     session = Session(*shop, Scenario())
     pause, power = session.inject(step("node-pause", "node-1")), session.inject(step("node-power-loss", "node-1"))
     session.advance(5.0)
@@ -167,8 +167,8 @@ def test_events_that_one_fault_held_are_held_by_the_next(shop: tuple[System, Boo
     session.close()
 
 
-def test_a_field_that_is_wrong_is_not_made_right_by_a_second_corruption(shop: tuple[System, Boot]) -> None:
-    """Flipped twice, a bit is what it was; and the first to end would take the other's value for somebody's own."""
+def test_a_second_corruption_does_not_restore_a_field(shop: tuple[System, Boot]) -> None:
+    """A second flip would restore the bit, and the first fault to end would mistake it for a regular write."""
     session = Session(*shop, Scenario())
 
     def replicas() -> int:
@@ -204,7 +204,7 @@ class Scaled:
         return found[0]
 
     def size(self) -> int:
-        """Return the number of replicas that is asked for, some seconds later."""
+        """Wait a few seconds and return the desired number of replicas."""
         self.session.advance(self.session.t + 5.0)
         key = f"default/{self.target.rpartition('/')[2]}"
         return int(self.session.cluster.control.store.get(self.resource, key)["spec"]["replicas"])
@@ -212,12 +212,12 @@ class Scaled:
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (2, 1, 0), (1, 2, 0), (0, 2, 1)])
 @pytest.mark.parametrize("by", [(1, 2, 1), (1, -1, 2), (-1, -1, -1), (-1, 3, -2)])
-def test_scalings_add_up_and_end_at_what_the_user_had(
+def test_scaling_steps_add_up_and_end_at_the_original_size(
     shop: tuple[System, Boot], by: tuple[int, ...], order: tuple[int, ...]
 ) -> None:
     session = Session(*shop, Scenario())
     web = Scaled(session)
-    steps = [web.by(count) for count in by]  # at one instant: no answer has come
+    steps = [web.by(count) for count in by]  # all at once, before any response
     assert web.size() == max(1, 3 + sum(by))
     left = list(by)
     for index in order:
@@ -228,7 +228,7 @@ def test_scalings_add_up_and_end_at_what_the_user_had(
     session.close()
 
 
-def test_what_somebody_else_asks_for_meanwhile_stays(shop: tuple[System, Boot]) -> None:
+def test_a_concurrent_scale_by_the_user_is_kept(shop: tuple[System, Boot]) -> None:
     session = Session(*shop, Scenario())
     store = Scaled(session, STATEFULSET)
     up = store.by(2)
@@ -241,7 +241,7 @@ def test_what_somebody_else_asks_for_meanwhile_stays(shop: tuple[System, Boot]) 
 
 
 def test_one_replica_is_not_scaled_down(shop: tuple[System, Boot]) -> None:
-    """A step that changes nothing has no evidence, also if another one does."""
+    """A step that changes nothing has no evidence, even if an overlapping step has."""
     session = Session(*shop, Scenario())
     web = Scaled(session)
     down, more = web.by(-2), web.by(-1)

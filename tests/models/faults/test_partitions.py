@@ -1,4 +1,4 @@
-"""Partitions cut what they say, clients go to another API server, and after healing everything is as before."""
+"""Partitions cut the right links, clients fail over to another API server, and healing restores everything."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ def safety(found: Outcome) -> list[str]:
 
 
 @pytest.mark.parametrize(("do", "target", "masters"), _cases())
-def test_it_bites_and_heals(do: str, target: str, masters: int) -> None:
-    """While a rollout goes on; safety holds throughout."""
+def test_fault_has_an_effect_and_heals(do: str, target: str, masters: int) -> None:
+    """The fault hits during a rollout, and the safety properties hold throughout."""
     found = outcome(
         step(do, target), Step(do="rollout", args={"target": "Deployment/default/api"}, when=At(2.0)), masters=masters
     )
@@ -47,8 +47,8 @@ def test_it_bites_and_heals(do: str, target: str, masters: int) -> None:
     assert safety(found) == []
 
 
-def test_what_one_api_server_can_not_show_is_left_out() -> None:
-    """With one master, who loses an API server loses all of them, which other faults ask."""
+def test_faults_that_need_several_masters_are_skipped() -> None:
+    """With one master, losing one API server means losing all of them, which other faults cover."""
     plan = sweep(*booted(1), KINDS)
     assert {one.do for (one,) in plan.level1[1:]} == {
         "zone-partition",
@@ -58,7 +58,7 @@ def test_what_one_api_server_can_not_show_is_left_out() -> None:
     }
 
 
-def ready_turns(found: Outcome, node: str) -> list[str]:
+def ready_transitions(found: Outcome, node: str) -> list[str]:
     out: list[str] = []
     for entry in found.run.entries:
         if isinstance(entry, Write) and entry.resource == "nodes" and entry.key == node:
@@ -79,13 +79,13 @@ def ready_turns(found: Outcome, node: str) -> list[str]:
     ],
 )
 def test_a_node_goes_to_another_api_server(masters: int, args: dict[str, str], lost: bool) -> None:
-    """It renews its Lease there before anybody misses it; only without any other it is taken for dead."""
+    """The node renews its Lease there in time. It becomes Unknown only if there is no other server."""
     found = outcome(Step(do="apiserver-partition", args={"target": "node-2", **args}, for_s=200.0), masters=masters)
-    assert ("Unknown" in ready_turns(found, "node-2")) == lost
+    assert ("Unknown" in ready_transitions(found, "node-2")) == lost
 
 
 def test_a_leader_without_quorum_is_followed_by_another() -> None:
-    """Its API server answers nothing; it can't renew and steps down."""
+    """Its API server stops responding, so it cannot renew its lease and steps down."""
     found = outcome(
         Step(do="masters-apart", args={"target": "leader(kube-scheduler)"}, for_s=120.0), step("drain", "node-1", 60.0)
     )
@@ -100,13 +100,13 @@ def test_a_cut_zone_loses_requests_across_its_border() -> None:
     found = outcome(Step(do="zone-partition", args={"target": "zone-a"}, for_s=60.0))
     lost = [m.data["lost"]["timeout"] for m in found.run.marks("traffic") if "timeout" in m.data["lost"]]
     assert max(lost) > 0 and found.steps[0]["evidence"]["ways_cut"] > 0
-    assert "Unknown" in ready_turns(found, "node-1") and "Unknown" not in ready_turns(found, "node-2")
+    assert "Unknown" in ready_transitions(found, "node-1") and "Unknown" not in ready_transitions(found, "node-2")
 
 
-def test_a_bridge_is_seen_by_nobody_but_clients() -> None:
+def test_only_clients_notice_a_bridge() -> None:
     """All nodes reach the master: the control plane sees nothing while requests between the halves are lost."""
     found = outcome(Step(do="partition-bridge", args={"target": "cluster"}, for_s=60.0), masters=1)
-    assert [node for node in (f"node-{i}" for i in range(1, 7)) if "Unknown" in ready_turns(found, node)] == []
+    assert [node for node in (f"node-{i}" for i in range(1, 7)) if "Unknown" in ready_transitions(found, node)] == []
     assert any(m.data["lost"].get("timeout") for m in found.run.marks("traffic"))
 
 
@@ -115,8 +115,8 @@ def test_the_only_member_of_a_store_is_its_quorum() -> None:
     assert line["status"] == "inert"
 
 
-def test_a_bad_rollout_that_nobody_answered_is_not_begun_later() -> None:
-    """Its undoing was due while no API server answered: what comes through then is neither of the two."""
+def test_a_bad_rollout_does_not_start_after_its_rollback_is_due() -> None:
+    """The rollback came due while no API server responded, so neither the rollout nor the rollback is applied."""
     cut = [Step(do="masters-apart", args={"target": target}, for_s=80.0) for target in ("majority()", "minority()")]
     bad = Step(do="rollback", args={"target": "Deployment/default/api", "after_s": 30.0}, when=At(1.0))
     found = outcome(*cut, bad)
@@ -131,7 +131,7 @@ def test_a_bad_rollout_that_nobody_answered_is_not_begun_later() -> None:
 
 
 def test_the_user_keeps_an_api_server() -> None:
-    """Else no step of the user would come through."""
+    """Otherwise no user operation could succeed."""
     assert outcome(step("apiserver-partition", "user"), masters=1).steps[0]["status"] == "inert"
     moves = step("scale-up", "Deployment/default/api", 1.0), step("rollout", "Deployment/default/api", 2.0)
     found = outcome(step("apiserver-partition", "user", masters="majority()"), *moves)

@@ -1,4 +1,4 @@
-"""Symbolic targets mean what is true when the fault fires, and are checked as far as that can be known before."""
+"""Symbolic targets are resolved when the fault fires, and validated beforehand as far as possible."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def step(do: str, target: str, at_s: float = 0.0, **args: object) -> Step:
         ("rollout", "owner(Pod/default/store-0)", [STORE]),
     ],
 )
-def test_what_it_is(do: str, target: str, names: list[str]) -> None:
+def test_symbols_resolve_to_names(do: str, target: str, names: list[str]) -> None:
     (line,) = outcome(step(do, target)).steps
     assert line.get("targets", [target]) == names
     assert line["args"]["target"] == target
@@ -77,8 +77,8 @@ def test_the_node_of_a_pod_is_where_it_is_when_the_fault_fires() -> None:
     found = outcome(step("drain", f"node-of({STORE})"), step("node-pause", "node-of(Pod/default/store-0)", 200.0))
     (first,), (second,) = (line["targets"] for line in found.steps)
     assert first.startswith("node-") and second.startswith("node-")
-    told = "\n".join(story(found.run))
-    assert f"drain of {first} (the node of store-0)" in told
+    text = "\n".join(story(found.run))
+    assert f"drain of {first} (the node of store-0)" in text
 
 
 def test_a_node_that_does_not_exist_is_no_target() -> None:
@@ -98,7 +98,7 @@ def test_a_zone_is_found_by_a_pod() -> None:
     assert line["targets"][0].startswith("zone-")
 
 
-def test_any_node_counts_on_from_the_first() -> None:
+def test_any_node_wraps_around() -> None:
     found = outcome(step("node-pause", "any-node(1)"), step("drain", "any-node(1000)", 300.0))
     assert all(line["targets"][0].startswith("node-") for line in found.steps)
 
@@ -117,8 +117,8 @@ def test_any_node_counts_on_from_the_first() -> None:
         (None, ("pod-kill", "pod-of(Pod/default/gone)"), "Pod/default/gone has no pod now"),
     ],
 )
-def test_what_means_nothing_now_is_inert_with_a_reason(first: str | None, then: tuple[str, str], why: str) -> None:
-    """Never a crash; the story says why nothing happened."""
+def test_an_unmatched_target_is_inert_with_a_reason(first: str | None, then: tuple[str, str], why: str) -> None:
+    """The run does not crash, and the story explains why nothing happened."""
     steps = [step("leader-crash", first)] if first else []
     found = outcome(*steps, step(*then, 1.0), masters=1)
     line = found.steps[-1]
@@ -127,9 +127,9 @@ def test_what_means_nothing_now_is_inert_with_a_reason(first: str | None, then: 
 
 
 @pytest.mark.parametrize(
-    ("do", "target", "says"),
+    ("do", "target", "expected"),
     [
-        ("drain", "leader(kube-scheduler)", "leader(…) is no node, which drain needs"),
+        ("drain", "leader(kube-scheduler)", "leader(…) is not a valid node, which drain needs"),
         ("apiserver-crash", "leader(kubelet)", "no component kubelet"),
         ("drain", "nodeof(x)", "did you mean node-of?"),
         ("drain", "node-of()", "node-of(…) needs a workload in its brackets"),
@@ -139,20 +139,20 @@ def test_what_means_nothing_now_is_inert_with_a_reason(first: str | None, then: 
         ("drain", "zone(q)", "no zone q"),
         ("drain", "zone(a", "not a symbolic target"),
         ("rollout", "owner(nobody)", "no workload named nobody"),
-        ("rollout", f"pod-of({API})", "pod-of(…) is no workload, which rollout needs"),
+        ("rollout", f"pod-of({API})", "pod-of(…) is not a valid workload, which rollout needs"),
         ("request-refused", "controller(x)", "no controller x"),
         ("apiserver-crash", "server-of(node-99)", "no node or component node-99"),
-        ("watch-closed", "leader(kube-scheduler)", "leader(…) is no cluster"),
+        ("watch-closed", "leader(kube-scheduler)", "leader(…) is not a valid cluster"),
     ],
 )
-def test_mistakes_are_said(do: str, target: str, says: str) -> None:
+def test_invalid_targets_are_rejected(do: str, target: str, expected: str) -> None:
     kind = catalog().get(do)
     with pytest.raises(InvalidScenario) as caught:
         check(kind, kind.target, target, scope_of(booted()[0]))
-    assert says in f"{caught.value.message} {caught.value.hint}"
+    assert expected in f"{caught.value.message} {caught.value.hint}"
 
 
-def test_every_word_fits_a_fault() -> None:
+def test_every_symbol_fits_a_fault() -> None:
     used = {word for kind in catalog() for word in words_for(kind, kind.target)}
     assert used == set(SYMBOLS)
 

@@ -1,4 +1,4 @@
-"""Webhooks that fail: their failurePolicy decides, a request waits for those that hang, and afterwards all is made up for."""
+"""Failing webhooks: the failurePolicy applies, requests wait for timeouts, and the cluster catches up afterwards."""
 
 from __future__ import annotations
 
@@ -44,8 +44,8 @@ def outcome(system: System, image: Boot, do: str, target: str = "default/guard")
     )
 
 
-def made_s(found: Outcome) -> list[float]:
-    """Return when the rollout's pods are made, in seconds since chaos began."""
+def created_s(found: Outcome) -> list[float]:
+    """Return when the rollout's pods are created, in seconds since chaos began."""
     chaos_s = next(m.t for m in found.run.marks("phase") if m.data["name"] == "chaos")
     return [
         e.t - chaos_s for e in found.run.entries if isinstance(e, Write) and (e.resource, e.type) == ("pods", "ADDED")
@@ -54,13 +54,13 @@ def made_s(found: Outcome) -> list[float]:
 
 @pytest.mark.parametrize("do", ["webhook-timeout", "webhook-refused"])
 @pytest.mark.parametrize("target", ["default/guard", "*"])
-def test_fail_refuses_until_it_answers_again(do: str, target: str) -> None:
-    """No pod is made while the webhook is away; then the rollout ends by itself."""
+def test_policy_fail_rejects_until_the_webhook_recovers(do: str, target: str) -> None:
+    """No pod is created while the webhook is down; afterwards the rollout completes."""
     found = outcome(*booted("Fail"), do, target)
     assert found.steps[0]["evidence"]["calls_failed"] > 0
-    assert min(made_s(found)) > 55.0
-    told = {(prop.id, violation.severity.value) for prop, violation in found.violations}
-    assert told <= {("KC205", "warning"), ("KC208", "info")}
+    assert min(created_s(found)) > 55.0
+    reported = {(prop.id, violation.severity.value) for prop, violation in found.violations}
+    assert reported <= {("KC205", "warning"), ("KC208", "info")}
     why = [m.data["message"] for m in found.run.marks("event") if m.data["reason"] == "FailedCreate"]
     assert why and all('failed calling webhook "guard.example.com"' in text and "?timeout=5s" in text for text in why)
     assert all(("deadline exceeded" in text) == (do == "webhook-timeout") for text in why)
@@ -74,22 +74,22 @@ def test_fail_refuses_until_it_answers_again(do: str, target: str) -> None:
         ("webhook-refused", "Validating", 0.0),
     ],
 )
-def test_ignore_lets_pass_after_the_wait(do: str, kind: str, wait_s: float) -> None:
-    """One that hangs costs timeoutSeconds for each request; one where nothing listens costs nothing."""
+def test_policy_ignore_admits_after_the_timeout(do: str, kind: str, wait_s: float) -> None:
+    """A hanging webhook delays each request by timeoutSeconds; a refused connection adds no delay."""
     found = outcome(*booted("Ignore", 5, kind), do)
     assert found.steps[0]["status"] == "bit"
-    assert wait_s <= min(made_s(found)) - 1.0 < wait_s + 1.0
+    assert wait_s <= min(created_s(found)) - 1.0 < wait_s + 1.0
     assert not [prop.id for prop, _ in found.violations if not prop.id.startswith("KC2")]
 
 
 def test_the_wait_is_shorter_than_clients_wait() -> None:
-    """timeoutSeconds 30 does not make clients here take a write for lost that is carried out."""
+    """Even with timeoutSeconds 30, simulated clients do not time out on a write that is committed."""
     found = outcome(*booted("Ignore", 30), "webhook-timeout")
-    times = made_s(found)
+    times = created_s(found)
     assert len(times) == 3 and 9.0 <= times[0] - 1.0 < 10.0
 
 
-def test_only_where_there_are_webhooks() -> None:
+def test_sweeps_try_webhook_faults_only_with_webhooks() -> None:
     names = ["webhook-timeout", "webhook-refused"]
     system, image = booted("Fail")
     assert [one.args["target"] for (one,) in sweep(system, image, names).level1[1:]] == ["default/guard"] * 2

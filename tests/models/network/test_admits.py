@@ -1,4 +1,4 @@
-"""Whom policies let in, asked of labels; and remembered for pods that run."""
+"""NetworkPolicies evaluated by labels, and the cache of those results for running pods."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_policies_add_up_to_a_list_of_peers() -> None:
     [({"team": "a"}, False), ({"team": "b"}, True), (None, False)],
     ids=["fits", "does not", "nobody knows"],
 )
-def test_a_namespace_that_nobody_has_seen_may_have_any_labels(labels: dict[str, str] | None, blocked: bool) -> None:
+def test_an_unknown_namespace_may_have_any_labels(labels: dict[str, str] | None, blocked: bool) -> None:
     policy = _policy({"ingress": [{"from": [{"namespaceSelector": {"matchLabels": {"team": "a"}}}]}]})
     client = Subject("front", {"app": "web"}, 0)
     assert bool(blocks([policy], client, DB, SQL, {"front": labels} if labels is not None else {})) is blocked
@@ -56,7 +56,7 @@ def test_the_same_port_must_be_let_in_and_out() -> None:
     assert blocks([enter, leave], WEB, DB, ports, {}) == [leave]
 
 
-def test_dns_in_a_node_cache_or_elsewhere_is_no_alarm() -> None:
+def test_node_local_or_other_dns_is_not_reported_as_blocked() -> None:
     def out(*rules: Obj) -> list[Obj]:
         return looks_up([_policy({"policyTypes": ["Egress"], "egress": list(rules)})], WEB)
 

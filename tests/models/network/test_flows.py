@@ -1,4 +1,4 @@
-"""Connections that are kept: a flow to a dead endpoint loses requests until conntrack, the other side or the kernel ends it."""
+"""A long-lived flow to a dead endpoint loses requests until conntrack, the peer or the kernel ends it."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kchaos.history.record import Mark
-from kchaos.models.network.flows import HANG_S, Held, follow, next_s, tcp, udp
+from kchaos.models.network.flows import HANG_S, FlowShare, follow, next_timeout_s, tcp, udp
 from kchaos.models.network.proxy import Backend, Entry
 from kchaos.models.network.traffic import Traffic
 from tests.support import one, step, system_of
@@ -25,7 +25,7 @@ def _entry(*to: Backend, serving: tuple[Backend, ...] = ()) -> Entry:
     )
 
 
-def _shares(flows: dict[Backend, Held]) -> dict[str, float]:
+def _shares(flows: dict[Backend, FlowShare]) -> dict[str, float]:
     return {backend.pod: round(held.share, 3) for backend, held in flows.items()}
 
 
@@ -40,7 +40,7 @@ def test_new_flows_go_by_the_rules_and_kept_ones_stay() -> None:
     assert _shares(follow(first, (), lambda backend, held: None)) == {}
 
 
-def test_a_udp_flow_ends_when_its_endpoint_serves_no_more() -> None:
+def test_a_udp_flow_ends_when_its_endpoint_stops_serving() -> None:
     first = udp({}, _entry(A, B, serving=(A, B)))
     terminating = udp(first, _entry(B, C, serving=(A, B, C)))
     assert _shares(terminating) == {"shop/a": 0.5, "shop/b": 0.5}, "a terminating endpoint that serves keeps its flows"
@@ -55,14 +55,16 @@ def test_a_tcp_connection_ends_at_a_refusal_and_hangs_in_silence() -> None:
     first = tcp({}, _entry(A, B), lambda backend: "", 0.0)
     after = tcp(first, _entry(C), lambda backend: why[backend], 10.0)
     assert _shares(after) == {"shop/b": 0.5, "shop/c": 0.5}
-    assert next_s(after) == 10.0 + HANG_S
+    assert next_timeout_s(after) == 10.0 + HANG_S
     assert _shares(tcp(after, _entry(C), lambda backend: why[backend], 10.0 + HANG_S - 1)) == {
         "shop/b": 0.5,
         "shop/c": 0.5,
     }
     assert _shares(tcp(after, _entry(C), lambda backend: why[backend], 10.0 + HANG_S)) == {"shop/c": 1.0}
     back = tcp(after, _entry(C), lambda backend: "", 60.0)
-    assert (next_s(back), _shares(back)) == (None, {"shop/b": 0.5, "shop/c": 0.5}), "what was only silent goes on"
+    assert (next_timeout_s(back), _shares(back)) == (None, {"shop/b": 0.5, "shop/c": 0.5}), (
+        "a connection survives a temporary silence"
+    )
 
 
 WEB = """\
@@ -109,14 +111,14 @@ def test_kept_connections_to_a_lost_node_hang_long_after_it_left_the_endpoints()
 
 @pytest.mark.parametrize("kept", [False, True])
 def test_a_clean_end_is_noticed(kept: bool) -> None:
-    """A connection that is closed is made anew at once: keeping it loses no more than making one for each request."""
+    """A closed connection is reopened immediately, so it loses no more than one connection per request would."""
     lost = _lost(WEB.replace("PROTOCOL", "TCP"), kept, "pod-kill", "Deployment/default/web")
     assert sum(lost.values()) < 2.0
     assert "timeout" not in lost
 
 
 def test_udp_flows_lose_more_than_new_connections_in_a_rollout() -> None:
-    """The process is gone before its endpoint stops to serve: whoever has it in conntrack goes on asking it."""
+    """The process exits while its endpoint still counts as serving, so conntrack keeps sending to it."""
     tcp_lost, udp_lost = (
         sum(_lost(WEB.replace("PROTOCOL", one), False, "rollout", "Deployment/default/web").values())
         for one in ("TCP", "UDP")
@@ -125,12 +127,12 @@ def test_udp_flows_lose_more_than_new_connections_in_a_rollout() -> None:
 
 
 def test_rounding_does_not_stop_time() -> None:
-    """Where since + HANG_S - since is less than HANG_S by a hair, a connection is not over at the moment that was computed for it."""
+    """If rounding makes since + HANG_S - since less than HANG_S, a connection outlives its computed timeout."""
     since = next(one / 7 for one in range(1, 10_000) if (one / 7 + HANG_S) - one / 7 < HANG_S)
     port: Any = SimpleNamespace(protocol="tcp")
     names: Any = SimpleNamespace(entries={})
     entry = _entry(A)._replace(use=((port, port),))
-    asked: list[float] = []
+    delays: list[float] = []
     clock, silent = [0.0], [""]
     traffic = Traffic(
         lambda: clock[0],
@@ -139,7 +141,7 @@ def test_rounding_does_not_stop_time() -> None:
         lambda *_: None,
         lambda *_: None,
         names,
-        asked.append,
+        delays.append,
     )
     traffic.watch("shop/a", kept=True)
     traffic.recompute()
@@ -148,8 +150,8 @@ def test_rounding_does_not_stop_time() -> None:
         traffic.changed()
         traffic.recompute()
         traffic.recompute()
-    assert len(asked) == 2 and min(asked) > 0.0
-    clock[0] += asked[-1]
+    assert len(delays) == 2 and min(delays) > 0.0
+    clock[0] += delays[-1]
     traffic.changed()
     traffic.recompute()
-    assert len(asked) == 2, "by then it is over"
+    assert len(delays) == 2, "by then it is over"

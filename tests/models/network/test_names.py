@@ -1,4 +1,4 @@
-"""Headless Services: who keeps the answer to a look-up asks addresses that are nobody's any more, and names that did not exist, until it ends."""
+"""Clients of a headless Service use stale addresses and negative responses until their DNS cache expires."""
 
 from __future__ import annotations
 
@@ -38,11 +38,11 @@ def _lost(replicas: int, keep_s: float | None, fault: str = "pod-kill") -> dict[
     return total
 
 
-def test_a_headless_service_is_asked_only_if_it_is_said_how() -> None:
+def test_a_headless_service_gets_traffic_only_if_configured() -> None:
     assert _lost(3, None) == {}
 
 
-def test_a_stale_record_is_asked_until_its_time_is_over() -> None:
+def test_a_stale_record_is_used_until_its_ttl_expires() -> None:
     fresh, kept = _lost(3, 0.0), _lost(3, 60.0)
     assert fresh.get("stale record", 0.0) < 0.5
     assert kept["stale record"] > 5.0
@@ -50,7 +50,7 @@ def test_a_stale_record_is_asked_until_its_time_is_over() -> None:
 
 
 def test_a_name_that_was_looked_up_too_early_stays_unknown() -> None:
-    """The only pod is replaced within seconds; a look-up in between says that there is no such name, for as long as answers are kept."""
+    """The only pod is replaced within seconds, but a negative response from that gap is cached for the full TTL."""
     fresh, kept = _lost(1, 0.0), _lost(1, 6.0)
     assert 0.0 < fresh["no record"] < 6.0
     assert kept["no record"] >= 6.0

@@ -9,7 +9,7 @@ import pytest
 from kchaos.models.network.conntrack import Flow, after_sync
 from kchaos.models.network.dns import Answer, Record
 from kchaos.models.network.ipvs import Server, Turn, choose
-from kchaos.models.network.overlay import describe, lease_of, leased, new_lease, peers_of, wrong
+from kchaos.models.network.overlay import describe, lease_of, leased, new_lease, peers_of, wrong_peers
 from kchaos.models.network.resolver import candidates, resolve, search_of
 from kchaos.models.network.services import Endpoint, ServicePort
 
@@ -32,7 +32,7 @@ def test_the_search_path_comes_first_below_ndots() -> None:
     assert candidates("db.", search) == ["db."]
 
 
-def test_answers_and_their_absence_are_kept_as_long_as_they_say() -> None:
+def test_positive_and_negative_responses_are_cached_for_their_ttl() -> None:
     asked: list[str] = []
     ask = _ask(asked, "db.svc.cluster.local.")
     first = resolve("db", "A", search_of("shop"), ask, 0.0)  # type: ignore[arg-type]
@@ -42,7 +42,7 @@ def test_answers_and_their_absence_are_kept_as_long_as_they_say() -> None:
     assert len(resolve("db", "A", search_of("shop"), ask, 5.1, first.cache).asked) == 2  # type: ignore[arg-type]
 
 
-def test_a_name_that_is_nowhere() -> None:
+def test_an_unknown_name_gives_nxdomain() -> None:
     found = resolve("nosuch", "A", search_of("shop"), _ask([], ""))  # type: ignore[arg-type]
     assert found.answer.rcode == "NXDOMAIN"
     assert len(found.asked) == 4
@@ -92,13 +92,13 @@ def test_udp_flows_to_endpoints_that_are_gone_are_deleted() -> None:
     assert after_sync(flows, [(port, endpoints)], frozenset({"192.168.0.1"})) == [kept, leaving, tcp]
 
 
-def test_leases_and_what_a_node_makes_of_them() -> None:
+def test_overlay_entries_follow_from_leases() -> None:
     leases = [new_lease(f"n{i}", i) for i in range(3)]
     node = {"metadata": {"name": "n1"}, "spec": {}}
     assert lease_of(node) is None
     assert lease_of(leased(node, leases[1])) == leases[1]
     peers = peers_of(leases, "n0")
     assert "10.244.1.0/24 via 10.244.1.0 dev flannel.1 onlink" in describe(peers)
-    assert wrong(peers, peers_of(leases, "n0"), leases) == []
-    assert wrong(peers._replace(fdb={}), peers, leases) == ["n1", "n2"]
-    assert wrong(peers, peers_of(leases[:2], "n0"), leases[:2]) == ["gone"]
+    assert wrong_peers(peers, peers_of(leases, "n0"), leases) == []
+    assert wrong_peers(peers._replace(fdb={}), peers, leases) == ["n1", "n2"]
+    assert wrong_peers(peers, peers_of(leases[:2], "n0"), leases[:2]) == ["gone"]

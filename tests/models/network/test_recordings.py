@@ -1,4 +1,4 @@
-"""Recordings of a real node's network hold here, and a difference is noticed: none of the judges takes everything."""
+"""The network model matches recordings of a real node, and every checker detects an altered recording."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ import pytest
 from kchaos.commands import conform as command
 from kchaos.models.conform.network.rules import difference
 from kchaos.models.conform.network.stories import is_network, judge_network
-from kchaos.models.network.autopath import along
+from kchaos.models.network.autopath import follow_search_path
 from kchaos.models.network.dns import Answer, Record
-from kchaos.models.network.message import fitted, room
+from kchaos.models.network.message import max_size, truncate
 from tests.support import ROOT
 
 RECORDINGS = ROOT / "fixtures" / "network" / "recordings"
@@ -111,7 +111,7 @@ def test_the_order_of_services_does_not_count_but_that_of_node_ports_does() -> N
     assert "missing" in difference(want, {"nat": {"KUBE-SERVICES": services}})
 
 
-def test_the_command_judges_recordings_of_both_sorts(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_command_checks_both_types_of_recording(capsys: pytest.CaptureFixture[str]) -> None:
     paths = (str(RECORDINGS / "dns-slices.json"), str(ROOT / "fixtures" / "recordings" / "rs-adopt-1-for-1.json"))
     assert command.conform(paths, True, False) == 0
     found = json.loads(capsys.readouterr().out)
@@ -129,27 +129,27 @@ def test_a_recording_that_fails_counts_in_full(capsys: pytest.CaptureFixture[str
     assert (found["facts"], found["not_executed"]) == ({"held": 0, "of": probes}, ["faults"])
 
 
-def test_what_is_no_recording() -> None:
+def test_other_documents_are_not_network_recordings() -> None:
     assert not is_network({"group": "overlay", "facts": []})
     assert not is_network({"group": "deployment", "story": "x", "steps": []})
 
 
-# -- what came in for the recordings -----------------------------------------------------------------------------------
+# -- DNS truncation and autopath --- -----------------------------------------------------------------------------------
 
 
 def _many(count: int) -> Answer:
     return Answer("NOERROR", tuple(Record("db.shop.svc.cluster.local.", 5, "A", f"10.244.0.{i}") for i in range(count)))
 
 
-def test_a_reply_that_is_too_long_is_cut_and_says_so() -> None:
-    """28 addresses fit 512 bytes: 12 + 31 of the question, 16 for each."""
+def test_a_long_reply_is_truncated_and_flagged() -> None:
+    """28 addresses fit in 512 bytes: 12 for the header, 31 for the question and 16 for each record."""
     name = "db.shop.svc.cluster.local."
-    assert fitted(name, _many(28), room("udp")).truncated is False
-    cut = fitted(name, _many(40), room("udp"))
+    assert truncate(name, _many(28), max_size("udp")).truncated is False
+    cut = truncate(name, _many(40), max_size("udp"))
     assert (cut.truncated, len(cut.answer.answer)) == (True, 29)
-    assert len(fitted(name, _many(40), room("udp", 512), edns=True).answer.answer) == 28
-    assert fitted(name, _many(40), room("tcp")).truncated is False
-    assert fitted(name, _many(40), room("udp", 100)).truncated is True, "less than 512 bytes counts as 512"
+    assert len(truncate(name, _many(40), max_size("udp", 512), edns=True).answer.answer) == 28
+    assert truncate(name, _many(40), max_size("tcp")).truncated is False
+    assert truncate(name, _many(40), max_size("udp", 100)).truncated is True, "less than 512 bytes counts as 512"
 
 
 def test_autopath_answers_the_first_question() -> None:
@@ -159,10 +159,10 @@ def test_autopath_answers_the_first_question() -> None:
         return Answer("NOERROR", (Record(name, 5, kind, known[name]),)) if name in known else Answer("NXDOMAIN")
 
     search = ("shop.svc.cluster.local.", "svc.cluster.local.", "cluster.local.")
-    found = along(ask, search, "db.shop.svc.cluster.local.", "A")
+    found = follow_search_path(ask, search, "db.shop.svc.cluster.local.", "A")
     assert [one.text for one in found.answer] == [
         "db.shop.svc.cluster.local. 5 CNAME db.svc.cluster.local.",
         "db.svc.cluster.local. 5 A 10.96.0.7",
     ]
-    assert along(ask, search, "db.svc.cluster.local.", "A").answer[0].type == "A"
-    assert along(ask, search, "db.shop.svc.cluster.local.", "SRV").rcode == "NXDOMAIN"
+    assert follow_search_path(ask, search, "db.svc.cluster.local.", "A").answer[0].type == "A"
+    assert follow_search_path(ask, search, "db.shop.svc.cluster.local.", "SRV").rcode == "NXDOMAIN"

@@ -1,4 +1,4 @@
-"""What kube-proxy makes of Services and endpoints: which it skips, which endpoints a node uses, what a health check answers."""
+"""Which Services kube-proxy skips, which endpoints a node uses, and what its health checks return."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def test_services_without_rules(service: Obj) -> None:
     assert len(service_ports(_service())) == 1
 
 
-def test_node_ports_and_balancers_are_those_of_their_types() -> None:
+def test_node_ports_depend_on_the_service_type() -> None:
     ports = [{"port": 80, "nodePort": 30080}]
     assert [
         one.node_port
@@ -78,7 +78,7 @@ def test_local_traffic_uses_the_nodes_own_endpoints() -> None:
 
 
 def test_hints_count_if_every_ready_endpoint_has_them() -> None:
-    """And if one of them is for this node or zone."""
+    """At least one hint must also match this node or zone."""
     a, b = _endpoint("1", zones=("a",)), _endpoint("2", zones=("b",))
     assert _names(categorize(PORT, (a, b), "n1", "a").cluster) == ["1"]
     assert _names(categorize(PORT, (a, b), "n1", "c").cluster) == ["1", "2"]

@@ -1,4 +1,4 @@
-"""The walk through the tables and a second opinion from the objects agree; an error planted in the tables shows."""
+"""Packet traces agree with an independent oracle, and errors planted in the tables are detected."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import pytest
 from kchaos.models.network.addresses import number
 from kchaos.models.network.tables import Fabric
 from kchaos.models.network.walk import Client, path_of, probe
-from tests.models.network.drawn import Cluster, client_of, draw, expected, fabric_of, questions
+from tests.models.network.random_clusters import Cluster, client_of, draw, expected, fabric_of, questions
 
 
 def disagreements(cluster: Cluster, fabric: Fabric, seed: int, count: int) -> list[str]:
@@ -17,7 +17,8 @@ def disagreements(cluster: Cluster, fabric: Fabric, seed: int, count: int) -> li
         got = {(one.verdict, one.by, one.source) for one in found}
         if got != expected(cluster, ask):
             out.append(
-                f"{ask}: walk {sorted(got)}, expected {sorted(expected(cluster, ask))}, because {[one.reason for one in found]}"
+                f"{ask}: walk {sorted(got)}, expected {sorted(expected(cluster, ask))}, "
+                f"because {[one.reason for one in found]}"
             )
     return out
 
@@ -65,8 +66,8 @@ def test_a_planted_error_is_noticed(error: str) -> None:
     assert _found(error) >= 10
 
 
-def test_the_way_back_counts() -> None:
-    """Only n1's entry for n0 is wrong: what n0 asks of n1 gets there, the answer does not."""
+def test_the_reply_path_is_checked() -> None:
+    """Only n1's entry for n0 is wrong, so a request from n0 reaches n1 but the reply is lost."""
     cluster = draw(3)
     fabric = fabric_of(cluster)
     lonely = fabric.nodes["n1"]._replace(neighbours={})

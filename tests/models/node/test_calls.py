@@ -1,4 +1,4 @@
-"""API calls of pods: under their service account, through authorisation, while a container runs; what is needed holds the pod."""
+"""Running pods call the API with their service account, subject to authorisation; a failed needed call blocks a pod."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ BINDING: Obj = {
 
 
 class Node:
-    """A node with one pod ``p`` of the service account ``robot``, which may what ``rules`` say."""
+    """A node with one pod ``p``, whose service account ``robot`` has the permissions in ``rules``."""
 
     def __init__(self, *calls: Obj, rules: list[Obj] | None = None, probe: Obj | None = None) -> None:
         assumed = assume(Assumptions(), {"calls": list(calls), "start_s": 1.0})
         self.cluster = Cluster(spread_over_zones(1, 1), assumptions=AssumptionTable(default=assumed))
         self.marks: list[Mark] = []
         self.audit: list[Obj] = []
-        self.cluster.recorder.listeners.append(self._heard)
+        self.cluster.recorder.listeners.append(self._on_entry)
         self.cluster.run_for(3.0)
         self.create("serviceaccounts", {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "robot"}})
         if rules:
@@ -56,7 +56,7 @@ class Node:
             },
         )
 
-    def _heard(self, entry: Any) -> None:
+    def _on_entry(self, entry: Any) -> None:
         if isinstance(entry, Mark) and entry.what == "call":
             self.marks.append(entry)
         elif (
@@ -73,7 +73,7 @@ class Node:
         self.cluster.execute(Request("delete", resource, "default", name, options=options, identity=USER))
 
     def run(self, seconds: float) -> list[str]:
-        """Go on; return the states of the calls that were told meanwhile."""
+        """Advance time and return the call states that were recorded meanwhile."""
         before = len(self.marks)
         self.cluster.run_for(seconds)
         return [mark.data["state"] for mark in self.marks[before:]]
@@ -95,7 +95,7 @@ def rule(*verbs: str, resource: str = "pods", group: str = "") -> Obj:
 
 
 def test_sent_under_the_service_account() -> None:
-    """As often as it says, allowed by its role, and told only if refused."""
+    """Calls are sent at their interval and allowed by the role. Only failures get a ``call`` mark."""
     node = Node(LIST, rules=[rule("list")])
     assert node.run(21.0) == []
     assert [(one["verb"], one["resource"], one["stage"], one["code"]) for one in node.audit] == [
@@ -165,7 +165,7 @@ def test_a_revocation_is_seen() -> None:
 
 
 def test_a_service_account_that_is_replaced() -> None:
-    """The token that a pod holds is of the account that is gone."""
+    """The pod's token still belongs to the deleted account."""
     node = Node(LIST, rules=[rule("list")])
     node.run(5.0)
     node.delete("serviceaccounts", "robot")
@@ -174,32 +174,32 @@ def test_a_service_account_that_is_replaced() -> None:
 
 
 @pytest.mark.parametrize("call", [{**LIST, "needed": True}, {"verb": "watch", "resource": "pods", "needed": True}])
-def test_without_an_answer_it_does_not_serve(call: Obj) -> None:
-    """An API server that is away takes a pod that needs it out of service, and its readiness probe fails after three tries."""
+def test_a_pod_does_not_serve_while_a_needed_call_fails(call: Obj) -> None:
+    """While the API server is down, a pod that needs it stops serving and fails readiness after three probes."""
     node = Node(call, rules=[rule("list", "watch")], probe={"httpGet": {"port": 80}, "periodSeconds": 2})
     node.run(10.0)
     assert node.serves and node.ready
-    machine = node.cluster.kubelets["node-1"].machine_of("default/p")
-    assert machine is not None
+    pod_state = node.cluster.kubelets["node-1"].pod_state("default/p")
+    assert pod_state is not None
     node.cluster.control.exited("master-0", "kube-apiserver")
     assert "unanswered" in node.run(3.0)
     assert not node.serves
-    assert machine.app[0].ready, "the kubelet has not given up yet"
+    assert pod_state.app[0].ready, "the kubelet has not given up yet"
     node.cluster.run_for(5.0)
-    assert not machine.app[0].ready and node.ready, "nobody could be told"
+    assert not pod_state.app[0].ready and node.ready, "the kubelet cannot report it"
     assert node.run(60.0)[-1] == "answered"
     assert node.serves and node.ready
 
 
-def test_what_is_not_needed_holds_nothing() -> None:
-    """A pod without leave to list serves; one that needs it does not, and is not ready if a probe asks."""
+def test_an_optional_call_does_not_block_the_pod() -> None:
+    """A forbidden optional call changes nothing. A forbidden needed call makes the pod unready and not serving."""
     assert (free := Node(LIST)).run(10.0) == ["forbidden"] and free.serves and free.ready
     held = Node({**LIST, "needed": True}, probe={"httpGet": {"port": 80}, "periodSeconds": 2})
     assert held.run(20.0) == ["forbidden"] and not held.serves and not held.ready
 
 
 def test_calls_end_with_the_containers() -> None:
-    """A pod that is gone asks no more."""
+    """A deleted pod makes no more calls."""
     node = Node(LIST, {"verb": "watch", "resource": "pods"}, rules=[rule("list", "watch")])
     node.run(5.0)
     node.delete("pods", "p", grace_period_seconds=0)
@@ -211,8 +211,8 @@ def test_calls_end_with_the_containers() -> None:
     )
 
 
-def test_they_cost_nothing_where_there_are_none() -> None:
-    """No process, no request; and a cluster whose pods only ask comes to rest all the same."""
+def test_clusters_without_calls_have_no_overhead() -> None:
+    """Without calls no process is started, and with calls the cluster still settles."""
     system = system_of(APP)
     cluster = Cluster(system.topology, assumptions=system.assumptions, image=boot(system).image)
     assert not any(address.endswith("/pods") for address in cluster.world.processes)
@@ -220,11 +220,11 @@ def test_they_cost_nothing_where_there_are_none() -> None:
     assert boot(system_of(APP, settings=asking)).at_rest
 
 
-def test_running_pods_go_on_asking_in_each_example() -> None:
-    """Containers that run in the image ask from the start of an example."""
+def test_running_pods_keep_calling_in_each_example() -> None:
+    """Containers that are running in the boot image make calls from the start of an example."""
     outcome = one(system_of(APP, settings=Settings(workloads={"default/web": {"calls": [LIST]}})))
-    told = list(outcome.run.marks("call"))
-    assert {mark.data["state"] for mark in told} == {"forbidden"} and all(mark.t - told[0].t < 1.0 for mark in told)
+    marks = list(outcome.run.marks("call"))
+    assert {mark.data["state"] for mark in marks} == {"forbidden"} and all(mark.t - marks[0].t < 1.0 for mark in marks)
 
 
 @pytest.mark.parametrize(
@@ -242,6 +242,6 @@ def test_running_pods_go_on_asking_in_each_example() -> None:
         ("list", None, "answered"),
     ],
 )
-def test_what_answers_mean(verb: Any, error: ApiError | None, state: str) -> None:
-    """A dry run that is refused for what was sent has been answered."""
+def test_responses_are_classified(verb: Any, error: ApiError | None, state: str) -> None:
+    """A dry run that is rejected only for its placeholder content counts as answered."""
     assert state_of(ApiCall(verb=verb, resource="pods"), error) == state

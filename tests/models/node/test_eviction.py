@@ -1,4 +1,4 @@
-"""Node-pressure eviction: who goes first, what is reported, what a node under pressure refuses, and when it takes pods again."""
+"""Node-pressure eviction: its order, what is reported, which pods are rejected, and when the node recovers."""
 
 from __future__ import annotations
 
@@ -64,8 +64,8 @@ def chaos_s(found: Outcome) -> float:
     return next(m.t for m in found.run.marks("phase") if m.data["name"] == "chaos")
 
 
-def turned(found: Outcome, kind: str = "DiskPressure") -> list[tuple[str, float]]:
-    """Return when node-1's condition turned to what, in seconds since chaos began."""
+def transitions(found: Outcome, kind: str = "DiskPressure") -> list[tuple[str, float]]:
+    """Return the transitions of node-1's condition, with times in seconds since chaos began."""
     out: list[tuple[str, float]] = []
     for entry in found.run.entries:
         if isinstance(entry, Write) and entry.resource == "nodes" and entry.key == "node-1":
@@ -115,20 +115,20 @@ def test_the_order_of_eviction() -> None:
     assert critical(mirror)
 
 
-def test_what_an_evicted_pod_is_told() -> None:
+def test_eviction_message() -> None:
     assert message(0.02, 100 << 30) == (
         "The node was low on resource: ephemeral-storage. Threshold quantity: 10737418240, available: 2097152Ki. "
     )
     assert "Threshold quantity: 16106127360" in message(0.12, 100 << 30)
 
 
-def test_pods_go_one_by_one_and_none_comes() -> None:
-    """DiskPressure and its taint at once, a pod every ten seconds, and five minutes after there is room again none of it is left."""
+def test_pods_are_evicted_one_by_one() -> None:
+    """DiskPressure and its taint appear at once, and end five minutes after space is freed. A pod goes every 10 s."""
     found = outcome()
-    assert turned(found)[1:] == [
+    assert transitions(found)[1:] == [
         ("True", 0.0),
         ("False", 400.0),
-    ]  # it was last seen full at 100 s, just before its healing
+    ]  # the disk was last full at 100 s, just before healing
     gone = [pod for pod in evicted(found) if not pod["status"]["message"].startswith("Pod was rejected")]
     assert {pod["metadata"]["labels"]["app"] for pod in gone} == {"web", "agent"}
     for pod in gone:
@@ -145,39 +145,39 @@ def test_pods_go_one_by_one_and_none_comes() -> None:
     assert not [prop.id for prop, _ in found.violations if not prop.id.startswith("KC2")]
 
 
-def test_daemon_pods_are_refused_until_then() -> None:
-    """They tolerate the taint, so they are made again and again, with a back-off; the kubelet refuses each."""
+def test_daemon_pods_are_rejected_under_pressure() -> None:
+    """They tolerate the taint, so they are recreated with a back-off, and the kubelet rejects each one."""
     found = outcome()
     refused = [pod for pod in evicted(found) if pod["status"]["message"].startswith("Pod was rejected")]
     assert len(refused) > 2 and {pod["metadata"]["labels"]["app"] for pod in refused} == {"agent"}
     assert all("containerStatuses" not in pod["status"] for pod in refused)
-    assert 0 < found.steps[0]["evidence"]["pods_refused"] <= len(refused)  # those after healing are not the fault's
+    assert 0 < found.steps[0]["evidence"]["pods_refused"] <= len(refused)  # the evidence stops at healing
 
 
-def test_what_one_pod_has_written_goes_with_it() -> None:
-    """Only that pod is evicted, and the disk has room again."""
+def test_evicting_the_pod_that_filled_the_disk_frees_it() -> None:
+    """Only that pod is evicted, which frees the space."""
     found = outcome(filler="pod")
     gone = [
         pod["metadata"]["name"] for pod in evicted(found) if not pod["status"]["message"].startswith("Pod was rejected")
     ]
     assert len(gone) == 1 and gone[0].startswith("agent-")
-    times = turned(found)
+    times = transitions(found)
     assert times[1][0] == "True" and times[2][0] == "False" and 300.0 <= times[2][1] <= 320.0
 
 
-@pytest.mark.parametrize(("free", "bites"), [(0.14, True), (0.16, False)])
-def test_the_threshold_is_fifteen_per_cent(free: float, bites: bool) -> None:
+@pytest.mark.parametrize(("free", "has_effect"), [(0.14, True), (0.16, False)])
+def test_the_threshold_is_fifteen_per_cent(free: float, has_effect: bool) -> None:
     found = outcome(free=free)
-    assert (found.steps[0]["status"] == "bit") == bites
+    assert (found.steps[0]["status"] == "bit") == has_effect
 
 
 def test_a_node_that_comes_back_sees_its_full_disk() -> None:
     """The kubelet that starts after a power loss looks at its disk at once."""
     found = outcome(Step(do="node-power-loss", args={"target": "node-1"}, when=At(0.0), for_s=30.0), for_s=300.0)
-    pressed = [t for status, t in turned(found) if status == "True"]
+    pressed = [t for status, t in transitions(found) if status == "True"]
     assert pressed and found.steps[0]["status"] == "bit"
 
 
-def test_the_story_tells_it() -> None:
-    told = "\n".join(story(outcome().run))
-    assert "disk-full of node-1" in told and "DiskPressure" in told and "evicts" in told
+def test_the_story_describes_the_eviction() -> None:
+    text = "\n".join(story(outcome().run))
+    assert "disk-full of node-1" in text and "DiskPressure" in text and "evicts" in text

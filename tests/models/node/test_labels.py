@@ -1,4 +1,4 @@
-"""Nodes come with the labels of the topology, also those that NodeRestriction lets no kubelet give itself."""
+"""Nodes get the labels of the topology, even those that NodeRestriction forbids a kubelet to set."""
 
 from __future__ import annotations
 

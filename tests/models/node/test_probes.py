@@ -16,7 +16,7 @@ HOOK = {"lifecycle": {"preStop": {"sleep": {"seconds": 4}}}}
 
 
 def ends(container: Obj, pod: Obj | None = None, deleted_s: float | None = None, **assumed: Any) -> tuple[int, int]:
-    """Return when a container that never comes up has ended first, in seconds from its start, and with which code."""
+    """Return the time (seconds after its start) and code of the first exit of a container that never comes up."""
     node = Node({"containers": [container], **(pod or {})}, start_s=1000.0, **assumed)
     while not (started := marks(node, "started")):
         node.run(0.1)
@@ -30,7 +30,7 @@ def ends(container: Obj, pod: Obj | None = None, deleted_s: float | None = None,
 
 
 def marks(node: Node, event: str) -> list[Mark]:
-    """Return what is recorded of the container's life."""
+    """Return the container's marks for one event."""
     return [mark for mark in node.cluster.recorder.so_far().marks("container") if mark.data["event"] == event]
 
 
@@ -41,14 +41,14 @@ def test_a_failed_probe_asks_the_container_to_stop(kind: str) -> None:
     assert ends({kind: PROBE, **HOOK}) == (10, 0)
 
 
-def test_who_does_not_listen_is_killed_when_its_grace_is_over() -> None:
-    """The probe's own grace period goes before the pod's."""
+def test_a_container_that_ignores_sigterm_is_killed_after_the_grace_period() -> None:
+    """The probe's grace period takes precedence over the pod's."""
     assert ends({"livenessProbe": PROBE}, {"terminationGracePeriodSeconds": 20}, exit_after_s=99.0) == (25, 137)
-    own = {"livenessProbe": {**PROBE, "terminationGracePeriodSeconds": 7}}
-    assert ends(own, {"terminationGracePeriodSeconds": 20}, exit_after_s=99.0) == (12, 137)
+    container = {"livenessProbe": {**PROBE, "terminationGracePeriodSeconds": 7}}
+    assert ends(container, {"terminationGracePeriodSeconds": 20}, exit_after_s=99.0) == (12, 137)
 
 
 def test_a_pod_deleted_meanwhile_gets_its_whole_grace() -> None:
-    """Its end takes the place of the one that the probe began."""
+    """Deleting the pod replaces the stop that the probe started."""
     pod = {"terminationGracePeriodSeconds": 20}
     assert ends({"livenessProbe": PROBE, **HOOK}, pod, deleted_s=7.0, exit_after_s=99.0) == (27, 137)

@@ -1,4 +1,4 @@
-"""What the kubelet reports after its node lost power: restart counts go on, no phase goes back, the restart policy holds."""
+"""After a power loss, restart counts continue, phases never go backwards, and the restart policy applies."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ RANK = {"Pending": 0, "Running": 1, "Succeeded": 2, "Failed": 2}
 
 
 class Node:
-    """One node with one pod ``p``, and all that was stored of it."""
+    """One node with one pod ``p``, and every stored version of that pod."""
 
     def __init__(self, spec: Obj, **assumed: Any) -> None:
         self.cluster = Cluster(spread_over_zones(1, 1), assumptions=AssumptionTable(default=Assumptions(**assumed)))
         self.stored: list[Obj] = []
-        self.cluster.control.store.subscribe(self._seen)
+        self.cluster.control.store.subscribe(self._on_event)
         self.cluster.run_for(5.0)
         container = {"name": "c", "image": "app"}
         containers = [{**container, **one} for one in spec.pop("containers", [{}])]
@@ -38,12 +38,12 @@ class Node:
         }
         self.cluster.execute(Request("create", "pods", "default", body=body, identity=USER))
 
-    def _seen(self, event: Event) -> None:
+    def _on_event(self, event: Event) -> None:
         if event.resource == "pods" and event.type != "DELETED":
             self.stored.append(event.obj)
 
     def run(self, seconds: float) -> Obj:
-        """Go on; return the pod's status."""
+        """Advance time and return the pod's status."""
         self.cluster.run_for(seconds)
         return self.status
 
@@ -54,7 +54,7 @@ class Node:
         return found
 
     def reboot(self, off_s: float = 20.0, meanwhile: Callable[[], object] = lambda: None) -> None:
-        """Take the node's power for a while; forget what was stored before."""
+        """Power the node off for a while, and discard the older versions of the pod."""
         self.cluster.world.power_off("node-1")
         meanwhile()
         self.cluster.run_for(off_s)
@@ -62,14 +62,14 @@ class Node:
         self.cluster.world.power_on("node-1")
 
     def never_went_back(self) -> bool:
-        """Tell whether phases and restart counts of what was stored only grew."""
+        """Return whether the stored phases and restart counts never went backwards."""
         phases = [RANK[pod["status"]["phase"]] for pod in self.stored]
         counts = [c["restartCount"] for pod in self.stored for c in pod["status"].get("containerStatuses", ())]
         return phases == sorted(phases) and counts == sorted(counts)
 
 
 def test_a_running_container_is_found_dead_and_restarted_once() -> None:
-    """First it is reported as ended, not ready and no oftener restarted; then as running, restarted once."""
+    """It is first reported as terminated and unready with the old restart count, then as running with one more."""
     node = Node({})
     assert node.run(10.0)["containerStatuses"][0]["restartCount"] == 0
     begun = node.status["startTime"]
@@ -89,7 +89,7 @@ def test_a_running_container_is_found_dead_and_restarted_once() -> None:
 
 @pytest.mark.parametrize("at_s", [8.0, 13.0, 40.0, 55.0, 200.0, 700.0])
 def test_restart_counts_go_on_from_what_was_reported(at_s: float) -> None:
-    """Whether it ran, was just killed or waited in CrashLoopBackOff."""
+    """This holds whether the container was running, had just been killed or was in CrashLoopBackOff."""
     node = Node({"containers": [{"livenessProbe": PROBE}]}, start_s=90.0)
     before = node.run(at_s)["containerStatuses"][0]["restartCount"]
     node.reboot()
@@ -123,7 +123,7 @@ def test_init_containers_run_again_and_the_phase_stays() -> None:
 
 
 def test_a_terminating_pod_reports_how_its_containers_ended() -> None:
-    """It was deleted while its node was off: it fails, keeps its restart count, and goes."""
+    """A pod deleted while its node was off fails, keeps its restart count, and is removed."""
     node = Node({"containers": [{"livenessProbe": PROBE}]}, start_s=90.0, exit_after_s=99.0)
     before = node.run(200.0)["containerStatuses"][0]["restartCount"]
     node.reboot(meanwhile=lambda: node.cluster.execute(Request("delete", "pods", "default", "p", identity=USER)))
@@ -143,7 +143,7 @@ def test_the_restart_policy_holds(policy: str, phase: str, restarts: int) -> Non
     assert node.never_went_back()
 
 
-def test_what_succeeded_is_not_run_again() -> None:
+def test_a_succeeded_pod_is_not_run_again() -> None:
     node = Node({"restartPolicy": "OnFailure"}, run_s=10.0)
     node.run(30.0)
     assert node.status["phase"] == "Succeeded"
@@ -151,8 +151,8 @@ def test_what_succeeded_is_not_run_again() -> None:
     assert node.run(30.0)["containerStatuses"][0]["restartCount"] == 0
 
 
-def test_pulling_an_image_and_crashing_back_off_apart() -> None:
-    """A pod whose image could not be pulled for long, then crashes: its first restart comes at once, and it does not count as Pending."""
+def test_image_pulls_and_crashes_have_separate_back_offs() -> None:
+    """After long pull failures, a crashed container still restarts at once and its pod is not Pending."""
     node = Node({"containers": [{"livenessProbe": PROBE}]}, start_s=90.0)
     runtime = node.cluster.kubelets["node-1"].runtime
     runtime.bad_images.append(lambda pod: True)
@@ -175,12 +175,14 @@ spec:
     metadata: {labels: {app: web}}
     spec:
       containers:
-      - {name: web, image: nginx, livenessProbe: {httpGet: {port: 80}, initialDelaySeconds: 5, periodSeconds: 5, failureThreshold: 2}}
+      - name: web
+        image: nginx
+        livenessProbe: {httpGet: {port: 80}, initialDelaySeconds: 5, periodSeconds: 5, failureThreshold: 2}
 """
 
 
-def test_containers_that_never_start_up_are_all_that_is_found() -> None:
-    """Slow containers under a hasty liveness probe: power loss shows nothing about phases and restart counts."""
+def test_only_the_failure_to_start_is_reported() -> None:
+    """With slow containers and an impatient liveness probe, a power loss violates no phase or restart property."""
     system = system_of(SLOW, settings=Settings(defaults={"start_s": 90}))
     for number in range(1, 4):
         outcome = one(system, step("node-power-loss", f"node-{number}"))

@@ -1,4 +1,4 @@
-"""Static pods: recognised in files and exports, kept by their node whatever is done to it."""
+"""Static pods are recognised in manifests and exports, and stay on their node under any fault."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ spec:
 """
 
 
-def pod(space: str = "kube-system", owner: str = "", note: str = "", says: str = "x", **spec: bool) -> Obj:
-    """Return a pod as somebody keeps it in a file."""
+def pod(space: str = "kube-system", owner: str = "", note: str = "", value: str = "x", **spec: bool) -> Obj:
+    """Return a pod manifest."""
     owners = {"ownerReferences": [{"kind": owner, "name": "x", "controller": True}]} if owner else {}
-    notes = {"annotations": {note: says}} if note else {}
+    notes = {"annotations": {note: value}} if note else {}
     return {"kind": "Pod", "metadata": {"name": "p", "namespace": space, **owners, **notes}, "spec": spec}
 
 
@@ -35,21 +35,21 @@ def pod(space: str = "kube-system", owner: str = "", note: str = "", says: str =
         (pod(hostNetwork=True), True),
         (pod("default", owner="Node"), True),
         (pod("default", note="kubernetes.io/config.mirror"), True),
-        (pod("default", note="kubernetes.io/config.source", says="file"), True),
-        (pod(hostNetwork=True, note="kubernetes.io/config.source", says="api"), False),
+        (pod("default", note="kubernetes.io/config.source", value="file"), True),
+        (pod(hostNetwork=True, note="kubernetes.io/config.source", value="api"), False),
         (pod(), False),
         (pod("default", hostNetwork=True), False),
         (pod(owner="DaemonSet", hostNetwork=True), False),
         ({**pod(hostNetwork=True), "kind": "PodTemplate"}, False),
     ],
 )
-def test_what_is_taken_for_a_static_pod(obj: Obj, static: bool) -> None:
+def test_static_pods_are_recognised(obj: Obj, static: bool) -> None:
     assert is_static(obj) == static
 
 
 @pytest.mark.parametrize("fault", ["drain", "node-power-loss"])
 def test_it_stays_with_its_node(fault: str) -> None:
-    """It runs where it ran, as the same object, and nobody is told to make it a Deployment."""
+    """The same object keeps running on the same node, and no finding advises a Deployment."""
     system = system_of(VIP, nodes=2, zones=1)
     booted = boot(system)
     (before,) = booted.image.store.tables["pods"].values()
@@ -60,8 +60,8 @@ def test_it_stays_with_its_node(fault: str) -> None:
 
 
 @pytest.mark.parametrize("nodes", [2, 3])
-def test_one_that_is_deleted_is_shown_again(nodes: int) -> None:
-    """Its kubelet makes another mirror pod; the containers run on, as nobody asked the node."""
+def test_a_deleted_mirror_pod_is_recreated(nodes: int) -> None:
+    """The kubelet creates a new mirror pod, and the containers keep running."""
     system = system_of(
         VIP.replace("hostNetwork: true", "nodeName: node-2").replace(
             "}", ", annotations: {kubernetes.io/config.source: file}}", 1
@@ -81,7 +81,7 @@ def test_one_that_is_deleted_is_shown_again(nodes: int) -> None:
 
 
 def test_it_comes_back_with_its_node() -> None:
-    """Also if somebody deleted it while the node was away: the file is still there."""
+    """This holds even if it was deleted while the node was down, because its file is still there."""
     system = system_of(VIP, nodes=2, zones=1)
     booted = boot(system)
     (home,) = booted.placed

@@ -48,19 +48,19 @@ spec: {{selector: {{app: web}}, ports: [{{port: 80}}]}}
         ([("tcp", 80), ("tcp", 9000)], ["app", "shipper"]),
     ],
 )
-def test_who_answers_at_a_port(ports: list[tuple[str, int]], names: list[str]) -> None:
-    """A port that nobody declares may be anybody's."""
+def test_containers_for_ports(ports: list[tuple[str, int]], names: list[str]) -> None:
+    """An undeclared port may belong to any app container."""
     pod = {
         "metadata": {"uid": "u"},
         "spec": {"initContainers": [{"name": "init"}, PROXY], "containers": [APP, SHIPPER]},
     }
-    assert [c.name for c in PodMachine.of(pod, "default/p", Assumptions()).asked(ports)] == names
+    assert [c.name for c in PodMachine.of(pod, "default/p", Assumptions()).containers_for(ports)] == names
 
 
 @pytest.mark.parametrize(
     ("ports", "loses"), [("ports: [{containerPort: 80}]", False), ("", True)], ids=["declared", "unknown"]
 )
 def test_a_log_shipper_that_ends_first_loses_no_request(ports: str, loses: bool) -> None:
-    """The app's hook keeps it serving until its endpoint is gone; the shipper has none, and nobody asks it."""
+    """The app's preStop hook keeps it serving until its endpoint is removed. The shipper gets no requests."""
     outcome = one(system_of(SHOP.format(ports=ports), nodes=2, zones=1), step("rollout", "Deployment/default/web"))
     assert any(prop.id == "KC205" for prop, _ in outcome.violations) == loses

@@ -1,7 +1,7 @@
-"""Random clusters, and a second opinion: what becomes of a connection, told from the objects alone.
+"""Random clusters, and an oracle that predicts the outcome of a connection from the API objects alone.
 
-Nothing here looks at a table, a chain or a route: `expected` says what the documentation promises for (who asks, what is asked). The tables'
-walk must come to the same set of results.
+The oracle uses no tables, chains or routes: `expected` returns what the documentation promises for a client and a
+destination. Tracing the packet through the tables must give the same set of results.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ class Cluster(NamedTuple):
     spaces: list[Obj]
 
 
-class Ask(NamedTuple):
+class Connection(NamedTuple):
     kind: str
-    """Of the client: pod, node or outside."""
+    """The type of client: pod, node or outside."""
     client: str
     to: str
     port: int
@@ -133,7 +133,7 @@ def _policy(rng: random.Random, index: int) -> Obj:
     return {"metadata": {"name": f"np{index}", "namespace": "shop"}, "spec": spec}
 
 
-def questions(cluster: Cluster, seed: int, count: int) -> list[Ask]:
+def questions(cluster: Cluster, seed: int, count: int) -> list[Connection]:
     rng = random.Random(f"{seed}/ask")
     out = []
     for _ in range(count):
@@ -151,7 +151,7 @@ def questions(cluster: Cluster, seed: int, count: int) -> list[Ask]:
             targets.append((service["spec"]["clusterIP"], 80))
         if "nodePort" in service["spec"]["ports"][0]:
             targets.append((address_of(cluster, rng.choice(cluster.nodes)), service["spec"]["ports"][0]["nodePort"]))
-        out.append(Ask(kind, client, *rng.choice(targets)))
+        out.append(Connection(kind, client, *rng.choice(targets)))
     return out
 
 
@@ -181,35 +181,53 @@ def fabric_of(cluster: Cluster) -> Fabric:
     return Fabric(nodes, {"user": Outside("user", number(USER))}, listens)
 
 
-def client_of(cluster: Cluster, ask: Ask) -> Client:
+def client_of(cluster: Cluster, connection: Connection) -> Client:
     for pod in cluster.pods:
-        if pod["metadata"]["name"] == ask.client:
-            return Client("pod", ask.client, pod["spec"]["nodeName"], number(pod["status"]["podIP"]))
-    return Client(ask.kind, ask.client)
+        if pod["metadata"]["name"] == connection.client:
+            return Client("pod", connection.client, pod["spec"]["nodeName"], number(pod["status"]["podIP"]))
+    return Client(connection.kind, connection.client)
 
 
-# -- the second opinion ------------------------------------------------------------------------------------------------
+# -- the oracle --------------------------------------------------------------------------------------------------------
 
 
-def expected(cluster: Cluster, ask: Ask) -> set[tuple[str, str, str]]:
+def expected(cluster: Cluster, connection: Connection) -> set[tuple[str, str, str]]:
     """Return all possible (verdict, pod, source)."""
     pods = {pod["status"]["podIP"]: pod for pod in cluster.pods}
-    me = next((pod for pod in cluster.pods if pod["metadata"]["name"] == ask.client), None)
-    home = me["spec"]["nodeName"] if me else ask.client if ask.kind == "node" else ""
+    client_pod = next((pod for pod in cluster.pods if pod["metadata"]["name"] == connection.client), None)
+    home = client_pod["spec"]["nodeName"] if client_pod else connection.client if connection.kind == "node" else ""
     for service, one in zip(cluster.services, cluster.slices, strict=True):
         spec, endpoints = service["spec"], one["endpoints"]
-        if (ask.to, ask.port) == (spec["clusterIP"], 80):
+        if (connection.to, connection.port) == (spec["clusterIP"], 80):
             chosen = _usable(endpoints, home if spec["internalTrafficPolicy"] == "Local" else "")
-            return _results(cluster, ask, me, home, chosen, endpoints, masked=ask.kind == "node")
-        if ask.port == spec["ports"][0].get("nodePort"):
-            at = next(node for node in cluster.nodes if address_of(cluster, node) == ask.to)
+            return _results(cluster, connection, client_pod, home, chosen, endpoints, masked=connection.kind == "node")
+        if connection.port == spec["ports"][0].get("nodePort"):
+            at = next(node for node in cluster.nodes if address_of(cluster, node) == connection.to)
             if spec["externalTrafficPolicy"] == "Cluster":
-                return _results(cluster, ask, me, at, _usable(endpoints, ""), endpoints, masked=True)
+                return _results(cluster, connection, client_pod, at, _usable(endpoints, ""), endpoints, masked=True)
             if at == home:  # short cut: its own pods and the node itself reach all endpoints
-                return _results(cluster, ask, me, at, _usable(endpoints, ""), endpoints, masked=ask.kind == "node")
-            return _results(cluster, ask, me, at, _usable(endpoints, at), endpoints, masked=False)
-    target = pods[ask.to]
-    return {_at_pod(cluster, ask, me, home or target["spec"]["nodeName"], target, ask.port, masked=ask.kind == "node")}
+                return _results(
+                    cluster,
+                    connection,
+                    client_pod,
+                    at,
+                    _usable(endpoints, ""),
+                    endpoints,
+                    masked=connection.kind == "node",
+                )
+            return _results(cluster, connection, client_pod, at, _usable(endpoints, at), endpoints, masked=False)
+    target = pods[connection.to]
+    return {
+        _at_pod(
+            cluster,
+            connection,
+            client_pod,
+            home or target["spec"]["nodeName"],
+            target,
+            connection.port,
+            masked=connection.kind == "node",
+        )
+    }
 
 
 def _usable(endpoints: list[Obj], node: str) -> list[str]:
@@ -220,39 +238,49 @@ def _usable(endpoints: list[Obj], node: str) -> list[str]:
 
 
 def _results(
-    cluster: Cluster, ask: Ask, me: Obj | None, at: str, chosen: list[str], endpoints: list[Obj], masked: bool
+    cluster: Cluster,
+    connection: Connection,
+    client_pod: Obj | None,
+    at: str,
+    chosen: list[str],
+    endpoints: list[Obj],
+    masked: bool,
 ) -> set[tuple[str, str, str]]:
     if not chosen:
         if (
-            me is not None
-            and at != me["spec"]["nodeName"]
-            and not _allowed(cluster, me, "Egress", ask.to, ask.port, me)
+            client_pod is not None
+            and at != client_pod["spec"]["nodeName"]
+            and not _allowed(cluster, client_pod, "Egress", connection.to, connection.port, client_pod)
         ):
-            return {("timeout", "", "")}  # its own node lets it ask no other node
+            return {("timeout", "", "")}  # egress to the other node is blocked
         return {("timeout", "", "")} if _usable(endpoints, "") else {("refused", "", "")}
     pods = {pod["status"]["podIP"]: pod for pod in cluster.pods}
-    return {_at_pod(cluster, ask, me, at, pods[one], 8080, masked) for one in chosen}
+    return {_at_pod(cluster, connection, client_pod, at, pods[one], 8080, masked) for one in chosen}
 
 
 def _at_pod(
-    cluster: Cluster, ask: Ask, me: Obj | None, at: str, target: Obj, port: int, masked: bool
+    cluster: Cluster, connection: Connection, client_pod: Obj | None, at: str, target: Obj, port: int, masked: bool
 ) -> tuple[str, str, str]:
-    """One endpoint is asked by way of node ``at``: under which address, and do policies allow it?"""
+    """Return the result of reaching one endpoint via node ``at``, including source address and policy checks."""
     index, there = cluster.nodes.index(at), target["spec"]["nodeName"]
-    address, mine = target["status"]["podIP"], me["status"]["podIP"] if me else USER
-    through = bool(me) and ask.to != address and at != me["spec"]["nodeName"]
-    source = mine
-    if masked or (me is target and ask.to != address):
+    address, client_ip = target["status"]["podIP"], client_pod["status"]["podIP"] if client_pod else USER
+    through = bool(client_pod) and connection.to != address and at != client_pod["spec"]["nodeName"]
+    source = client_ip
+    if masked or (client_pod is target and connection.to != address):
         source = f"10.244.{index}.{1 if there == at else 0}"
     elif through:
-        source = address_of(cluster, me["spec"]["nodeName"])
-    elif ask.kind == "node" and at != ask.client:
-        source = address_of(cluster, ask.client)
-    if me is target and ask.to == address:
-        return ("answered", ask.client, mine) if port == 8080 else ("refused", "", "")
+        source = address_of(cluster, client_pod["spec"]["nodeName"])
+    elif connection.kind == "node" and at != connection.client:
+        source = address_of(cluster, connection.client)
+    if client_pod is target and connection.to == address:
+        return ("answered", connection.client, client_ip) if port == 8080 else ("refused", "", "")
     entry = f"10.244.{cluster.nodes.index(there)}.1"
-    leaves_to = (address, port) if not through else (ask.to, ask.port)
-    if me is not None and (me is not target or through) and not _allowed(cluster, me, "Egress", *leaves_to, target):
+    leaves_to = (address, port) if not through else (connection.to, connection.port)
+    if (
+        client_pod is not None
+        and (client_pod is not target or through)
+        and not _allowed(cluster, client_pod, "Egress", *leaves_to, target)
+    ):
         return ("timeout", "", "")
     if source not in (entry, address_of(cluster, there)) and not _allowed(
         cluster, target, "Ingress", source, port, target
@@ -274,12 +302,13 @@ def _allowed(cluster: Cluster, pod: Obj, direction: str, peer: str, port: int, t
     rules = [rule for spec in bound for rule in spec[direction.lower()]]
     side = "from" if direction == "Ingress" else "to"
     return any(
-        any(_is(cluster, one, peer) for one in rule[side]) and _port(rule, port, peer if side == "to" else "", cluster)
+        any(_matches_peer(cluster, one, peer) for one in rule[side])
+        and _port(rule, port, peer if side == "to" else "", cluster)
         for rule in rules
     )
 
 
-def _is(cluster: Cluster, wanted: Obj, peer: str) -> bool:
+def _matches_peer(cluster: Cluster, wanted: Obj, peer: str) -> bool:
     if "ipBlock" in wanted:
         inside = ip_address(peer) in ip_network(wanted["ipBlock"]["cidr"])
         return inside and not any(ip_address(peer) in ip_network(one) for one in wanted["ipBlock"].get("except", []))
@@ -308,4 +337,4 @@ def _port(rule: Obj, port: int, peer: str, cluster: Cluster) -> bool:
     return False
 
 
-__all__ = ["Ask", "Cluster", "client_of", "draw", "expected", "fabric_of", "questions", "text_of"]
+__all__ = ["Cluster", "Connection", "client_of", "draw", "expected", "fabric_of", "questions", "text_of"]

@@ -1,0 +1,158 @@
+"""The kubelet's reports about its own node: registration, status conditions and the lease."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.pods import condition, name, set_condition
+from kchaos.models.api.request import Identity, Request
+from kchaos.models.api.times import micro, stamp
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.versions import Constants
+from kchaos.models.client.client import Client
+from kchaos.runtime import Runtime
+
+LEASES = "kube-node-lease"
+LEASE_S = 40
+
+
+class NodeStatus:
+    """Keeps one Node and its Lease up to date. ``under_pressure`` returns whether the node has disk pressure."""
+
+    def __init__(
+        self,
+        rt: Runtime,
+        client: Client,
+        identity: Identity,
+        node: Obj,
+        constants: Constants,
+        under_pressure: Callable[[], bool],
+    ) -> None:
+        self.rt = rt
+        self.client = client
+        self.identity = identity
+        self.api = client.as_(identity)
+        self.node = name(node)
+        self._object = node
+        self._constants = constants
+        self._under_pressure = under_pressure
+        self._lease: Obj | None = None
+        self._get_node = Request(
+            "get", "nodes", "", self.node, options={"resource_version": "0"}, identity=self.identity
+        )
+        self._renewed_s = rt.now()
+
+    async def register(self) -> None:
+        """Create the Node, or update its status if it already exists."""
+        for _ in range(30):
+            try:
+                node = await self.api.get("nodes", "", self.node)
+                break
+            except ApiError as error:
+                if error.reason == "NotFound":
+                    try:
+                        await self.api.create("nodes", "", self._object)
+                        return
+                    except ApiError as failed:
+                        error = failed
+                await self.rt.sleep(2.0, background=True)
+        else:
+            return
+        if condition(node, "Ready") is not None and condition(node, "Ready") == condition(self._object, "Ready"):
+            return
+        await self._write_node(node)
+
+    async def _write_node(self, node: Obj) -> None:
+        now = stamp(self.rt.wall())
+        conditions = list(get(node, "status", "conditions", default=()))
+        before = conditions
+        for one in self._object["status"]["conditions"]:
+            fresh = {k: v for k, v in one.items() if k != "lastTransitionTime"} | {"lastHeartbeatTime": now}
+            conditions = set_condition(conditions, fresh, now)
+        if conditions == before:
+            return
+        body = {"status": {"conditions": conditions}}
+        try:
+            await self.api.patch("nodes", "", self.node, body, patch_type="merge", subresource="status")
+        except ApiError:
+            self.rt.call_later(10.0, self._report_now, background=True)
+
+    def schedule_report(self) -> None:
+        """Schedule the next periodic status report, which schedules the one after it."""
+        self.rt.call_later(self._constants.node_status_report_s, self._report, background=True)
+
+    def _report(self) -> None:
+        self.schedule_report()
+        self._report_now()
+
+    def _report_now(self) -> None:
+        self.rt.spawn(self._refresh(), f"node status {self.node}")
+
+    async def _refresh(self) -> None:
+        try:
+            node = await self.api.get("nodes", "", self.node)
+        except ApiError:
+            return
+        await self._write_node(node)
+
+    def _compare(self, node: Obj | None, error: ApiError | None) -> None:
+        """Write the status if the stored one differs from the actual one (syncNodeStatus, every ten seconds)."""
+        if node is None:
+            return
+        ready = pressed = False
+        for one in get(node, "status", "conditions", default=()):
+            if one["type"] == "Ready":
+                ready = one["status"] == "True"
+            elif one["type"] == "DiskPressure":
+                pressed = one["status"] == "True"
+        if not ready or pressed != self._under_pressure():
+            self.rt.spawn(self._write_node(node), f"node status {self.node}")
+
+    def set_pressure(self, status: str, reason: str, message: str) -> None:
+        """Set the DiskPressure condition and report it immediately."""
+        new = {"type": "DiskPressure", "status": status, "reason": reason, "message": message}
+        state = self._object["status"]
+        conditions = [{**one, **new} if one["type"] == "DiskPressure" else one for one in state["conditions"]]
+        self._object = {**self._object, "status": {**state, "conditions": conditions}}
+        self._report_now()
+
+    # -- lease ---------------------------------------------------------------------------------------------------------
+
+    def heartbeat(self) -> None:
+        """Renew the lease once, and correct the stored status if it is wrong."""
+        self.client.call(self._get_node, self._compare)
+        now = micro(self.rt.wall())
+        if self._lease is None:
+            self.client.call(Request("get", "leases", LEASES, self.node, identity=self.identity), self._lease_read)
+            return
+        body = {**self._lease, "spec": {**self._lease["spec"], "renewTime": now}}
+        self.client.call(
+            Request("update", "leases", LEASES, self.node, body=body, identity=self.identity), self._renewed
+        )
+
+    def _lease_read(self, lease: Obj | None, error: ApiError | None) -> None:
+        now = micro(self.rt.wall())
+        spec = {"holderIdentity": self.node, "leaseDurationSeconds": LEASE_S, "renewTime": now}
+        if lease is not None:
+            body = {**lease, "spec": spec}
+            self.client.call(
+                Request("update", "leases", LEASES, self.node, body=body, identity=self.identity), self._renewed
+            )
+        elif error is not None and error.reason == "NotFound":
+            new_lease = {
+                "apiVersion": "coordination.k8s.io/v1",
+                "kind": "Lease",
+                "metadata": {"name": self.node},
+                "spec": spec,
+            }
+            self.client.call(Request("create", "leases", LEASES, body=new_lease, identity=self.identity), self._renewed)
+
+    def _renewed(self, lease: Obj | None, error: ApiError | None) -> None:
+        now = self.rt.now()
+        if lease is not None and now - self._renewed_s > 2 * self._constants.node_lease_renew_s + 1.0:
+            # After a gap in renewals the stored status may be wrong (syncNodeStatus checks it every ten seconds).
+            self._report_now()
+        if lease is not None:
+            self._renewed_s = now
+        self._lease = lease  # None after a failure: read it again next time
