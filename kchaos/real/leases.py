@@ -61,8 +61,8 @@ def home() -> Path:
         if os.access(folder, os.W_OK | os.X_OK) and folder.stat().st_uid == os.getuid():
             return folder
     raise HarnessError(
-        f"kchaos can't keep a list of what it starts: neither {choices[0]} nor {choices[1]} can be written (set "
-        f"XDG_STATE_HOME)"
+        f"kchaos can't keep a list of what it starts: neither {choices[0]} nor {choices[1]} can be written "
+        "(set XDG_STATE_HOME)"
     )
 
 
@@ -75,8 +75,8 @@ class Lease:
             if self._create(folder):
                 return
         raise HarnessError(
-            f"no lease in {folder} can be locked: is it on a file system that supports flock? (set XDG_STATE_HOME to "
-            f"another folder)"
+            f"no lease in {folder} can be locked: is it on a file system that supports flock? "
+            "(set XDG_STATE_HOME to another folder)"
         )
 
     def _create(self, folder: Path) -> bool:

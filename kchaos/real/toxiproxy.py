@@ -80,8 +80,8 @@ class Toxiproxy:
             ) from error
         if not response.ok:
             raise HarnessError(
-                f"Toxiproxy at {self.address} failed {verb} {path}: {_error_text(response.content)} (HTTP "
-                f"{response.status_code})"
+                f"Toxiproxy at {self.address} failed {verb} {path}: {_error_text(response.content)} "
+                f"(HTTP {response.status_code})"
             )
         return response  # type: ignore[no-any-return]  # the library is untyped
 
@@ -98,8 +98,8 @@ class Toxiproxy:
             raise HarnessError(f"the server at {self.address} is not Toxiproxy: it reports the version {text[:60]!r}")
         if numbers is not None and (int(numbers[1]), int(numbers[2])) < OLDEST:
             raise HarnessError(
-                f"Toxiproxy {version} at {self.address} is too old: kchaos needs 2.6 or newer (`make tools` installs "
-                f"2.12)"
+                f"Toxiproxy {version} at {self.address} is too old: kchaos needs 2.6 or newer "
+                "(`make tools` installs 2.12)"
             )
         return version
 

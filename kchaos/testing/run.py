@@ -14,7 +14,7 @@ from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.support.output import harmless
 from kchaos.history.record import Run
-from kchaos.reports.summary import headline
+from kchaos.reports.summary import headline, what_ran
 
 LISTED = 5
 """Further findings that a failure text names; the report has all."""
@@ -125,7 +125,7 @@ class ChaosRun:
 
     def _lines(self) -> list[str]:
         result, bad = self._result, self._failures()
-        lines = [headline(result), f"on {result.topology}; Kubernetes {result.kubernetes}, seed {result.seed}"]
+        lines = [headline(result), what_ran(result)]
         lines += [f"why: {reason}" for reason in result.reasons] if result.verdict == "unknown" else []
         if not bad:
             return lines + self._warnings()
@@ -133,7 +133,7 @@ class ChaosRun:
         lines += ["", *_title(worst)]
         if worst.fault:
             lines.append(f"  after: {worst.fault}")
-        lines += ["", "what happened:", *(f"  {sentence}" for sentence in worst.story)] if worst.story else []
+        lines += ["", "how it happened:", *(f"  {sentence}" for sentence in worst.story)] if worst.story else []
         others = [one for one in bad if one is not worst]
         lines += ["", f"and {len(others)} more:"] if others else []
         lines += [f"  {_line(one)}" for one in others[:LISTED]]

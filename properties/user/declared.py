@@ -312,8 +312,8 @@ class _Bounded(_Monitor):
             return
         if self._context.facts.get("at_rest", True):
             how = (
-                f"not met from {self._since(self._opened)} on, and the cluster had settled {t - self._opened:.0f} s "
-                f"later"
+                f"not met from {self._since(self._opened)} on, "
+                f"and the cluster had settled {t - self._opened:.0f} s later"
             )
             yield self._violation(t, how, self._details)
         elif self._undecided is None:

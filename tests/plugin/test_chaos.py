@@ -141,16 +141,16 @@ def test_each(run, verdict):
         ('@chaos("a: 1\\n")', "nothing to run"),
         (
             '@chaos("deploy/healthy.yaml", namespace="Not Valid!")',
-            "'Not Valid!' can't name a namespace (write small letters",
+            "'Not Valid!' is not a valid namespace name (write lowercase letters",
         ),
         ('@chaos("deploy/healthy.yaml", namespace=5)', "namespace is 5: write a string"),
         (
             '@chaos("deploy/healthy.yaml", sets="a=b")',
-            "sets needs a chart, and no path is one (give the chart's folder",
+            "sets needs a chart, but no path is a chart (give the chart's folder",
         ),
         (
             '@chaos("a: 1\\n", context="deploy/healthy.yaml", values="v.yaml")',
-            "values needs a chart, and no path is one",
+            "values needs a chart, but no path is a chart",
         ),
         ('@chaos("deploy/healthy.yaml", faults=["drain", 3])', "one of faults is 3: write a string"),
         ('@chaos("deploy/healthy.yaml", faults=3)', "one of faults is 3: write a string"),

@@ -135,7 +135,7 @@ def test_conditions_are_waited_for(sim: SimulatedCluster) -> None:
         (lambda c: c.always(lambda: True, every_s=float("nan")), "every_s is nan"),
         (lambda c: c.always(lambda: True, every_s=0.0001), "every_s is 0.0001"),
         (lambda c: c.always(lambda: True, for_s=-1), "for_s is -1"),
-        (lambda c: c.apply("a: 1\n", namespace="Not Valid!"), "'Not Valid!' can't name a namespace"),
+        (lambda c: c.apply("a: 1\n", namespace="Not Valid!"), "'Not Valid!' is not a valid namespace name"),
         (lambda c: c.apply(5), "5 is not a Kubernetes object"),
         (lambda c: c.apply({"kind": {1}}), "a Kubernetes object can't be written as JSON"),
         (lambda c: c.patch(WEB, {"spec": {"replicas": float("nan")}}), "a merge patch can't be written as JSON"),
@@ -155,7 +155,7 @@ def test_mistakes_are_reported(sim: SimulatedCluster, call: Any, says: str) -> N
 
 
 @pytest.mark.parametrize(
-    ("asked", "says"),
+    ("arguments", "says"),
     [
         ({"nodes": 0}, "nodes is 0: write a whole number, 1 or more"),
         ({"nodes": -2}, "nodes is -2: write a whole number, 1 or more"),

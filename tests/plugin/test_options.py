@@ -74,7 +74,7 @@ def test_replay_runs_one_scenario_where_it_belongs(project: Project) -> None:
     (scenario,) = (project.path / "kchaos-corpus" / "test_app-test_other").glob("*.scenario.json")
     result = project.run(f"--kchaos-replay={scenario}", "test_app.py")
     result.assert_outcomes(failed=1, deselected=2)
-    result.stdout.fnmatch_lines(["FAIL: 1 error in 1 examples*", "*test_other*"])
+    result.stdout.fnmatch_lines(["FAIL: 1 error in *", "Ran 1 example (*", "*test_other*"])
     elsewhere = project.path / "mine.scenario.json"
     shutil.copy(scenario, elsewhere)
     project.manifest("blocked", "healthy")

@@ -96,7 +96,7 @@ campaigns.execute = dying
     ]
     assert found["lost"] == ["test_app.py::test_dies_before"]
     result.stdout.fnmatch_lines(["kchaos: 6 campaigns: 1 fail, 4 pass, 1 lost with a worker"])
-    assert "what it would have found is not known" in (project.path / "out.html").read_text(encoding="utf-8")
+    assert "its findings are unknown" in (project.path / "out.html").read_text(encoding="utf-8")
 
 
 def test_tests_and_their_outcomes_are_in_the_report(project: Project) -> None:

@@ -39,7 +39,7 @@ def test_a_machine_is_in_the_report(project: Project) -> None:
     result = project.run("--kchaos-report=out.json", "--kchaos-report=out.html", "test_app.py")
     (one,) = campaigns(project)
     assert (one["verdict"], one["tests"]) == ("fail", {"test_app.py::TestShop::runTest": "failed"})
-    assert "KC203 drain-ends" in one["words"] and "how it came to that" in one["text"]
+    assert "KC203 drain-ends" in one["words"] and "how it happened" in one["text"]
     assert "KC203" in (project.path / "out.html").read_text(encoding="utf-8")
     command = (
         "*kchaos replay kchaos-corpus/test_app.Shop/drain-ends-*.scenario.json --with deploy/blocked.yaml --nodes 3 "
@@ -94,7 +94,7 @@ def test_another_failure_than_the_saved_one_is_reported_to_be_another(project: P
     project.manifest("blocked", "healthy")
     project.test(shop(claim="\n    @invariant()\n    def nobody(self):\n        assert not self.cluster.nodes()\n"))
     result = project.run("test_app.py")
-    assert "Shop breaks another way than before: nobody" in result.stdout.str()
+    assert "Shop fails differently than before: nobody" in result.stdout.str()
     assert "still broken" not in result.stdout.str()
 
 
@@ -103,7 +103,7 @@ def test_a_changed_topology_is_reported(project: Project) -> None:
     project.test(shop())
     project.run("test_app.py")
     project.test(shop().replace("(3, 3)", "(2, 2)"))
-    assert "on other machines than it was found on" in project.run("test_app.py").stdout.str()
+    assert "on different nodes than it was found on" in project.run("test_app.py").stdout.str()
 
 
 def test_an_invariant_that_raises_shows_no_internals(project: Project) -> None:
@@ -122,8 +122,8 @@ def test_an_invariant_that_raises_shows_no_internals(project: Project) -> None:
     project.test(shop(manifest="healthy", claim=claim.replace('{"a": 0}', "{}")))
     for args in ((test[1],), ("test_app.py",)):
         text = project.run(*args).stdout.str()
-        assert "Shop.known can't be judged at test_app.py:" in text and "KeyError: 'a'" in text
-        assert "kubernetes.py" not in text and "subject.py" not in text
+        assert "Shop.known can't be checked at test_app.py:" in text and "KeyError: 'a'" in text
+        assert "session.py" not in text and "definition.py" not in text
 
 
 def test_mistakes_show_no_internals(project: Project) -> None:
@@ -131,7 +131,7 @@ def test_mistakes_show_no_internals(project: Project) -> None:
     project.test(shop(manifest="blokced"))
     text = project.run("test_app.py").stdout.str()
     assert "did you mean" in text or "no such file" in text
-    assert "explore.py" not in text and "subject.py" not in text
+    assert "search.py" not in text and "definition.py" not in text
 
 
 def test_an_unknown_workload_is_an_error_not_zero(project: Project) -> None:
