@@ -103,7 +103,7 @@ def words(obj: Obj, store: Store) -> str:
     if members(obj, store):
         return (
             f"run it as a StatefulSet, with {store.path} on a volume from volumeClaimTemplates: "
-            f"each member needs its own disk and name"
+            "each member needs its own disk and name"
         )
     found = plan(obj, store)
     where = f"at {found.mount} in container {store.container}"
@@ -122,8 +122,7 @@ def words(obj: Obj, store: Store) -> str:
         instead = f" in place of the volume {found.volume}" if found.instead else ""
         return (
             f"add `{found.volume}` {size} to volumeClaimTemplates{instead}, {mounted}{group}. "
-            f"An existing StatefulSet rejects"
-            " this change: dump the data, delete the StatefulSet and apply it again"
+            "An existing StatefulSet rejects this change: dump the data, delete the StatefulSet and apply it again"
         )
     instead = f" in place of the volume {found.volume}" if found.instead else ""
     host = (

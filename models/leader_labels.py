@@ -44,9 +44,7 @@ def relabel(pods: Sequence[Obj], assumed: Assumptions, leader: str) -> list[Chan
 
 
 class Leaders:
-    """Keeps the labels up to date for the workloads in ``self_labelling`` (``namespace/name``), using ``patch(pod,
-    labels)``.
-    """
+    """Updates the labels of the ``self_labelling`` workloads (``namespace/name``) with ``patch(pod, labels)``."""
 
     def __init__(
         self,

@@ -29,9 +29,7 @@ def job_of(target: str) -> str:
 
 
 def job_from(target: str, given: Obj, stored: Obj | None) -> Obj:
-    """Return the Job to create: as it was given, or from a CronJob's template; ``stored`` is the CronJob in the
-    cluster.
-    """
+    """Return the Job to create, from its manifest or a CronJob's template. ``stored`` is the live CronJob."""
     _, space, name = parts(job_of(target))
     if given["kind"] == "Job":
         return given

@@ -13,8 +13,7 @@ from typing import NamedTuple
 from kchaos.models.network.dns import Answer, Record
 
 HEADER, QUESTION, FIXED, OPT, POINTER = 12, 4, 10, 11, 2
-"""Bytes of the header, of a question's type and class, of a record's fixed part, of the OPT record, and of a pointer.
-"""
+"""Sizes in bytes: the header, a question's type and class, a record's fixed part, the OPT record, a pointer."""
 UDP, TCP = 512, 65535
 MAX_OFFSET = 1 << 14
 """Compression pointers can only refer to offsets below this."""

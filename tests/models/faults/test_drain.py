@@ -51,4 +51,4 @@ def test_the_finding_for_a_bare_pod_names_the_force_flag() -> None:
     ]
     assert commands == ["kubectl drain node-1 --delete-emptydir-data --force"]
     (summary,) = (violation.summary for prop, violation in outcome.violations if prop.id == "KC202")
-    assert "nothing makes a bare Pod again (kubectl drain takes one only with --force)" in summary
+    assert "nothing recreates a bare Pod (kubectl drain evicts one only with --force)" in summary
