@@ -1,4 +1,4 @@
-"""`kchaos etcd`: a real cluster under faults, and `kchaos etcd check`: a saved run judged again."""
+"""`kchaos etcd` runs a real cluster under faults, and `kchaos etcd check` checks a saved run again."""
 
 from __future__ import annotations
 
@@ -38,39 +38,42 @@ SETTLE_S = 30.0
 LIBRARIES = ("grpc", "google.protobuf", "psutil", "testcontainers", "toxiproxy")
 
 
-class _Line:
-    """One line on standard error that follows the run."""
+class _ProgressLine:
+    """A progress line on standard error."""
 
     def __init__(self, console: Console) -> None:
         self._status: Status | None = console.status("starting the cluster") if console.is_terminal else None
         if self._status is not None:
             self._status.start()
 
-    def told(self, progress: Progress) -> None:
-        """Take the figures of a run under way."""
+    def on_progress(self, progress: Progress) -> None:
+        """Show the current statistics."""
         if self._status is not None:
             self._status.update(
-                f"{progress.phase}: {progress.rate:,} operations/s, {progress.operations:,} in all, {progress.unknown:,} unknown; "
-                f"{progress.faults} faults, {progress.bit} bit, {progress.elections} elections"
+                f"{progress.phase}: {progress.rate:,} operations/s, {progress.operations:,} in total, "
+                f"{progress.unknown:,} unknown; "
+                f"{progress.faults} faults, {progress.bit} had an effect, {progress.elections} elections"
             )
 
     def stop(self) -> None:
-        """Take the line away."""
+        """Remove the line."""
         if self._status is not None:
             self._status.stop()
 
 
 def etcd(options: dict[str, Any]) -> int:
-    """Do it; return the exit code."""
+    """Run `kchaos etcd` and return the exit code."""
     needed("etcd", LIBRARIES)
-    from kchaos.engine.etcd.schedule import draw
+    from kchaos.engine.etcd.schedule import random_schedule
     from kchaos.real.backends import cluster_of
 
     count = int(options["members"])
     kinds = _kinds(options["faults"], count)
     chaos_s = _seconds(options["budget"])
     if options["rate"] is not None and not math.isfinite(options["rate"]):
-        raise InvalidScenario(f"--rate {options['rate']} is no rate", hint="write operations per second, such as 500")
+        raise InvalidScenario(
+            f"--rate {options['rate']} is not a rate", hint="write operations per second, such as 500"
+        )
     members = tuple(f"m{n}" for n in range(1, count + 1))
     scenario = Scenario(
         name=SYSTEM,
@@ -84,7 +87,7 @@ def etcd(options: dict[str, Any]) -> int:
             "rate": options["rate"],
             "command": _command(),
         },
-        steps=draw(options["seed"], kinds, members, chaos_s),
+        steps=random_schedule(options["seed"], kinds, members, chaos_s),
         budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
     )
     out: Path = options["out"] or Path(OUT)
@@ -95,12 +98,12 @@ def etcd(options: dict[str, Any]) -> int:
 
 
 def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any]) -> int:
-    """Run a scenario on a cluster that is not started yet; save, judge and tell what came of it; return the exit code."""
+    """Start the cluster, run a scenario, then save, check and report the run. Return the exit code."""
     from kchaos.engine.etcd.driver import Failed, Interrupted, Load, drive
 
     errors = Console(stderr=True)
     kinds = tuple(scenario.inputs["faults"])
-    line = _Line(errors) if not options["quiet"] else None
+    line = _ProgressLine(errors) if not options["quiet"] else None
     try:
         cluster.start()
         try:
@@ -117,7 +120,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             if options["keep"]:
                 _keep_logs(cluster, where.parent, errors)
             errors.print(
-                harmless(f"interrupted: what was recorded so far is in {where}; `kchaos etcd check {where}` judges it"),
+                harmless(f"interrupted: what was recorded so far is in {where}; `kchaos etcd check {where}` checks it"),
                 style="magenta",
                 soft_wrap=True,
             )
@@ -130,33 +133,33 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             _keep_logs(cluster, where.parent, errors)
             errors.print(harmless(f"what was recorded until then is in {where}"), style="magenta", soft_wrap=True)
             cause = broken.__cause__
-            raise cause if isinstance(cause, KchaosError) else HarnessError(f"the run broke off: {cause}") from cause
+            raise cause if isinstance(cause, KchaosError) else HarnessError(f"the run was aborted: {cause}") from cause
         _line_off(line)
-        where = _saved(run, out, errors)  # before it is judged: whatever happens then, the run is there
+        where = _saved(run, out, errors)  # save first, so that the run survives a failure while checking
         result = _finish(run, where, options, kinds)
         if options["keep"] or result.exit_code == ExitCode.VIOLATION:
             _keep_logs(cluster, where.parent, errors)
     finally:
         _line_off(line)
-        deaf()  # nothing that is ours may stay because somebody is in a hurry: it takes a second
+        deaf()  # ignore signals, so that the cleanup (about a second) leaves nothing behind
         _stop(cluster, errors)
     return result.exit_code
 
 
 def _stop(cluster: Cluster, errors: Console) -> None:
-    """Stop a cluster; what stays all the same is told, and changes neither the verdict nor what went wrong before (the next run cleans up)."""
+    """Stop a cluster. A failure is only a warning, so it hides no verdict or earlier error. The next run cleans up."""
     try:
         cluster.stop()
     except (KchaosError, OSError) as error:
-        _warn(errors, f"not all of the cluster could be removed: {error}; the next run tries again")
+        _warn(errors, f"the cluster could not be removed completely: {error}; the next run tries again")
 
 
-def _warn(errors: Console, words: object) -> None:
-    errors.print(f"warning: {harmless(words)}", style="yellow", markup=False, highlight=False, soft_wrap=True)
+def _warn(errors: Console, message: object) -> None:
+    errors.print(f"warning: {harmless(message)}", style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 
 def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
-    """Keep the members' logs; that it can't be done changes no verdict."""
+    """Save the members' logs. A failure is only a warning."""
     try:
         kept = cluster.keep_logs(folder / "logs")
         errors.print(
@@ -168,22 +171,22 @@ def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
 
 @not_collecting()
 def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
-    """Judge a saved run again, and write its report."""
+    """Check a saved run again, and write its report."""
     run = load_run(file)
     if run.header.scenario.get("system") != SYSTEM:
-        raise InvalidScenario(f"{file} is not a run of etcd", hint="`kchaos explain FILE` tells of a run of Kubernetes")
+        raise InvalidScenario(f"{file} is not a run of etcd", hint="`kchaos explain FILE` explains a Kubernetes run")
     folder = out or file.parent
     refuse_foreign(folder, (REPORT, RESULT))
     changed = digest_of(run.header, run.entries) != run.digest
     if changed:
-        _warn(Console(stderr=True), f"{file} was changed since it was written: its digest is another")
+        _warn(Console(stderr=True), f"{file} was changed since it was written: its digest does not match")
     inputs = run.header.scenario.get("inputs", {})
     kinds = tuple(str(name) for name in inputs.get("faults", ())) if isinstance(inputs, dict) else ()
     try:
         result, page = _judged(run, str(file), kinds)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise InvalidScenario(
-            f"{file} is not a run of etcd: an entry is spoilt ({error})", hint="the file was edited; run it again"
+            f"{file} is not a run of etcd: an entry is invalid ({error})", hint="the file was edited; run it again"
         ) from error
     if changed and result.verdict is Verdict.PASS:
         reasons = ("the file was changed since it was written",)
@@ -196,33 +199,33 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
 
 
 def _kinds(names: str | None, members: int) -> tuple[Any, ...]:
-    """Return the kinds of faults that are asked for. Raises InvalidScenario for what does not exist or does not fit."""
-    from kchaos.engine.etcd.schedule import fitting
+    """Return the requested fault kinds. Raises InvalidScenario if one is unknown or needs more members."""
+    from kchaos.engine.etcd.schedule import applicable
     from kchaos.nemesis.etcd.catalog import catalog
 
     known = catalog()
     if names is None or not _named(names):
-        return fitting(tuple(known), members) if names is None or names.strip() == "all" else ()
-    asked = tuple(known.get(name.strip()) for name in names.split(",") if name.strip())
-    if not asked:
+        return applicable(tuple(known), members) if names is None or names.strip() == "all" else ()
+    requested = tuple(known.get(name.strip()) for name in names.split(",") if name.strip())
+    if not requested:
         raise InvalidScenario("--faults names no fault", hint="write for example kill,isolate; `all`, or `none`")
-    left_out = [kind.name for kind in asked if kind not in fitting(asked, members)]
+    left_out = [kind.name for kind in requested if kind not in applicable(requested, members)]
     if left_out:
         raise InvalidScenario(
-            f"{', '.join(left_out)} can't happen with {members} members", hint="ask for --members 5, or leave it out"
+            f"{', '.join(left_out)} can't happen with {members} members", hint="use --members 5, or leave it out"
         )
-    return asked
+    return requested
 
 
 def _named(names: str | None) -> bool:
-    """Tell whether the user named faults, and so asks of each what becomes of it."""
+    """Return whether the user named specific faults, and therefore expects a result for each."""
     return names is not None and names.strip() not in ("all", "none")
 
 
 def _seconds(text: str) -> float:
     found = BudgetOption.of(text).seconds
     if found is None:
-        raise InvalidScenario(f"--budget {text} is no time", hint="write for example 60s or 10m")
+        raise InvalidScenario(f"--budget {text} is not a duration", hint="write for example 60s or 10m")
     return found
 
 
@@ -246,7 +249,7 @@ def _page(result: EtcdResult, run: Run) -> str:
 
 @not_collecting()
 def _finish(run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...]) -> EtcdResult:
-    """Judge a run that is saved; write result and report beside it; print; return the result."""
+    """Check a saved run, write its result and report next to it, then print and return the result."""
     result, page = _judged(run, str(saved), kinds)
     _conclude(result, page, saved.parent, options["as_json"], options["quiet"])
     return result
@@ -258,15 +261,15 @@ def _conclude(result: EtcdResult, page: str, folder: Path, as_json: bool, quiet:
     where, problems = write_all(
         folder, lambda _: {REPORT: partial(_text, page), RESULT: lambda path: path.write_bytes(document)}, keep=True
     )
-    _tell(result, document, where, as_json, quiet, problems)
+    _print_result(result, document, where, as_json, quiet, problems)
 
 
-def _tell(
+def _print_result(
     result: EtcdResult, document: bytes, folder: Path | None, as_json: bool, quiet: bool, problems: list[str]
 ) -> None:
     from kchaos.reports.etcd.terminal import show
 
-    out = cast("TextIO | None", sys.stdout)  # None if it was closed before we began: nobody wants to be told
+    out = cast("TextIO | None", sys.stdout)  # None if it was closed before kchaos started
     try:
         if out is not None and as_json:
             out.buffer.write(document)
@@ -274,20 +277,23 @@ def _tell(
         elif out is not None:
             show(result, Console(), str(folder / REPORT) if folder is not None else "", quiet)
             out.flush()
-    except (BrokenPipeError, SystemExit):  # rich makes the second of the first
+    except (BrokenPipeError, SystemExit):  # rich turns BrokenPipeError into SystemExit
         mute()
     for problem in problems:
         _warn(Console(stderr=True), problem)
 
 
 def _saved(run: Run, out: Path, errors: Console) -> Path:
-    """Save what was recorded, in a temporary folder if need be; return where it is. Raises HarnessError if it can't be saved anywhere."""
+    """Save a run, in a temporary folder if necessary, and return its path. Raises HarnessError if that fails too."""
     where, moved, problems = save(run, out)
     for problem in problems:
         _warn(errors, problem)
     if moved is not None:
-        told = f"an earlier run, which found a violation or was not judged to its end, is now in {moved}; `kchaos etcd check {moved / where.name}` judges it"
-        errors.print(harmless(told), style="magenta", markup=False, highlight=False, soft_wrap=True)
+        message = (
+            f"an earlier run, which found a violation or was not fully checked, is now in {moved}; "
+            f"`kchaos etcd check {moved / where.name}` checks it"
+        )
+        errors.print(harmless(message), style="magenta", markup=False, highlight=False, soft_wrap=True)
     return where
 
 
@@ -295,6 +301,6 @@ def _text(text: str, path: Path) -> None:
     path.write_text(text, encoding="utf-8")
 
 
-def _line_off(line: _Line | None) -> None:
+def _line_off(line: _ProgressLine | None) -> None:
     if line is not None:
         line.stop()

@@ -1,11 +1,13 @@
-"""What happened in a run: a header, then entries in the order in which they happened, and a digest over all of it.
+"""The record of a run: a header, the entries in the order they happened, and a digest over both.
 
-Two sorts of entries: a :class:`Write` is one committed change of one object; a :class:`Mark` is anything else (a step, a fault
-injected or healed, a phase, an interval of traffic, a container's life). Entries share the immutable objects of the simulation, so
-recording costs a tuple; they become JSON only when a run is digested or saved.
+There are two kinds of entries. A :class:`Write` is one committed change to one object. A :class:`Mark` is any other
+event: a step, a fault injected or healed, a phase, an interval of traffic, a container starting or stopping. Entries
+share the simulation's immutable objects, so recording one costs only a tuple. They are converted to JSON only when a
+run is digested or saved.
 
-On file (JSON Lines): the header, then per write ``{"t","e":"ADDED|MODIFIED|DELETED","r","k","rv","by","o"|"d"}`` where ``d`` is the
-JSON merge patch from the object's last state, then ``{"end": {"digest", "entries"}}``. A file without its end was cut.
+The file format is JSON Lines: the header, one line per entry, then ``{"end": {"digest", "entries"}}``. A write is
+``{"t","e":"ADDED|MODIFIED|DELETED","r","k","rv","by","o"|"d"}``, where ``d`` is the JSON merge patch from the object's
+previous state. A file without the end line was truncated.
 """
 
 from __future__ import annotations
@@ -22,40 +24,55 @@ from kchaos.errors import InvalidScenario, Location
 VERSION = 1
 FORMAT = "kchaos-run"
 CORRUPTION = "corruption"
-"""The actor of a change that nobody made: no property judges it, only what follows from it."""
+"""The actor recorded for injected corruption. Properties check only the consequences of such a change."""
 
 
 class Write(NamedTuple):
-    """One committed change: ``t`` virtual seconds, ``type`` ADDED|MODIFIED|DELETED, ``prev`` the object before, if any."""
+    """One committed change to one object."""
 
     t: float
+    """Virtual time, in seconds."""
     type: str
+    """ADDED, MODIFIED or DELETED."""
     resource: str
+    """The object's resource, such as pods."""
     key: str
+    """The object's key within its resource."""
     rv: int
+    """The resourceVersion of the change."""
     actor: str
+    """Who made the change."""
     obj: dict[str, Any]
+    """The object after the change, or its last state if it was deleted."""
     prev: dict[str, Any] | None
+    """The object before the change, if it existed."""
 
 
 class Mark(NamedTuple):
-    """Anything else: ``what`` names the sort, ``data`` is JSON."""
+    """Any recorded event that is not a change to an object."""
 
     t: float
+    """Seconds since the start of the run."""
     what: str
+    """The kind of mark, such as phase or fault."""
     data: dict[str, Any]
+    """The mark's fields, as JSON values."""
 
 
 Entry = Write | Mark
 
 
 class Header(msgspec.Struct, frozen=True, kw_only=True):
-    """What the entries are a history of."""
+    """The first line of a run file: what was run, and from which state."""
 
     format: str = FORMAT
+    """Always ``kchaos-run``."""
     version: int = VERSION
+    """The version of the file format."""
     kchaos: str = ""
+    """The version of kchaos that recorded the run."""
     scenario: dict[str, Any] = {}
+    """The scenario that was run."""
     initial: dict[str, dict[str, Any]] = {}
     """Objects that existed at the start, by resource and key."""
 
@@ -69,7 +86,7 @@ class Run:
         self.digest = digest
 
     def marks(self, what: str) -> Iterator[Mark]:
-        """Yield the marks of one sort, in order."""
+        """Yield the marks of one kind, in order."""
         for entry in self.entries:
             if isinstance(entry, Mark) and entry.what == what:
                 yield entry
@@ -82,7 +99,7 @@ class Run:
 
 
 def patch_between(old: Any, new: Any) -> Any:
-    """Return the merge patch from ``old`` to ``new``; subtrees that are the same object are not looked into."""
+    """Return the merge patch from ``old`` to ``new``, skipping subtrees that the two share."""
     out: dict[str, Any] = {}
     for key, value in new.items():
         before = old.get(key)
@@ -103,7 +120,7 @@ def patch_between(old: Any, new: Any) -> Any:
 
 
 def apply_patch(old: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
-    """Return ``old`` with a merge patch applied; what is not named is shared."""
+    """Return a copy of ``old`` with a merge patch applied. Unchanged subtrees are shared."""
     out = dict(old)
     for key, value in patch.items():
         if value is None:
@@ -137,9 +154,9 @@ def encode_entries(header: Header, entries: Iterable[Entry]) -> Iterator[bytes]:
 
 
 def digest_of(header: Header, entries: Iterable[Entry]) -> str:
-    """Return the digest over header and entries: equal histories, equal digests, on any machine and Python.
+    """Return the digest of a run. Equal histories have equal digests on any machine and Python version.
 
-    The scenario's name is left out: it is what people call the run, not what it follows from.
+    The scenario's name is excluded, because it is only a label and does not affect the run.
     """
     running = RunningDigest()
     running.add(encode({key: value for key, value in header.scenario.items() if key != "name"}))
@@ -149,7 +166,7 @@ def digest_of(header: Header, entries: Iterable[Entry]) -> str:
 
 
 def load(path: Path) -> Run:
-    """Read a saved run. Raises InvalidScenario with file and line for anything that is not one."""
+    """Read a saved run. Raises InvalidScenario, with file and line, if the file is not a valid run."""
     where = str(path)
     try:
         lines = path.read_bytes().split(b"\n")
@@ -166,7 +183,9 @@ def load(path: Path) -> Run:
             line = msgspec.json.decode(raw)
         except msgspec.DecodeError as error:
             raise InvalidScenario(
-                f"not JSON: {error}", location=Location(where, number), hint="the file was cut or edited; run it again"
+                f"not JSON: {error}",
+                location=Location(where, number),
+                hint="the file was truncated or edited; run it again",
             ) from error
         if not isinstance(line, dict):
             raise InvalidScenario(
@@ -213,7 +232,7 @@ def _entry(line: dict[str, Any], state: dict[tuple[str, str], dict[str, Any]], w
     if kind not in ("ADDED", "MODIFIED", "DELETED"):
         t = line.pop("t")
         line.pop("e", None)
-        return Mark(t, str(kind), line)  # the rest is its data: a copy would be a fourth of what loading takes
+        return Mark(t, str(kind), line)  # reuse the dict: a copy would take a quarter of the load time
     ident = (line["r"], line["k"])
     prev = state.get(ident)
     if "d" in line:

@@ -1,4 +1,4 @@
-"""The recorder of one run under way: takes entries, and hands each to whoever judges as it happens."""
+"""Records the entries of a run in progress and passes each one to its listeners."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from kchaos.history.record import Entry, Header, Mark, Run, Write, digest_of
 
 
 class Recorder:
-    """Appends entries; ``listeners`` are called with each at once."""
+    """Collects entries, and calls ``listeners`` with each one as it is recorded."""
 
     def __init__(self, header: Header, now: Callable[[], float]) -> None:
         self._header = header
@@ -20,7 +20,7 @@ class Recorder:
         self.listeners: list[Callable[[Entry], None]] = []
 
     def now(self) -> float:
-        """Return the time by the run's clock, seconds."""
+        """Return the time on the run's clock, in seconds."""
         return self._now()
 
     def write(self, type_: str, resource: str, key: str, rv: int, actor: str, obj: Any, prev: Any) -> None:
@@ -28,7 +28,7 @@ class Recorder:
         self._add(Write(self._now(), type_, resource, key, rv, actor, obj, prev))
 
     def mark(self, what: str, /, **data: Any) -> None:
-        """Record anything else."""
+        """Record an event that is not a change to an object."""
         self._add(Mark(self._now(), what, data))
 
     def _add(self, entry: Entry) -> None:
@@ -37,7 +37,7 @@ class Recorder:
             listener(entry)
 
     def describe(self, scenario: dict[str, Any]) -> None:
-        """Say what the entries are a history of, if that was not known when they began."""
+        """Set the header's scenario, for runs whose scenario is not known at the start."""
         self._header = msgspec.structs.replace(self._header, scenario=scenario)
 
     def so_far(self) -> Run:

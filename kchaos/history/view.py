@@ -1,4 +1,4 @@
-"""The state of all objects as of the last entry seen: what a monitor may look at besides the entry itself."""
+"""The state of all objects after the latest entry, for monitors that need more than the entry itself."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class View:
         return self.table(resource).get(key)
 
     def apply(self, entry: Entry) -> None:
-        """Take one entry over."""
+        """Update the view with one entry."""
         if isinstance(entry, Write):
             if entry.type == "DELETED":
                 self.table(entry.resource).pop(entry.key, None)

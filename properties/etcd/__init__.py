@@ -1,4 +1,7 @@
-"""What is claimed of a real etcd, judged over the marks of a run (docs/etcd-run.md): a catalogue of its own, apart from Kubernetes' one."""
+"""The properties of a real etcd, checked over the marks of a run. They are separate from the Kubernetes catalog.
+
+The checkers are in `kchaos.history.etcd`. May import the rest of `kchaos.properties` and the layers below it.
+"""
 
 from __future__ import annotations
 

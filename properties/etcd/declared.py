@@ -1,17 +1,17 @@
-"""Ten claims about etcd: nine that must hold whatever the faults, and one that must hold once they are healed."""
+"""The ten etcd properties: nine must hold under any faults, and one must hold once they are healed."""
 
 from __future__ import annotations
 
 from kchaos.check.property import Guarantee
 from kchaos.history.etcd.anomaly import Judgement, is_write
-from kchaos.history.etcd.durability import durable, final_read
+from kchaos.history.etcd.durability import durable, is_final_read
 from kchaos.history.etcd.linearize import linearizable
 from kchaos.history.etcd.members import kept_running, members_agree, recovered
 from kchaos.history.etcd.operations import Operation, Outcome
-from kchaos.history.etcd.revisions import never_back
+from kchaos.history.etcd.revisions import revisions_monotonic
 from kchaos.history.etcd.serializable import past_reads
 from kchaos.properties.common import declare
-from kchaos.properties.etcd.monitor import EtcdMonitor, Whole
+from kchaos.properties.etcd.monitor import EtcdMonitor, RunData
 
 
 def _acknowledged(one: Operation) -> bool:
@@ -19,77 +19,79 @@ def _acknowledged(one: Operation) -> bool:
 
 
 class _Linearizable(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        operations = whole.collected.operations
+    def judge(self, data: RunData) -> Judgement:
+        operations = data.collected.operations
         read = any(one.outcome == Outcome.OK and one.reads and not one.serializable for one in operations)
         self.exercised = read and any(_acknowledged(one) for one in operations)
-        return linearizable(operations, whole.log)
+        return linearizable(operations, data.log)
 
 
 class _Durable(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        collected = whole.collected
-        final_s = whole.final_s
-        told = bool(whole.logs) or (
-            final_s is not None and any(final_read(one, final_s) for one in collected.operations)
+    def judge(self, data: RunData) -> Judgement:
+        collected = data.collected
+        final_s = data.final_s
+        has_final_state = bool(data.logs) or (
+            final_s is not None and any(is_final_read(one, final_s) for one in collected.operations)
         )
-        self.exercised = told and any(_acknowledged(one) for one in collected.operations)
-        return whole.unless_unread(durable(collected.operations, whole.logs, collected.lives, final_s), "log")
+        self.exercised = has_final_state and any(_acknowledged(one) for one in collected.operations)
+        return data.unless_unread(durable(collected.operations, data.logs, collected.process_events, final_s), "log")
 
 
 class _PastReads(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        operations = whole.collected.operations
+    def judge(self, data: RunData) -> Judgement:
+        operations = data.collected.operations
         self.exercised = any(one.outcome == Outcome.OK and one.serializable for one in operations)
-        return past_reads(operations, whole.log)
+        return past_reads(operations, data.log)
 
 
 class _Ordered(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        self.exercised = whole.watched.responses > 1
-        return whole.watched.ordered
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = data.watched.responses > 1
+        return data.watched.ordered
 
 
 class _Complete(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        self.exercised = whole.watched.due > 0
-        return whole.watched.complete
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = data.watched.due > 0
+        return data.watched.complete
 
 
 class _Atomic(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        self.exercised = whole.watched.together > 0
-        return whole.watched.atomic
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = data.watched.together > 0
+        return data.watched.atomic
 
 
 class _Agree(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        hashes = whole.collected.hashes
+    def judge(self, data: RunData) -> Judgement:
+        hashes = data.collected.hashes
         compared = len({(one.revision, one.compact_revision, one.member) for one in hashes}) > len(
             {(one.revision, one.compact_revision) for one in hashes}
         )
-        self.exercised = compared or len(whole.logs) > 1
-        return whole.unless_unread(members_agree(hashes, whole.logs, whole.collected.lives), "hash")
+        self.exercised = compared or len(data.logs) > 1
+        return data.unless_unread(members_agree(hashes, data.logs, data.collected.process_events), "hash")
 
 
 class _NeverBack(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        collected = whole.collected
+    def judge(self, data: RunData) -> Judgement:
+        collected = data.collected
         self.exercised = sum(one.outcome == Outcome.OK for one in collected.operations) > 1
-        return never_back(collected.operations, collected.statuses, collected.lives, collected.stretches)
+        return revisions_monotonic(
+            collected.operations, collected.statuses, collected.process_events, collected.streams
+        )
 
 
 class _NoPanic(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        self.exercised = bool(whole.collected.members)
-        return kept_running(whole.collected.panics, whole.lately)
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = bool(data.collected.members)
+        return kept_running(data.collected.panics, data.activity)
 
 
 class _Recovers(EtcdMonitor):
-    def judge(self, whole: Whole) -> Judgement:
-        finals = whole.collected.finals
+    def judge(self, data: RunData) -> Judgement:
+        finals = data.collected.finals
         self.exercised = bool(finals)
-        return recovered(finals, list(whole.collected.members), whole.lately) if finals else Judgement("ok")
+        return recovered(finals, list(data.collected.members), data.activity) if finals else Judgement("ok")
 
 
 DOCS = "https://etcd.io/docs/v3.6/"
@@ -107,7 +109,7 @@ PROPERTIES = (
         "KC402",
         "61",
         "durable",
-        "What was acknowledged is in every member's history, at its revision, with its content, whatever became of the members.",
+        "Every acknowledged change is in every member's history, with its revision and content, despite any faults.",
         GUARANTEES + "#durability",
         _Durable,
     ),
@@ -115,7 +117,7 @@ PROPERTIES = (
         "KC403",
         "64",
         "serializable-past",
-        "A serializable read returns some past state, whole and as of the revision that it names, never a future one.",
+        "A serializable read returns a complete past state as of the revision it reports, never a future state.",
         GUARANTEES + "#isolation-level-and-consistency-of-replicas",
         _PastReads,
     ),
@@ -123,7 +125,7 @@ PROPERTIES = (
         "KC404",
         "65",
         "watch-ordered",
-        "A watcher is told of events in the order of revisions, each once, and of none before the revision that it asked for.",
+        "A watcher receives events in revision order, each once, and none from before the revision it requested.",
         GUARANTEES + "#watch-apis",
         _Ordered,
     ),
@@ -131,7 +133,7 @@ PROPERTIES = (
         "KC405",
         "65",
         "watch-complete",
-        "A watcher is told of every event from the revision that it asked for to the last that it was told of, as it happened.",
+        "A watcher receives every event, unaltered, from the revision it requested to the last one it received.",
         GUARANTEES + "#watch-apis",
         _Complete,
     ),
@@ -139,7 +141,7 @@ PROPERTIES = (
         "KC406",
         "65",
         "watch-atomic",
-        "The events of one revision are told together.",
+        "The events of one revision are delivered together.",
         GUARANTEES + "#watch-apis",
         _Atomic,
     ),
@@ -155,7 +157,7 @@ PROPERTIES = (
         "KC408",
         "66",
         "revisions-never-go-back",
-        "No answer is as of an earlier revision than what was told before it was asked, nor a member of an earlier term.",
+        "No response has a lower revision than one reported before its request, and no member's term decreases.",
         DOCS + "learning/api/#revisions",
         _NeverBack,
     ),
@@ -171,7 +173,7 @@ PROPERTIES = (
         "KC410",
         "",
         "recovers",
-        "Once all faults are healed every member answers, and all follow one leader.",
+        "Once all faults are healed, every member responds and all follow one leader.",
         DOCS + "op-guide/failures/",
         _Recovers,
         Guarantee.WITHOUT_FAULTS,

@@ -1,4 +1,4 @@
-"""A whole run judged by all claims about etcd, with what they were worth: whether each was put to the test."""
+"""Checks a whole run against the etcd properties, and reports which of them were exercised."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from kchaos.properties.etcd.declared import PROPERTIES
 
 
 class Judged(NamedTuple):
-    """``found``: what is wrong or could not be told (``undecided`` of :mod:`kchaos.properties.user.declared`); ``exercised``: ids."""
+    """The violations ``found``, including undecided ones, and the ids of the ``exercised`` properties."""
 
     found: tuple[tuple[Property, Violation], ...]
     exercised: tuple[str, ...]
 
 
 def judge(run: Run, properties: Iterable[Property] = PROPERTIES) -> Judged:
-    """Judge a run. Raises InvalidScenario for one whose marks are not those of etcd."""
+    """Check a run. Raises InvalidScenario if its marks are not those of an etcd run."""
     monitors = Monitors(properties, Context())
     for entry in run.entries:
         monitors.feed(entry)

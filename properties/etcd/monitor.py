@@ -1,4 +1,4 @@
-"""The monitor of all etcd properties: marks are collected once for all of them, and each is judged at the end, by a pure checker."""
+"""The base monitor for etcd properties: marks are collected once for all, and a pure checker runs at the end."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from kchaos.check.property import BaseMonitor, Context, Severity, Violation
 from kchaos.errors import InvalidScenario
 from kchaos.history.etcd.anomaly import Anomaly, Judgement
 from kchaos.history.etcd.events import Log
-from kchaos.history.etcd.member_witnesses import Lately
-from kchaos.history.etcd.run_marks import Collected, agreed
-from kchaos.history.etcd.watches import LATE, Watched, watches
+from kchaos.history.etcd.member_witnesses import MemberActivity
+from kchaos.history.etcd.run_marks import ParsedMarks, majority_log
+from kchaos.history.etcd.watches import LATE, WatchResults, watches
 from kchaos.history.record import Mark
 from kchaos.properties.user.declared import UNDECIDED
 
 
-class Whole:
-    """What the monitors of one run share: the marks, and what several of them need of it, worked out once."""
+class RunData:
+    """The data that the monitors of one run share: the parsed marks, and cached values derived from them."""
 
     def __init__(self) -> None:
-        self.collected = Collected()
+        self.collected = ParsedMarks()
         self.owner: object = None
-        """The monitor that takes the marks in."""
+        """The monitor that collects the marks."""
 
     @cached_property
     def logs(self) -> dict[str, Log]:
@@ -35,27 +35,32 @@ class Whole:
 
     @cached_property
     def log(self) -> Log | None:
-        """Return the history that most members tell."""
-        return agreed(self.logs)
+        """Return the history that most members have."""
+        return majority_log(self.logs)
 
     @cached_property
-    def watched(self) -> Watched:
-        """Return what the watchers got wrong."""
+    def watched(self) -> WatchResults:
+        """Return the results of the watch checks."""
         found = self.collected
-        return watches(found.stretches, found.operations, self.log, found.late, tuple(self.logs.values()), self.final_s)
+        return watches(found.streams, found.operations, self.log, found.late, tuple(self.logs.values()), self.final_s)
 
     @property
-    def lately(self) -> Lately:
-        """Return what is on record of each member."""
-        return Lately(self.collected.lives, self.collected.statuses, self.collected.silences, self.collected.operations)
+    def activity(self) -> MemberActivity:
+        """Return what was recorded about each member."""
+        return MemberActivity(
+            self.collected.process_events,
+            self.collected.statuses,
+            self.collected.failed_statuses,
+            self.collected.operations,
+        )
 
     def unless_unread(self, found: Judgement, what: str) -> Judgement:
-        """Return a judgement that is no "ok" if a member would not tell what it is based on: ``what`` is log or hash."""
+        """Turn an "ok" judgement into "unknown" if a member's log or hash (``what``) could not be read."""
         missing = [one for one in self.collected.unread if one.what == what]
         if found.verdict != "ok" or not missing:
             return found
         return Judgement(
-            "unknown", reason="; ".join(f"{one.member} did not tell its {what}: {one.error}" for one in missing)
+            "unknown", reason="; ".join(f"{one.member} did not return its {what}: {one.error}" for one in missing)
         )
 
     @cached_property
@@ -65,33 +70,33 @@ class Whole:
 
 
 class EtcdMonitor(BaseMonitor, ABC):
-    """Judges one property at the end; ``about``: what its violations are of, ``system`` for the cluster as a whole."""
+    """Checks one property at the end of the run. ``about`` is the object that its violations name."""
 
     about: ClassVar[str] = "etcd"
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.exercised = False
-        whole = context.shared.get(Whole)
-        if whole is None:
-            whole = context.shared[Whole] = Whole()
-        self.whole: Whole = whole
-        if self.whole.owner is None:
-            self.whole.owner = self
+        data = context.shared.get(RunData)
+        if data is None:
+            data = context.shared[RunData] = RunData()
+        self.data: RunData = data
+        if self.data.owner is None:
+            self.data.owner = self
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        """Collect, if no other monitor does."""
-        if self.whole.owner is not self:
+        """Return the handlers that collect marks, unless another monitor collects them."""
+        if self.data.owner is not self:
             return {}
-        return {what: _collecting(take) for what, take in self.whole.collected.handlers().items()}
+        return {what: _collecting(take) for what, take in self.data.collected.handlers().items()}
 
     @abstractmethod
-    def judge(self, whole: Whole) -> Judgement:
-        """Return what the checker says; set ``exercised``."""
+    def judge(self, data: RunData) -> Judgement:
+        """Run the checker, set ``exercised``, and return the judgement."""
 
     def finish(self, t: float) -> Iterable[Violation]:
-        """Judge all that was collected."""
-        found = self.judge(self.whole)
+        """Check the collected marks and yield the violations."""
+        found = self.judge(self.data)
         if found.verdict == "unknown":
             yield Violation(t=t, object=self.about, summary=found.reason, root=UNDECIDED, figures={UNDECIDED: True})
         for one in found.anomalies:
@@ -100,13 +105,13 @@ class EtcdMonitor(BaseMonitor, ABC):
 
 def _violation(one: Anomaly, t: float, about: str, total: int) -> Violation:
     figures: dict[str, Any] = {
-        "witness": [witness.words for witness in one.witnesses],
+        "witness": [witness.message for witness in one.witnesses],
         "witnesses": [witness.data() for witness in one.witnesses],
         "total": total,
     }
     severity = Severity.WARNING if one.rule == LATE else Severity.ERROR
     return Violation(
-        severity=severity, t=one.at_s or t, object=about, summary=one.words, root=one.rule, figures=figures
+        severity=severity, t=one.at_s or t, object=about, summary=one.message, root=one.rule, figures=figures
     )
 
 
@@ -117,7 +122,7 @@ def _collecting(take: Callable[[Mark], None]) -> Callable[[Mark], Iterable[Viola
         except (msgspec.ValidationError, KeyError) as error:
             missing = f"no `{error.args[0]}`" if isinstance(error, KeyError) else str(error)
             raise InvalidScenario(
-                f"not a run of etcd: the `{mark.what}` entry at {mark.t} s is not one: {missing}",
+                f"not a run of etcd: the `{mark.what}` entry at {mark.t} s is invalid: {missing}",
                 hint="the file was edited; run it again",
             ) from error
         return ()

@@ -1,1 +1,4 @@
-"""The report of a run of real etcd: one HTML page (:func:`kchaos.reports.etcd.page.html`), and what a terminal shows of it."""
+"""The reports for a run of real etcd: an HTML page (:func:`kchaos.reports.etcd.page.html`) and terminal output.
+
+May import the rest of `kchaos.reports`, `kchaos.engine.etcd` and the layers below the engine.
+"""

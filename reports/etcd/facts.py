@@ -1,4 +1,4 @@
-"""What a page needs of a run, put together in one pass: a page costs the same for a thousand operations as for a million."""
+"""Summarizes a run for the report in one pass, so that the page's size is independent of the operation count."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from typing import Any, NamedTuple
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Mark, Run
 
-MOST_BUCKETS = 240
+MAX_BUCKETS = 240
 WIDTHS_S = (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600)
 POINTS = 300
 """Points of a member's curve."""
-AFTER = {
+STATE_AFTER = {
     "started": "running",
     "restarted": "running",
     "resumed": "running",
@@ -22,11 +22,11 @@ AFTER = {
     "exited": "down",
     "paused": "paused",
 }
-"""What a member is after an event of its process."""
+"""A member's state after each process event."""
 
 
-class Stretch(NamedTuple):
-    """From when to when something was so."""
+class Interval(NamedTuple):
+    """A time interval and the state during it."""
 
     start: float
     end: float
@@ -34,17 +34,17 @@ class Stretch(NamedTuple):
 
 
 class Lane(NamedTuple):
-    """A member over time: its process, when it ran and last said that it leads, or did not answer, and its applied index in pieces."""
+    """A member over time: its process state, when it was leader, when it did not respond, and its applied index."""
 
     name: str
-    states: tuple[Stretch, ...]
-    leads: tuple[Stretch, ...]
-    silent: tuple[Stretch, ...]
+    states: tuple[Interval, ...]
+    leads: tuple[Interval, ...]
+    silent: tuple[Interval, ...]
     applied: tuple[tuple[tuple[float, int], ...], ...]
 
 
 class Term(NamedTuple):
-    """When a new term was first told of, and who was first said to lead in it (empty: nobody)."""
+    """When a term was first reported, and its first reported leader (empty if none)."""
 
     t: float
     term: int
@@ -52,7 +52,7 @@ class Term(NamedTuple):
 
 
 class Load(NamedTuple):
-    """Operations that returned within one interval; ``p50`` and ``p99`` seconds of those that are ok, None if none is."""
+    """The operations that returned in one interval, with latencies in seconds of the acknowledged ones (or None)."""
 
     t: float
     ok: int
@@ -63,7 +63,7 @@ class Load(NamedTuple):
 
 
 class KindRow(NamedTuple):
-    """Operations of one kind; seconds of those that are ok."""
+    """The operations of one kind, with latencies in seconds of the acknowledged ones."""
 
     kind: str
     ok: int
@@ -75,22 +75,22 @@ class KindRow(NamedTuple):
 
 
 class WatcherRow(NamedTuple):
-    """A watcher: ``asked`` how often it was begun or resumed, from which revisions, what it has seen, why it ended."""
+    """A watcher's statistics. ``requests`` counts its starts and resumes, and ``ended`` lists why its watches ended."""
 
     watcher: str
     member: str
     prefix: str
-    asked: int
+    requests: int
     first_from: int
     events: int
-    answers: int
+    responses: int
     progress: int
     last: int
     ended: tuple[str, ...]
 
 
 class MemberRow(NamedTuple):
-    """A member in numbers, and as it was in the end."""
+    """A member's statistics and final state."""
 
     name: str
     killed: int
@@ -105,14 +105,14 @@ class MemberRow(NamedTuple):
 
 
 class Facts(NamedTuple):
-    """All of it; times in seconds since the run began."""
+    """Everything the page shows about a run. Times are in seconds since its start."""
 
     end_s: float
-    phases: tuple[Stretch, ...]
+    phases: tuple[Interval, ...]
     lanes: tuple[Lane, ...]
     terms: tuple[Term, ...]
     width_s: float
-    """Of an interval of ``load``."""
+    """The length of each interval in ``load``."""
     load: tuple[Load, ...]
     kinds: tuple[KindRow, ...]
     errors: tuple[tuple[str, str, int], ...]
@@ -121,11 +121,11 @@ class Facts(NamedTuple):
     members: tuple[MemberRow, ...]
     panics: tuple[tuple[str, str], ...]
     events: tuple[tuple[float, str, str], ...]
-    """What was done to processes: when, member, event."""
+    """Process events: time, member, event."""
 
 
 def facts(run: Run) -> Facts:
-    """Return what a page shows of a run. Raises InvalidScenario for one whose marks are not those of etcd."""
+    """Summarize a run. Raises InvalidScenario if its marks are not those of an etcd run."""
     by: dict[str, list[Mark]] = defaultdict(list)
     for entry in run.entries:
         if isinstance(entry, Mark):
@@ -141,13 +141,13 @@ def facts(run: Run) -> Facts:
 
 def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
     phases = [(mark.t, str(mark.data["name"])) for mark in by["phase"]]
-    width_s = float(next((one for one in WIDTHS_S if end_s / one <= MOST_BUCKETS), WIDTHS_S[-1]))
+    width_s = float(next((one for one in WIDTHS_S if end_s / one <= MAX_BUCKETS), WIDTHS_S[-1]))
     load, kinds, errors = _operations(by["op"], width_s, end_s)
     names = sorted({str(mark.data["member"]) for what in ("member", "status", "final") for mark in by[what]})
     lanes = [_lane(name, by, end_s) for name in names]
     return Facts(
         end_s=end_s,
-        phases=tuple(stretches(phases, end_s)),
+        phases=tuple(intervals(phases, end_s)),
         lanes=tuple(lanes),
         terms=tuple(_terms(by["status"], names)),
         width_s=width_s,
@@ -161,20 +161,20 @@ def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
     )
 
 
-def stretches(changes: Iterable[tuple[float, str]], end_s: float) -> list[Stretch]:
-    """Return what was so from each change to the next; the same twice is one."""
-    out: list[Stretch] = []
+def intervals(changes: Iterable[tuple[float, str]], end_s: float) -> list[Interval]:
+    """Return the intervals between state changes, merging consecutive equal states."""
+    out: list[Interval] = []
     for t, what in changes:
         if out and out[-1].what == what:
             continue
         if out:
             out[-1] = out[-1]._replace(end=t)
-        out.append(Stretch(t, end_s, what))
+        out.append(Interval(t, end_s, what))
     return out
 
 
 def quantile(values: Sequence[float], share: float) -> float | None:
-    """Return the smallest of sorted values that at least a share of them does not exceed (nearest rank); None of none."""
+    """Return a quantile of sorted values by the nearest-rank method, or None if there are no values."""
     return values[max(0, ceil(share * len(values)) - 1)] if values else None
 
 
@@ -182,10 +182,10 @@ def _operations(
     marks: Sequence[Mark], width_s: float, end_s: float
 ) -> tuple[tuple[Load, ...], tuple[KindRow, ...], tuple[tuple[str, str, int], ...]]:
     size = int(end_s / width_s) + 1 if marks else 0
-    cells: dict[tuple[int, str], list[float]] = defaultdict(list)  # seconds of those that are ok, by interval and kind
+    cells: dict[tuple[int, str], list[float]] = defaultdict(list)  # latencies in seconds, by interval and kind
     others: Counter[tuple[int, str, str]] = Counter()
     errors: Counter[tuple[str, str]] = Counter()
-    for mark in marks:  # a million of them: one look-up for each
+    for mark in marks:  # there may be a million, so do only one lookup for each
         data = mark.data
         returned = data["return_s"]
         index = min(size - 1, max(0, int(returned / width_s)))
@@ -236,44 +236,44 @@ def _operations(
 def _lane(name: str, by: dict[str, list[Mark]], end_s: float) -> Lane:
     events = [mark for mark in by["member"] if mark.data["member"] == name]
     statuses = [mark for mark in by["status"] if mark.data["member"] == name]
-    changes = [(mark.t, AFTER.get(str(mark.data["event"]), "running")) for mark in events]
+    changes = [(mark.t, STATE_AFTER.get(str(mark.data["event"]), "running")) for mark in events]
     if not changes or changes[0][1] != "running":
         changes.insert(0, (0.0, "running"))
-    told = stretches([(mark.t, _told(mark.data, name)) for mark in statuses], end_s)
-    states = stretches(changes, end_s)
+    reported = intervals([(mark.t, _role(mark.data, name)) for mark in statuses], end_s)
+    states = intervals(changes, end_s)
     runs = [one for one in states if one.what == "running"]
-    leads = _both([one for one in told if one.what == "leads"], runs)
+    leads = _intersect([one for one in reported if one.what == "leads"], runs)
     return Lane(
         name,
         tuple(states),
         tuple(leads),
-        tuple(one for one in told if one.what == "silent"),
+        tuple(one for one in reported if one.what == "silent"),
         tuple(_applied(statuses, end_s)),
     )
 
 
-def _both(told: Sequence[Stretch], runs: Sequence[Stretch]) -> list[Stretch]:
-    """Return when it said what it is told and ran, too; both are in order."""
-    out: list[Stretch] = []
+def _intersect(reported: Sequence[Interval], runs: Sequence[Interval]) -> list[Interval]:
+    """Return the parts of the reported intervals during which the member was running. Both must be sorted."""
+    out: list[Interval] = []
     first = 0
-    for one in told:
+    for one in reported:
         while first < len(runs) and runs[first].end <= one.start:
             first += 1
         at = first
         while at < len(runs) and runs[at].start < one.end:
-            out.append(Stretch(max(one.start, runs[at].start), min(one.end, runs[at].end), one.what))
+            out.append(Interval(max(one.start, runs[at].start), min(one.end, runs[at].end), one.what))
             at += 1
     return out
 
 
-def _told(data: dict[str, Any], name: str) -> str:
+def _role(data: dict[str, Any], name: str) -> str:
     if "error" in data:
         return "silent"
     return "leads" if data["leader"] == name else "follows"
 
 
 def _applied(statuses: Sequence[Mark], end_s: float) -> list[tuple[tuple[float, int], ...]]:
-    """Return the applied index over time, not more than :data:`POINTS` points or so; a new piece after each silence that can be seen."""
+    """Return the applied index over time, in at most about :data:`POINTS` points, split at each visible gap."""
     gap = end_s / POINTS
     pieces: list[list[tuple[float, int]]] = [[]]
     broken = False
@@ -294,7 +294,7 @@ def _applied(statuses: Sequence[Mark], end_s: float) -> list[tuple[tuple[float, 
 
 
 def _terms(statuses: Iterable[Mark], names: Sequence[str]) -> list[Term]:
-    """Return the terms in order; a leader that is told by its number at first is known by name a little later."""
+    """Return the terms in order. A leader first reported by id gets its name from a later status."""
     out: list[Term] = []
     for mark in statuses:
         if "error" in mark.data:
@@ -312,13 +312,13 @@ def _watchers(by: dict[str, list[Mark]]) -> tuple[WatcherRow, ...]:
     for mark in by["watch"]:
         data, name = mark.data, str(mark.data["watcher"])
         row = rows.get(name) or WatcherRow(name, "", "", 0, int(data["from_revision"]), 0, 0, 0, 0, ())
-        rows[name] = row._replace(asked=row.asked + 1, member=str(data["member"]), prefix=str(data["prefix"]))
-    answers: Counter[str] = Counter()
+        rows[name] = row._replace(requests=row.requests + 1, member=str(data["member"]), prefix=str(data["prefix"]))
+    responses: Counter[str] = Counter()
     events: Counter[str] = Counter()
     last: dict[str, int] = {}
     for mark in by["watched"]:
         name = str(mark.data["watcher"])
-        answers[name] += 1
+        responses[name] += 1
         events[name] += len(mark.data["events"])
         last[name] = max(last.get(name, 0), int(mark.data["revision"]))
     progress = Counter(str(mark.data["watcher"]) for mark in by["progress"])
@@ -328,7 +328,7 @@ def _watchers(by: dict[str, list[Mark]]) -> tuple[WatcherRow, ...]:
     return tuple(
         row._replace(
             events=events[name],
-            answers=answers[name],
+            responses=responses[name],
             progress=progress[name],
             last=last.get(name, 0),
             ended=tuple(ended[name]),

@@ -1,4 +1,4 @@
-"""What is too narrow to be seen by itself is drawn as one, so that a picture is bounded by its width and not by the run's length."""
+"""Merges intervals too narrow to see, so that a diagram's size depends on its width and not on the run's length."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kchaos.reports.etcd.facts import Stretch
+from kchaos.reports.etcd.facts import Interval
 from kchaos.reports.etcd.words import count
 
 WORST = ("down", "paused", "running", "leads", "silent", "bit", "inert")
-"""What a merged stretch is drawn as if it holds several: who was away for a moment was away."""
+"""States from worst to best. A merged interval is drawn as its worst state, so that brief downtime stays visible."""
 
 
 class Merged(NamedTuple):
-    """One or more stretches as one. ``times``: of what it is made; ``lasted`` seconds of them in all."""
+    """One or more merged intervals. ``times`` counts them by state, and ``lasted`` is their total in seconds."""
 
     start: float
     end: float
@@ -23,18 +23,18 @@ class Merged(NamedTuple):
 
     @property
     def what(self) -> str:
-        """Return the worst of what it is made of."""
+        """Return the worst of the merged states."""
         return min(self.times, key=lambda one: WORST.index(one) if one in WORST else len(WORST))
 
     @property
-    def words(self) -> str:
-        """Return ``down``; ``down 14 times, paused once, 0.21 s in all`` if it is more than one."""
+    def label(self) -> str:
+        """Return a label such as ``down``, or ``down 14 times, paused once, 0.21 s in total``."""
         if self.times.total() == 1:
             return self.what
         parts = [
             f"{what} {times(number)}" for what, number in sorted(self.times.items(), key=lambda one: (-one[1], one[0]))
         ]
-        return f"{', '.join(parts)}, {self.lasted:.2f} s in all"
+        return f"{', '.join(parts)}, {self.lasted:.2f} s in total"
 
 
 def times(number: int) -> str:
@@ -42,13 +42,13 @@ def times(number: int) -> str:
     return "once" if number == 1 else count(number, "time")
 
 
-def columns(stretches: Iterable[Stretch], grain_s: float) -> list[Merged]:
-    """Return stretches, given in order and apart from each other, with those as one that lie in one column of that many seconds.
+def columns(intervals: Iterable[Interval], grain_s: float) -> list[Merged]:
+    """Merge sorted, disjoint intervals that fit together into one column of ``grain_s`` seconds.
 
-    What is longer than a column stays as it is, so there are never more than two for each column.
+    Longer intervals are unchanged, so the result has at most two per column.
     """
     out: list[Merged] = []
-    for one in stretches:
+    for one in intervals:
         if out and one.end - out[-1].start <= grain_s:
             out[-1] = _joined(out[-1], one)
         else:
@@ -56,10 +56,10 @@ def columns(stretches: Iterable[Stretch], grain_s: float) -> list[Merged]:
     return out
 
 
-def spans(stretches: Iterable[Stretch], grain_s: float) -> list[Merged]:
-    """Return stretches that may overlap, with those as one that overlap or have less than a column between them: one for a column at most."""
+def spans(intervals: Iterable[Interval], grain_s: float) -> list[Merged]:
+    """Merge intervals that overlap or are less than a column apart. The result has at most one per column."""
     out: list[Merged] = []
-    for one in sorted(stretches):
+    for one in sorted(intervals):
         if out and one.start - out[-1].end < grain_s:
             out[-1] = _joined(out[-1], one)
         else:
@@ -67,12 +67,12 @@ def spans(stretches: Iterable[Stretch], grain_s: float) -> list[Merged]:
     return out
 
 
-def between(drawn: Sequence[Merged], start_s: float, end_s: float) -> list[Stretch]:
-    """Return what is left of a time without the stretches: when a member ran."""
+def between(drawn: Sequence[Merged], start_s: float, end_s: float) -> list[Interval]:
+    """Return the gaps between the intervals, which are the times when a member was running."""
     edges = [start_s, *(edge for one in drawn for edge in (one.start, one.end)), end_s]
-    return [Stretch(start, end, "running") for start, end in zip(edges[::2], edges[1::2], strict=True) if end > start]
+    return [Interval(start, end, "running") for start, end in zip(edges[::2], edges[1::2], strict=True) if end > start]
 
 
-def _joined(first: Merged, one: Stretch) -> Merged:
+def _joined(first: Merged, one: Interval) -> Merged:
     first.times[one.what] += 1
     return first._replace(end=max(first.end, one.end), lasted=first.lasted + one.end - one.start)

@@ -1,4 +1,4 @@
-"""A run of real etcd in a terminal: verdict, figures, findings with their witnesses, faults that bit or did not, where everything is."""
+"""Terminal output for an etcd run: the verdict, statistics, findings with witnesses, faults and file paths."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from rich.text import Text
 
 from kchaos.engine.etcd.result import EtcdFinding, EtcdResult
 from kchaos.models.manifests.load import visible
-from kchaos.reports.etcd.verdict import around, figures, headline, named
-from kchaos.reports.etcd.words import facts
+from kchaos.reports.etcd.verdict import faults_around, figures, headline, properties_with
+from kchaos.reports.etcd.words import format_values
 from kchaos.reports.terminal import STYLE
 
 LISTED = 10
@@ -21,15 +21,15 @@ WITNESSES = 4
 
 
 def show(result: EtcdResult, console: Console, report: str = "", quiet: bool = False) -> None:
-    """Print the result; what keys, values and errors hold can't steer the terminal. ``report``: where the page is."""
+    """Print the result, with control characters escaped. ``report`` is the path of the HTML report."""
     result = msgspec.convert(harmless(msgspec.to_builtins(result)), EtcdResult)
     console.print(Text(headline(result), style=STYLE[result.verdict]), soft_wrap=True)
     if quiet:
         return
     for reason in result.reasons[1:LISTED] if result.verdict == "unknown" else ():
         console.print(Text(f"  {reason}", style="magenta"), soft_wrap=True)
-    told = [*(f"{name} {version}" for name, version in result.versions.items()), f"seed {result.seed}"]
-    console.print(Text(", ".join(told), style="dim"), soft_wrap=True)
+    environment = [*(f"{name} {version}" for name, version in result.versions.items()), f"seed {result.seed}"]
+    console.print(Text(", ".join(environment), style="dim"), soft_wrap=True)
     for name, value in figures(result):
         console.print(Text(f"  {name:<11}", style="dim").append(value, style="default"), soft_wrap=True)
     for one in result.findings[:LISTED]:
@@ -39,20 +39,22 @@ def show(result: EtcdResult, console: Console, report: str = "", quiet: bool = F
     _faults(result, console)
     for remark in result.coverage.remarks[:LISTED]:
         console.print(Text(f"remark: {remark}", style="yellow"), soft_wrap=True)
-    untested = named(result, "not exercised")
+    untested = properties_with(result, "not exercised")
     if untested:
-        console.print(Text(f"Not exercised, so nothing is claimed: {_some(untested)}", style="dim"), soft_wrap=True)
+        console.print(
+            Text(f"Not exercised, so not covered by the verdict: {_short_list(untested)}", style="dim"), soft_wrap=True
+        )
     if result.not_modelled:
         console.print(Text(f"Not modelled: {'; '.join(result.not_modelled[:LISTED])}", style="dim"), soft_wrap=True)
     console.print()
     if report:
         console.print(Text(f"Report: {report}"), soft_wrap=True)
     if result.run:
-        console.print(Text(f"Run:    {result.run}  (kchaos etcd check judges it again)"), soft_wrap=True)
+        console.print(Text(f"Run:    {result.run}  (check it again with kchaos etcd check)"), soft_wrap=True)
 
 
 def harmless(value: Any) -> Any:
-    """Return a tree of values whose texts have no control characters."""
+    """Return nested values with the control characters in all strings escaped."""
     if isinstance(value, str):
         return visible(value)
     if isinstance(value, dict):
@@ -69,29 +71,29 @@ def _finding(result: EtcdResult, one: EtcdFinding, console: Console) -> None:
         soft_wrap=True,
     )
     console.print(
-        Text(f"  claim: {one.claim}" + (f" [{one.source}]" if one.source else ""), style="dim"), soft_wrap=True
+        Text(f"  property: {one.claim}" + (f" [{one.source}]" if one.source else ""), style="dim"), soft_wrap=True
     )
     for number, witness in enumerate(one.witness[:WITNESSES], start=1):
         console.print(Text(f"  {number}. {witness}"), soft_wrap=True)
     if len(one.witness) > WITNESSES:
         console.print(f"  … {len(one.witness) - WITNESSES} more witnesses", style="dim")
-    near = around(result, one)
+    near = faults_around(result, one)
     if near:
-        says = "; ".join(
+        listing = "; ".join(
             f"{fault.name} {', '.join(fault.targets)} at {fault.at_s:.1f} s{'' if fault.bit else ' (inert)'}"
             for fault in near[:LISTED]
         )
-        console.print(Text(f"  faults around it: {says}", style="dim"), soft_wrap=True)
+        console.print(Text(f"  faults around it: {listing}", style="dim"), soft_wrap=True)
     if one.times > 1:
         console.print(f"  seen {one.times:,} times; this is the first", style="dim", highlight=False)
 
 
 def _faults(result: EtcdResult, console: Console) -> None:
     console.print()
-    for word, style, found in (
-        ("Faults that bit", "default", [one for one in result.faults if one.bit]),
+    for heading, style, found in (
+        ("Faults that had an effect", "default", [one for one in result.faults if one.bit]),
         (
-            "Without effect, so nothing is claimed of them",
+            "Without effect, so not covered by the verdict",
             "yellow",
             [one for one in result.faults if not one.bit and not one.why],
         ),
@@ -101,24 +103,28 @@ def _faults(result: EtcdResult, console: Console) -> None:
             continue
         names = Counter(one.name for one in found)
         why = "; ".join(dict.fromkeys(one.why for one in found if one.why))
-        says = _some([name if number == 1 else f"{name} ×{number}" for name, number in names.items()])
-        console.print(Text(f"{word}: ", style=style).append(says + (f" ({why})" if why else "")), soft_wrap=True)
-        told = next((one for one in found if facts(one.evidence)), None)
-        if told is not None:
+        listing = _short_list([name if number == 1 else f"{name} ×{number}" for name, number in names.items()])
+        console.print(Text(f"{heading}: ", style=style).append(listing + (f" ({why})" if why else "")), soft_wrap=True)
+        example = next((one for one in found if format_values(one.evidence)), None)
+        if example is not None:
             console.print(
-                Text(f"  such as {told.name} {', '.join(told.targets)}: {facts(told.evidence)}", style="dim"),
+                Text(
+                    f"  such as {example.name} {', '.join(example.targets)}: {format_values(example.evidence)}",
+                    style="dim",
+                ),
                 soft_wrap=True,
             )
     if result.coverage.faults_never:
         console.print(
             Text(
-                f"Never exercised: {_some(result.coverage.faults_never)} (--faults NAME or a larger --budget does)",
+                f"Never exercised: {_short_list(result.coverage.faults_never)} "
+                f"(use --faults NAME or a larger --budget)",
                 style="dim",
             ),
             soft_wrap=True,
         )
 
 
-def _some(names: Iterable[str]) -> str:
+def _short_list(names: Iterable[str]) -> str:
     found = list(names)
     return ", ".join(found[:LISTED]) + (f" and {len(found) - LISTED} more" if len(found) > LISTED else "")

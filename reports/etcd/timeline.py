@@ -1,4 +1,4 @@
-"""A run over time as one picture: faults, members, throughput and latency share one axis, so that what goes together stands together."""
+"""The timeline diagram of a run: faults, members, throughput and latency on one shared time axis."""
 
 from __future__ import annotations
 
@@ -9,33 +9,33 @@ from typing import NamedTuple
 
 from kchaos.engine.etcd.result import EtcdResult, FaultLine
 from kchaos.reports.diagram import HEAD, LEFT, LETTER, RIGHT, WIDTH, Label, Line, Rect, cut, step_of
-from kchaos.reports.etcd.facts import Facts, Lane, Stretch
+from kchaos.reports.etcd.facts import Facts, Interval, Lane
 from kchaos.reports.etcd.merging import Merged, between, columns, spans, times
 from kchaos.reports.etcd.words import count
 
 BAND = 17
-MOST_BANDS = 400
-"""Faults that are drawn each by itself; more are drawn in a row for each name."""
-MOST_NAMES = 24
-"""Such rows: there are fewer faults than that, but a file may say anything."""
+MAX_BANDS = 400
+"""The maximum number of faults drawn individually. With more, each kind gets one row."""
+MAX_NAMES = 24
+"""The maximum number of such rows. Fewer fault kinds exist, but an edited file can contain any names."""
 GRAIN = 2.0
-"""Pixels: what is narrower is drawn together."""
-MOST_LABELLED = 10
-"""Rows of faults with their names beside them; if there would be more, names are in the table alone."""
-MOST_ROWS = 8
+"""Intervals narrower than this many pixels are merged."""
+MAX_LABELLED = 10
+"""The maximum number of labelled fault rows. If more are needed, the names appear only in the table."""
+MAX_ROWS = 8
 BAR = 9
 HEIGHTS = {"down": 3, "paused": 5}
-"""Of bars that are not told by their colours alone."""
+"""Bar heights, so that these states don't differ by colour alone."""
 BRIEF = 4.0
-"""Pixels: an absence that is narrower is drawn as a stroke over the whole height."""
+"""Downtime narrower than this many pixels is drawn as a full-height line."""
 APPLIED = 34
 LANE = BAR + APPLIED + 14
 PLOT = 74
 LOST = 44
 FLOOR_S = 0.0001
-"""The least time on the axis of latency."""
+"""The lowest value on the latency axis."""
 BRIEF_S = 0.25
-"""How long a fault that ended at once is drawn."""
+"""The duration drawn for an instantaneous fault."""
 
 
 class Path(NamedTuple):
@@ -45,8 +45,8 @@ class Path(NamedTuple):
     kind: str
 
 
-class Overtime(NamedTuple):
-    """What is drawn, the first first; ``words`` says the same to those who can't see it, ``caption`` what is left out."""
+class Timeline(NamedTuple):
+    """The shapes in drawing order, a ``description`` for screen readers, and a ``caption`` on what is omitted."""
 
     height: float
     rects: list[Rect]
@@ -54,7 +54,7 @@ class Overtime(NamedTuple):
     paths: list[Path]
     marks: list[Rect]
     labels: list[Label]
-    words: str
+    description: str
     caption: str
 
 
@@ -79,10 +79,10 @@ class _Drawing:
         self._faults = [one for one in result.faults if not one.why]
 
     def x(self, t: float) -> float:
-        """Return where a time is."""
+        """Return the x coordinate of a time."""
         return round(LEFT + min(max(t, 0.0), self._end) * self._scale, 1)
 
-    def picture(self) -> Overtime:
+    def draw(self) -> Timeline:
         top = self._y
         self._phases()
         self._bands()
@@ -100,14 +100,14 @@ class _Drawing:
         self._axis(top)
         self._violations()
         caption = " ".join(self._notes)
-        return Overtime(
+        return Timeline(
             self._y + 22,
             [*self._shades, *self._rects],
             self._lines,
             self._paths,
             self._marks,
             self._labels,
-            words(self._result, self._facts),
+            describe(self._result, self._facts),
             caption,
         )
 
@@ -139,60 +139,63 @@ class _Drawing:
         """Draw each fault in the first row that has room for it and its name."""
         if not self._faults:
             return
-        if len(self._faults) > MOST_BANDS:
-            self._sorts()
+        if len(self._faults) > MAX_BANDS:
+            self._rows_by_kind()
             return
         labelled = [_text(one) for one in self._faults]
         rows = self._packed([self._extent(one, text) for one, text in zip(self._faults, labelled, strict=True)])
-        named = max(rows, default=0) < MOST_LABELLED
+        named = max(rows, default=0) < MAX_LABELLED
         if not named:
-            rows = [row % MOST_ROWS for row in self._packed([self._extent(one, "") for one in self._faults])]
+            rows = [row % MAX_ROWS for row in self._packed([self._extent(one, "") for one in self._faults])]
         for one, text, row in zip(self._faults, labelled, rows, strict=True):
             x, y = self.x(one.at_s), self._y + row * BAND
             until = f" to {one.until_s:.1f} s" if one.until_s is not None else ""
             kind = "band" if one.bit else "band inert"
-            title = f"{text}, {one.at_s:.1f} s{until}: {'it bit' if one.bit else 'without effect'}"
+            title = f"{text}, {one.at_s:.1f} s{until}: {'had an effect' if one.bit else 'without effect'}"
             self._rects.append(Rect(x, y + 2, max(3.0, self.x(_until(one)) - x), BAND - 4, kind, title))
             if named:
                 self._labels.append(self._label(x, y + 12.5, text))
         self._name("faults", self._y + 7, "" if named else "names: below")
         self._y += (max(rows) + 1) * BAND + 6
 
-    def _sorts(self) -> None:
-        """Draw a row for each sort of fault, the most frequent first: there are too many to tell each."""
-        by_name: dict[str, list[Stretch]] = {}
+    def _rows_by_kind(self) -> None:
+        """Draw one row per kind of fault, most frequent first. Used when there are too many to draw individually."""
+        by_name: dict[str, list[Interval]] = {}
         for one in self._faults:
-            by_name.setdefault(one.name, []).append(Stretch(one.at_s, _until(one), "bit" if one.bit else "inert"))
+            by_name.setdefault(one.name, []).append(Interval(one.at_s, _until(one), "bit" if one.bit else "inert"))
         names = sorted(by_name, key=lambda name: (-len(by_name[name]), name))
-        for name in names[:MOST_NAMES]:
+        for name in names[:MAX_NAMES]:
             self._name(name, self._y + 7)
             for span in spans(by_name[name], self._grain_s):
-                title = f"{name} {times(span.times.total())}, {span.times['bit']:,} bit, {span.start:.1f} s to {span.end:.1f} s"
+                title = (
+                    f"{name} {times(span.times.total())}, {span.times['bit']:,} had an effect, "
+                    f"{span.start:.1f} s to {span.end:.1f} s"
+                )
                 x = self.x(span.start)
                 kind = "band" if span.what == "bit" else "band inert"
                 self._rects.append(Rect(x, self._y + 2, max(3.0, self.x(span.end) - x), BAND - 4, kind, title))
             self._y += BAND
         self._y += 6
         self._notes.append(
-            f"{len(self._faults):,} faults: those of one name are in one row, as one where they follow each other at once."
+            f"{len(self._faults):,} faults: each kind has one row, and faults close together are merged."
         )
-        if len(names) > MOST_NAMES:
-            self._notes.append(f"Left out: {count(len(names) - MOST_NAMES, 'sort')} of them.")
+        if len(names) > MAX_NAMES:
+            self._notes.append(f"Left out: {count(len(names) - MAX_NAMES, 'kind')} of fault.")
 
     def _label(self, x: float, y: float, text: str) -> Label:
-        """Write beside a fault's begin; left of it if there is no room at the right."""
-        if _room(x) >= _wide(text):
+        """Return a label to the right of a fault's start, or to the left if there is no room."""
+        if _room(x) >= _text_width(text):
             return Label(x + 4, y, cut(text, 30), "on", at=x)
         return Label(x - 4, y, cut(text, 30), "on", "end", x)
 
     def _extent(self, one: FaultLine, text: str) -> tuple[float, float]:
-        """Return from where to where a fault and its name take room."""
+        """Return the horizontal extent of a fault and its label."""
         x = self.x(one.at_s)
         end = max(self.x(_until(one)), x + 3)
         return (
-            (x, max(end, x + _wide(text) + 4 if text else 0.0))
-            if _room(x) >= _wide(text)
-            else (x - _wide(text) - 4, end)
+            (x, max(end, x + _text_width(text) + 4 if text else 0.0))
+            if _room(x) >= _text_width(text)
+            else (x - _text_width(text) - 4, end)
         )
 
     @staticmethod
@@ -209,22 +212,22 @@ class _Drawing:
         self._rule()
         self._name(lane.name, self._y + 13, "applied index")
         y = self._y + 5
-        away = columns((one for one in lane.states if one.what != "running"), self._grain_s)
+        down = columns((one for one in lane.states if one.what != "running"), self._grain_s)
         ran = [
             Merged(one.start, one.end, Counter([one.what]), one.end - one.start)
-            for one in between(away, 0.0, self._facts.end_s)
+            for one in between(down, 0.0, self._facts.end_s)
         ]
-        for drawn in (*ran, *columns(lane.leads, self._grain_s), *away):  # away last: over what it is merged with
+        for drawn in (*ran, *columns(lane.leads, self._grain_s), *down):  # downtime is drawn last, on top
             height = HEIGHTS.get(drawn.what, BAR)
             bar = self._bar(
-                drawn.start, drawn.end, y + (BAR - height) / 2, height, drawn.what, f"{lane.name} {_says(drawn)}"
+                drawn.start, drawn.end, y + (BAR - height) / 2, height, drawn.what, f"{lane.name} {_state_label(drawn)}"
             )
-            if height < BAR and bar.width < BRIEF:  # a restart takes a moment: a thin bar of a pixel would not be seen
+            if height < BAR and bar.width < BRIEF:  # a brief restart would be invisible as a thin bar
                 bar = bar._replace(y=y - 1, width=max(bar.width, BRIEF / 2), height=BAR + 2)
             self._rects.append(bar)
         for drawn in columns(lane.silent, self._grain_s):
             self._rects.append(
-                self._bar(drawn.start, drawn.end, y + BAR + 1, 3, "silent", f"{lane.name} {_says(drawn)}")
+                self._bar(drawn.start, drawn.end, y + BAR + 1, 3, "silent", f"{lane.name} {_state_label(drawn)}")
             )
         bottom = self._y + LANE - 5
         for piece in lane.applied:
@@ -239,8 +242,8 @@ class _Drawing:
         self._y += LANE
 
     def _shaded(self, faults: Iterable[FaultLine], y: float, height: float) -> list[Rect]:
-        """Shade when any of them lasted."""
-        found = spans((Stretch(one.at_s, _until(one), "bit") for one in faults), self._grain_s)
+        """Return shading for the times when any of these faults was active."""
+        found = spans((Interval(one.at_s, _until(one), "bit") for one in faults), self._grain_s)
         return [self._bar(one.start, one.end, y, height, "shade", "") for one in found]
 
     def _bar(self, start: float, end: float, y: float, height: float, kind: str, title: str) -> Rect:
@@ -252,7 +255,7 @@ class _Drawing:
     def _curve(
         self, points: Points, height: Callable[[float], float], bottom: float, kind: str, until: float | None = None
     ) -> None:
-        """Draw steps: a value holds until the next; None: nothing is known there."""
+        """Draw a step curve: each value holds until the next, and None leaves a gap."""
         line, area, start = "", "", ""
         for index, (t, value) in enumerate(points):
             end = points[index + 1][0] if index + 1 < len(points) else (until if until is not None else t)
@@ -271,7 +274,7 @@ class _Drawing:
             self._paths += [Path(area, f"area {kind}"), Path(line, f"curve {kind}")]
 
     def _terms(self) -> None:
-        """Name each term and its leader, as far as there is room: the members' lanes say more."""
+        """Label each term with its leader where there is room. The members' lanes show the rest."""
         if not self._facts.terms:
             return
         self._name("term: leader", self._y + 7)
@@ -285,13 +288,16 @@ class _Drawing:
         self._y += 20
 
     def _elections(self, top: float) -> None:
-        """Mark each new term over the lanes; the first is no news."""
+        """Draw a line across the lanes for each term after the first."""
         begun = self._facts.terms[1:]
-        for at in columns((Stretch(one.t, one.t, "term") for one in begun), self._grain_s):
+        for at in columns((Interval(one.t, one.t, "term") for one in begun), self._grain_s):
             here, begun = begun[: at.times.total()], begun[at.times.total() :]
             title = f"{at.start:.1f} s: term {here[0].term}, led by {here[0].leader or 'nobody yet'}"
             if len(here) > 1:
-                title = f"{at.start:.1f} s to {at.end:.1f} s: {len(here)} new terms, the last is {here[-1].term}, led by {here[-1].leader or 'nobody yet'}"
+                title = (
+                    f"{at.start:.1f} s to {at.end:.1f} s: {len(here)} new terms, the last is {here[-1].term}, "
+                    f"led by {here[-1].leader or 'nobody yet'}"
+                )
             self._marks.append(Rect(self.x(at.start) - 0.6, top - 4, 1.2, self._y - top + 4, "tick term", title))
 
     def _throughput(self) -> None:
@@ -322,7 +328,7 @@ class _Drawing:
         grid: Iterable[tuple[float, str]],
         share: Callable[[float], float],
     ) -> float:
-        """Draw a plot's names and grid; return where its bottom is."""
+        """Draw a plot's labels and grid, and return the y coordinate of its bottom."""
         self._rule()
         self._name(name, self._y + height / 2 - 8, *notes)
         bottom = self._y + height - 6
@@ -334,7 +340,7 @@ class _Drawing:
         return bottom
 
     def _latency(self) -> None:
-        """Draw by powers of ten: what a fault does to the slowest is a thousand times what it does to the median."""
+        """Draw latency on a log scale: a fault affects the slowest calls a thousand times more than the median."""
         found = [value for one in self._facts.load for value in (one.p50, one.p99) if value is not None]
         low = floor(log10(max(FLOOR_S, min(found, default=0.001))))
         high = max(low + 1, ceil(log10(max(FLOOR_S, *found)))) if found else low + 1
@@ -367,7 +373,7 @@ class _Drawing:
         before, line = -1000.0, -1000.0
         for one in sorted(self._result.findings, key=lambda one: one.t):
             x = self.x(one.t)
-            if x - line < 1.0:  # one line for all of one moment
+            if x - line < 1.0:  # one line for findings at the same time
                 continue
             line = x
             self._lines.append(Line(x, HEAD - 6, x, self._y, "violation"))
@@ -386,7 +392,7 @@ def _text(one: FaultLine) -> str:
     return f"{one.name} {', '.join(one.targets)}".strip()
 
 
-def _wide(text: str) -> float:
+def _text_width(text: str) -> float:
     return min(len(text), 30) * LETTER
 
 
@@ -394,8 +400,8 @@ def _room(x: float) -> float:
     return RIGHT - x - 6
 
 
-def _says(drawn: Merged) -> str:
-    return drawn.words.replace("leads", "says that it leads").replace("silent", "gives no status")
+def _state_label(drawn: Merged) -> str:
+    return drawn.label.replace("leads", "reports being leader").replace("silent", "returns no status")
 
 
 def _until(one: FaultLine) -> float:
@@ -409,18 +415,18 @@ def duration(value: float) -> str:
     return f"{value * 1000:.0f} ms" if value < 1 else f"{value:.3g} s"
 
 
-def overtime(result: EtcdResult, facts: Facts, grain: float = GRAIN) -> Overtime:
-    """Return the picture of a run; what is narrower than ``grain`` pixels is drawn together."""
-    return _Drawing(result, facts, grain).picture()
+def draw_timeline(result: EtcdResult, facts: Facts, grain: float = GRAIN) -> Timeline:
+    """Return the timeline of a run, merging intervals narrower than ``grain`` pixels."""
+    return _Drawing(result, facts, grain).draw()
 
 
-def words(result: EtcdResult, facts: Facts) -> str:
-    """Return in sentences what the picture shows."""
+def describe(result: EtcdResult, facts: Facts) -> str:
+    """Describe the timeline in sentences, for screen readers."""
     out = [f"{facts.end_s:.0f} s, {count(len(result.faults), 'fault')}, {count(result.elections, 'election')}."]
     for lane in facts.lanes:
-        away = [f"{one.what} from {one.start:.1f} s to {one.end:.1f} s" for one in lane.states if one.what != "running"]
-        more = f" and {len(away) - 6} more times" if len(away) > 6 else ""
-        out.append(f"{lane.name}: {', '.join(away[:6]) + more if away else 'ran all the time'}.")
+        down = [f"{one.what} from {one.start:.1f} s to {one.end:.1f} s" for one in lane.states if one.what != "running"]
+        more = f" and {len(down) - 6} more times" if len(down) > 6 else ""
+        out.append(f"{lane.name}: {', '.join(down[:6]) + more if down else 'ran all the time'}.")
     rates = [one.ok / facts.width_s for one in facts.load]
     if rates:
         out.append(f"Between {min(rates):.0f} and {max(rates):.0f} acknowledged operations/s.")

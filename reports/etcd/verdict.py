@@ -1,4 +1,4 @@
-"""The verdict of a run of real etcd in one sentence, and the figures beside it: the same in a terminal and on a page."""
+"""The one-sentence verdict and the statistics of an etcd run, shared by the terminal and the HTML report."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from kchaos.reports.etcd.words import count
 
 LISTED = 6
 BEFORE_S = 2.0
-"""What a fault does can show after it is healed: an election takes that long."""
+"""How long after healing a fault's effects can still appear: the duration of an election."""
 
 
 def headline(result: EtcdResult) -> str:
-    """Return what came out, of how much."""
+    """Return the verdict and how much was tested, in one line."""
     if result.verdict == "fail":
         if not result.findings:
             return f"FAIL: {'; '.join(result.reasons)}"
@@ -19,12 +19,12 @@ def headline(result: EtcdResult) -> str:
         rest = f" (and {count(more, 'more finding')})" if more > 0 else ""
         return f"FAIL: {first.property} does not hold: {first.summary}{rest}"
     if result.verdict == "pass":
-        return f"PASS: {held(result)}, as far as it was asked: {asked(result)}"
-    return f"UNKNOWN: {result.reasons[0] if result.reasons else 'too little was asked'}; {asked(result)}"
+        return f"PASS: {held(result)}, as far as tested: {amount_tested(result)}"
+    return f"UNKNOWN: {result.reasons[0] if result.reasons else 'too little was tested'}; {amount_tested(result)}"
 
 
-def also(result: EtcdResult) -> list[str]:
-    """Return a line for each property that is broken beside that of the headline: its first finding, and how many there are."""
+def other_violations(result: EtcdResult) -> list[str]:
+    """Return a line for each violated property not in the headline, with its first finding and the count."""
     by: dict[str, list[EtcdFinding]] = {}
     for one in result.findings:
         by.setdefault(one.id, []).append(one)
@@ -39,26 +39,26 @@ def also(result: EtcdResult) -> list[str]:
 
 def held(result: EtcdResult) -> str:
     """Return the names of the properties that held."""
-    names = named(result, "held")
+    names = properties_with(result, "held")
     more = f" and {len(names) - LISTED} more" if len(names) > LISTED else ""
     return f"{', '.join(names[:LISTED])}{more}" if names else "nothing was violated"
 
 
-def named(result: EtcdResult, state: str) -> list[str]:
-    """Return the names of the properties that stand so: held, violated, unknown, not exercised."""
+def properties_with(result: EtcdResult, state: str) -> list[str]:
+    """Return the names of the properties with this outcome: held, violated, unknown or not exercised."""
     return [
-        result.coverage.names.get(one, one) for one, stands in result.coverage.properties.items() if stands == state
+        result.coverage.names.get(one, one) for one, outcome in result.coverage.properties.items() if outcome == state
     ]
 
 
-def asked(result: EtcdResult) -> str:
-    """Return how much was put to the test."""
-    bit = sum(1 for one in result.faults if one.bit)
-    return f"{count(result.operations, 'operation')}, {count(bit, 'fault')} bit"
+def amount_tested(result: EtcdResult) -> str:
+    """Describe how much was tested."""
+    effective = sum(1 for one in result.faults if one.bit)
+    return f"{count(result.operations, 'operation')}, {count(effective, 'fault')} had an effect"
 
 
 def figures(result: EtcdResult) -> list[tuple[str, str]]:
-    """Return what a reader wants to know of the run, by name."""
+    """Return the run's main statistics as (label, text) pairs."""
     bit = sum(1 for one in result.faults if one.bit)
     without = sum(1 for one in result.faults if one.why)
     missed = f", {without} found no target" if without else ""
@@ -67,14 +67,15 @@ def figures(result: EtcdResult) -> list[tuple[str, str]]:
         ("outcomes", f"{result.ok:,} ok, {result.failed:,} failed, {result.unknown:,} unknown"),
         (
             "faults",
-            f"{bit} bit, {len(result.faults) - bit - without} without effect{missed}, {count(len(result.coverage.faults_never), 'sort')} never exercised",
+            f"{bit} had an effect, {len(result.faults) - bit - without} without effect{missed}, "
+            f"{count(len(result.coverage.faults_never), 'kind')} never exercised",
         ),
         ("cluster", f"{count(result.members, 'member')} ({result.backend}), {count(result.elections, 'election')}"),
     ]
 
 
-def around(result: EtcdResult, finding: EtcdFinding) -> list[FaultLine]:
-    """Return the faults that lasted between the first and the last of a finding's witnesses, or had ended up to :data:`BEFORE_S` before."""
+def faults_around(result: EtcdResult, finding: EtcdFinding) -> list[FaultLine]:
+    """Return the faults that were active during a finding's witnesses, or up to :data:`BEFORE_S` earlier."""
     operations = [one["operation"] for one in finding.proof if "operation" in one]
     start = min([finding.t, *(one["call_s"] for one in operations)]) - BEFORE_S
     end = max([finding.t, *(one["return_s"] for one in operations)])

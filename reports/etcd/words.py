@@ -1,4 +1,4 @@
-"""What a client asked and what it was told, in words: for tables, pictures and the terminal."""
+"""Formats requests, responses and counts for tables, diagrams and the terminal."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kchaos.history.etcd.operations import Operation, Outcome, Seen
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 
 LONGEST = 120
-"""Letters of a key, a value or an error before it is cut: some stores hold a megabyte."""
+"""The length at which a key, value or error is truncated. Some values are a megabyte long."""
 
 
 def shortened(text: str, most: int = LONGEST) -> str:
-    """Return a text's begin, with how many letters are left out."""
+    """Truncate a long text, and say how many characters were omitted."""
     return text if len(text) <= most else f"{text[:most]}… ({len(text) - most:,} more)"
 
 
@@ -27,8 +27,8 @@ def assigned(key: str, value: str | None) -> str:
     return f"{shortened(key)} absent" if value is None else f"{shortened(key)} = {shortened(value)}"
 
 
-def asked(one: Operation) -> str:
-    """Return a request: ``put a = 5``, ``cas: if a is of revision 7, put a = 6``."""
+def describe_request(one: Operation) -> str:
+    """Describe a request, as in ``put a = 5`` or ``cas: if a is at revision 7, put a = 6``."""
     writes = [
         f"delete {shortened(key)}" if value is None else f"put {assigned(key, value)}" for key, value in one.writes
     ]
@@ -37,31 +37,31 @@ def asked(one: Operation) -> str:
     if not one.compares:
         return does or one.kind
     ifs = " and ".join(
-        f"{shortened(key)} is {f'of revision {revision}' if revision else 'absent'}" for key, revision in one.compares
+        f"{shortened(key)} is {f'at revision {revision}' if revision else 'absent'}" for key, revision in one.compares
     )
     return f"{one.kind}: if {ifs}, {does or 'nothing'}"
 
 
-def saw(one: Seen) -> str:
-    """Return what a read saw: ``a = 5 (revision 7)``."""
+def describe_read(one: KeyState) -> str:
+    """Describe the result of a read, as in ``a = 5 (written at revision 7)``."""
     return assigned(one.key, one.value) + (
         f" (written at revision {one.mod_revision})" if one.value is not None else ""
     )
 
 
-def answered(one: Operation) -> str:
-    """Return an answer: ``ok, revision 8``, ``unknown: deadline exceeded``."""
+def describe_response(one: Operation) -> str:
+    """Describe a response, as in ``ok, 1 key deleted`` or ``unknown: deadline exceeded``."""
     if one.outcome != Outcome.OK:
         return f"{one.outcome}: {shortened(one.error) or 'no reason given'}"
-    parts = ["ok"] if one.succeeded or not one.compares else ["not done: a comparison did not hold"]
-    parts += [saw(seen) for seen in one.seen]
+    parts = ["ok"] if one.succeeded or not one.compares else ["not applied: a comparison failed"]
+    parts += [describe_read(seen) for seen in one.seen]
     if any(value is None for _, value in one.writes) and one.succeeded:
         parts.append(f"{count(one.deleted, 'key')} deleted")
     return ", ".join(parts)
 
 
-def facts(values: Mapping[str, Any]) -> str:
-    """Return ``kills 3, new leaders 1``; what is zero or empty is left out."""
+def format_values(values: Mapping[str, Any]) -> str:
+    """Format values as in ``kills 3, new leaders 1``, omitting zero and empty ones."""
     return ", ".join(
         f"{name.replace('_', ' ')} {shortened(str(value))}"
         for name, value in values.items()
@@ -70,7 +70,7 @@ def facts(values: Mapping[str, Any]) -> str:
 
 
 def frequent(texts: Sequence[str], most: int = 3, letters: int = 100) -> str:
-    """Return the most frequent of some texts with how often each is there, and how many others there are."""
+    """List the most frequent texts with their counts, and say how many others there are."""
     found = Counter(texts).most_common()
     parts = [shortened(text, letters) + (f" (×{number:,})" if number > 1 else "") for text, number in found[:most]]
     return "; ".join([*parts, *([f"and {count(len(found) - most, 'other reason')}"] if len(found) > most else [])])

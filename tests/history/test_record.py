@@ -1,4 +1,4 @@
-"""Runs on file: the same digest after a round trip; what was cut, edited or is of another version is refused with its line."""
+"""Run files keep their digest over a round trip. Truncated, edited and unsupported files are rejected."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def sample() -> Run:
 
 
 def test_round_trip(tmp_path: Path) -> None:
-    """What is loaded has the same entries and digest."""
+    """A loaded run has the same entries and digest."""
     run = sample()
     run.save(tmp_path / "x.run.jsonl")
     again = load(tmp_path / "x.run.jsonl")
@@ -32,8 +32,8 @@ def test_round_trip(tmp_path: Path) -> None:
     assert again.digest == run.digest == digest_of(again.header, again.entries)
 
 
-def test_a_cut_file_is_refused(tmp_path: Path) -> None:
-    """A file without its last line was cut."""
+def test_a_truncated_file_is_rejected(tmp_path: Path) -> None:
+    """A file without its end line counts as truncated."""
     path = tmp_path / "x.run.jsonl"
     sample().save(path)
     lines = path.read_bytes().split(b"\n")
@@ -56,7 +56,7 @@ def test_an_edited_line_is_named(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("version", [0, 2, 99])
 def test_unknown_versions_are_refused(tmp_path: Path, version: int) -> None:
-    """Clearly, with what to do."""
+    """The message names the version."""
     path = tmp_path / "x.run.jsonl"
     sample().save(path)
     text = path.read_text(encoding="utf-8").replace('"version":1', f'"version":{version}', 1)

@@ -1,4 +1,4 @@
-"""A cluster of etcd that only writes down what is done to it, and what its members tell is told by hand."""
+"""A fake etcd cluster that records what is done to it. Tests supply the members' statuses."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Pairs = Sequence[tuple[str, str]]
 
 
 class FakeLinks:
-    """Keeps what is laid on which pairs."""
+    """Records which cuts and toxics are applied to which pairs."""
 
     def __init__(self) -> None:
         self.laid: list[tuple[str, tuple[tuple[str, str], ...], dict[str, int]]] = []
@@ -39,7 +39,7 @@ class FakeLinks:
         return dict(self.counts)
 
     def ended(self) -> Mapping[tuple[str, str], LinkBytes]:
-        """Connections whose data back is reset have ended; how many of their ends are held back stands in ``slow``."""
+        """Return the connections whose reverse direction is reset. Those in ``slow`` have a delayed close."""
         broken = {(b, a) for kind, pairs, _ in self.laid if kind == "reset_peer" for a, b in pairs}
         return (
             {pair: LinkBytes(300, 0 if pair in self.slow else 300) for pair in broken}
@@ -100,7 +100,7 @@ class FakeCluster:
         return ()
 
 
-def tell(target: Target, t: float, member: str, applied: int = 100, term: int = 2, leader: str = "m1") -> None:
+def report_status(target: Target, t: float, member: str, applied: int = 100, term: int = 2, leader: str = "m1") -> None:
     target.observe(
         t,
         {
@@ -116,13 +116,13 @@ def tell(target: Target, t: float, member: str, applied: int = 100, term: int = 
 
 
 def calm_down(target: Target, t: float, applied: int = 100, term: int = 2, leader: str = "m1") -> None:
-    """Let all members tell the same from two seconds before ``t`` until then."""
+    """Make all members report the same status for the two seconds up to ``t``."""
     assert isinstance(target.now, Clock)
     for at in (t - 2.0, t):
         target.now.t = at
         target.trouble()
         for name in target.cluster.members:
-            tell(target, at, name, applied, term, leader)
+            report_status(target, at, name, applied, term, leader)
     assert target.calm()
 
 

@@ -1,4 +1,4 @@
-"""Faults of real etcd on a cluster that only writes down what is done to it: what is cut, killed and undone, and what counts as evidence."""
+"""The etcd faults on a fake cluster: what they cut, kill and undo, and what counts as evidence."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from kchaos.nemesis.etcd.target import Target, resolve
 from kchaos.nemesis.fault import bit
 from kchaos.real.cluster import LinkBytes, MemberExited
 from kchaos.real.probe import counters
-from tests.nemesis.etcd_fakes import Clock, FakeCluster, FakeLinks, cut, inject, tell
+from tests.nemesis.etcd_fakes import Clock, FakeCluster, FakeLinks, cut, inject, report_status
 
 
 def test_an_isolated_member_is_cut_both_ways_and_nothing_else(make: Callable[[int], Target]) -> None:
@@ -25,7 +25,7 @@ def test_an_isolated_member_is_cut_both_ways_and_nothing_else(make: Callable[[in
 
 
 @pytest.mark.parametrize("side, small", [("minority", "m1"), ("majority", "m3")])
-def test_the_leader_is_on_the_side_that_is_asked_for(make: Callable[[int], Target], side: str, small: str) -> None:
+def test_the_leader_is_on_the_side_that_is_requested(make: Callable[[int], Target], side: str, small: str) -> None:
     target = make(3)
     inject(target, "partition-halves", target="cluster", leader_in=side)
     lonely = {a for a in target.cluster.members if sum(one == a for one, _ in cut(target)) == 2}
@@ -65,12 +65,12 @@ def test_toxics_carry_their_arguments_by_toxiproxys_names(make: Callable[[int], 
         ("reset", {"timeout_ms": 5}, "reset_peer", {"timeout": 5}),
     ):
         inject(target, name, target="m3", **args)
-        kind, pairs, said = links.laid.pop()
-        assert (kind, said) == (toxic, attributes) and len(pairs) == 4
+        kind, pairs, actual = links.laid.pop()
+        assert (kind, actual) == (toxic, attributes) and len(pairs) == 4
 
 
 @pytest.mark.parametrize("slow", [set(), {("m3", "m1")}, {("m3", "m1"), ("m3", "m2")}])
-def test_slow_close_breaks_what_a_member_has_and_counts_the_ends_that_are_held(
+def test_slow_close_breaks_connections_and_counts_delayed_closes(
     make: Callable[[int], Target], slow: set[tuple[str, str]]
 ) -> None:
     target = make(3)
@@ -78,7 +78,7 @@ def test_slow_close_breaks_what_a_member_has_and_counts_the_ends_that_are_held(
     assert isinstance(links, FakeLinks)
     links.slow = slow
     fault = inject(target, "slow-close", target="m3", delay_ms=300)
-    assert links.laid == [("slow_close", (("m3", "m1"), ("m3", "m2")), {"delay": 300})], "what has broken them is gone"
+    assert links.laid == [("slow_close", (("m3", "m1"), ("m3", "m2")), {"delay": 300})], "the resets have stopped"
     assert fault.evidence() == {"ends_held": len(slow)}
     fault.undo()
     assert links.laid == [] and target.watched == ()
@@ -102,13 +102,13 @@ def test_a_slow_close_that_cannot_break_anything_leaves_nothing(
     assert links.laid == [] and target.watched == ()
 
 
-def test_a_stand_still_while_others_go_on_is_evidence(make: Callable[[int], Target]) -> None:
+def test_a_stall_while_others_advance_is_evidence(make: Callable[[int], Target]) -> None:
     target = make(3)
     fault = inject(target, "isolate", target="m3")
     for n in range(1, 9):
-        tell(target, n / 4, "m1", 100 + 30 * n)
-        tell(target, n / 4, "m2", 100 + 30 * n)
-        tell(target, n / 4, "m3", 100)
+        report_status(target, n / 4, "m1", 100 + 30 * n)
+        report_status(target, n / 4, "m2", 100 + 30 * n)
+        report_status(target, n / 4, "m3", 100)
     found = fault.evidence()
     assert found["stood_still_s"] >= 1.5 and found["applied_lag"] >= 200 and bit(found)
 
@@ -118,26 +118,26 @@ def test_an_idle_or_healthy_cluster_is_no_evidence(make: Callable[[int], Target]
     fault = inject(target, "isolate", target="m3")
     for n in range(1, 9):
         for at, member in enumerate(target.cluster.members):
-            tell(target, n / 4 + at / 50, member, 100 + 30 * n + 10 * at)
+            report_status(target, n / 4 + at / 50, member, 100 + 30 * n + 10 * at)
     assert not bit(fault.evidence())
     idle = make(3)
     quiet = inject(idle, "isolate", target="m3")
     for n in range(1, 9):
         for member in idle.cluster.members:
-            tell(idle, n / 4, member, 100)
+            report_status(idle, n / 4, member, 100)
     assert not bit(quiet.evidence())
 
 
 def test_a_new_term_and_leader_are_evidence_and_what_comes_after_the_undo_is_not(make: Callable[[int], Target]) -> None:
     target = make(3)
     fault = inject(target, "one-way-from", target="m1")
-    tell(target, 1.0, "m2", term=3, leader="m2")
+    report_status(target, 1.0, "m2", term=3, leader="m2")
     fault.undo()
-    tell(target, 2.0, "m3", term=5, leader="m3")
+    report_status(target, 2.0, "m3", term=5, leader="m3")
     assert (fault.evidence()["terms"], fault.evidence()["new_leaders"]) == (1, 1)
 
 
-def test_bytes_that_were_taken_and_not_passed_on_are_evidence(make: Callable[[int], Target]) -> None:
+def test_undelivered_bytes_are_evidence(make: Callable[[int], Target]) -> None:
     target = make(3)
     links = target.cluster.links
     assert isinstance(links, FakeLinks)
@@ -153,10 +153,10 @@ def test_bytes_that_were_taken_and_not_passed_on_are_evidence(make: Callable[[in
     "lasts_s, held, counts",
     [(4.0, 9_000, True), (4.0, 7_000, False), (1.0, 25_000, False), (40.0, 2_000, True), (40.0, 900, False)],
 )
-def test_what_is_late_counts_beyond_what_passes_while_the_counters_are_read(
+def test_delayed_bytes_count_only_above_the_measurement_error(
     make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch, lasts_s: float, held: int, counts: bool
 ) -> None:
-    """Each reading takes 0.1 s here, 0.2 s both, and of 100 kB in all so much may pass then, and half as much again."""
+    """The two readings take 0.2 s together. The threshold is 1.5 times the part of 100 kB that passes in that time."""
     target = make(3)
     links, clock = target.cluster.links, target.now
     assert isinstance(links, FakeLinks) and isinstance(clock, Clock)
@@ -173,7 +173,7 @@ def test_what_is_late_counts_beyond_what_passes_while_the_counters_are_read(
     assert fault.evidence()["bytes_held"] == (held if counts else 0)
 
 
-def test_what_is_killed_serves_again_when_that_is_undone(make: Callable[[int], Target]) -> None:
+def test_undo_restarts_a_killed_member(make: Callable[[int], Target]) -> None:
     target = make(3)
     fault = inject(target, "kill", target="m2")
     assert target.cluster.state("m2") == "exited"
@@ -213,7 +213,7 @@ def test_a_paused_member_goes_on_unless_it_was_killed_meanwhile(make: Callable[[
 def test_symbolic_targets_follow_the_latest_term(make: Callable[[int], Target]) -> None:
     target = make(3)
     kind = catalog().get("kill")
-    tell(target, 1.0, "m3", term=7, leader="m3")
+    report_status(target, 1.0, "m3", term=7, leader="m3")
     assert resolve(target, kind, "member", "leader()", "").names == ("m3",)
     assert resolve(target, kind, "member", "follower()", "").names == ("m1",)
     assert resolve(target, kind, "member", "m2", "").names == ("m2",)
@@ -222,14 +222,17 @@ def test_symbolic_targets_follow_the_latest_term(make: Callable[[int], Target]) 
 
 
 def test_counters_are_summed_over_their_labels() -> None:
-    text = 'etcd_network_disconnected_peers_total{Local="a",Remote="b"} 2\netcd_network_disconnected_peers_total{Local="a",Remote="c"} 3\n# HELP x\nother 9\n'
+    text = (
+        'etcd_network_disconnected_peers_total{Local="a",Remote="b"} 2\n'
+        'etcd_network_disconnected_peers_total{Local="a",Remote="c"} 3\n# HELP x\nother 9\n'
+    )
     assert counters(text)["etcd_network_disconnected_peers_total"] == 5.0
 
 
-def test_a_member_that_ends_when_it_is_started_again_is_recorded_and_stays_down(
+def test_a_member_that_exits_on_restart_is_recorded_and_stays_down(
     make: Callable[[int], Target], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It panics, say: that is etcd's doing, which its log tells and KC409 judges; the run goes on."""
+    """The cause may be a panic, which KC409 finds in its log. The run continues."""
     marks: list[dict[str, Any]] = []
     target = Target(make(3).cluster, lambda what, **data: marks.append({"what": what, **data}), Clock())
 
@@ -250,10 +253,10 @@ def test_a_member_that_ends_when_it_is_started_again_is_recorded_and_stays_down(
         ("panic: tocommit is out of range", "", ""),
     ],
 )
-def test_a_fault_that_finds_a_member_dead_tells_whose_doing_it_is(
+def test_a_fault_that_finds_a_dead_member_reports_the_cause(
     make: Callable[[int], Target], log: str, ended: str, says: str
 ) -> None:
-    """A full disk, a taken port or another's kill ends the run; what etcd did by itself is recorded, once, and judged."""
+    """A full disk, a port conflict or an outside kill aborts the run. A crash of etcd itself is recorded once."""
     marks: list[dict[str, Any]] = []
     target = Target(cluster := make(3).cluster, lambda what, **data: marks.append({"what": what, **data}))
     assert isinstance(cluster, FakeCluster)

@@ -1,4 +1,4 @@
-"""`kchaos etcd` as its users meet it: a verdict, a saved run that can be judged again, one sentence for what is wrong, and nothing left behind."""
+"""`kchaos etcd` end to end: its verdict, checking a saved run, error messages and cleanup."""
 
 from __future__ import annotations
 
@@ -20,21 +20,23 @@ import psutil
 import pytest
 
 from kchaos.cli import run_cli
+from kchaos.history.record import load
 from kchaos.real.leases import MARK, home
 from tests.conftest import tool
+from tests.history.etcd.declared_marks import assert_declared
 from tests.real.disks import small_disk
 from tests.real.dockers import docker, runs
 
 REAL = pytest.mark.needs("etcd", "toxiproxy")
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 MANY = 50
-"""Revisions: a cluster that only started has one."""
+"""The revision that shows that the workload is running. A new cluster is at revision 1."""
 DOCKER = pytest.mark.needs("docker", "images")
 
 
 @pytest.fixture(autouse=True)
 def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Work in a folder of one's own, with leases and temporary files of one's own, so that what is left can be seen."""
+    """Use a private working folder, lease folder and temporary folder, so that leftovers can be detected."""
     (tmp_path / "tmp").mkdir()
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
@@ -44,7 +46,7 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def left(place: Path) -> list[str]:
-    """Return what is left of runs of this test: leases, temporary files, processes that work in its folder."""
+    """Return the leases, temporary files and processes that this test's runs left behind."""
     found = [str(one) for one in (*home().iterdir(), *(place / "tmp").iterdir())]
     for process in psutil.process_iter():
         try:
@@ -64,7 +66,7 @@ def start(*arguments: str) -> subprocess.Popen[str]:
 
 
 def etcds(run: subprocess.Popen[str]) -> list[psutil.Process]:
-    """Return the members of a run of processes, by name."""
+    """Return the etcd processes of a run, sorted by member name."""
     with suppress(psutil.NoSuchProcess):
         found = {_flag(one, "--name"): one for one in psutil.Process(run.pid).children(recursive=True)}
         return [found[name] for name in sorted(found) if name]
@@ -80,19 +82,21 @@ def _flag(process: psutil.Process, flag: str) -> str:
 
 
 def of_processes(run: subprocess.Popen[str]) -> set[str]:
-    """Return where the members of a run can be asked, as far as they run."""
+    """Return the client endpoints of the members that are running."""
     return {url.removeprefix("http://") for one in etcds(run) if (url := _flag(one, "--listen-client-urls"))}
 
 
 def of_containers(_run: subprocess.Popen[str]) -> set[str]:
-    told = [" ".join(docker("ps", "--filter", f"name=kchaos-{one}-", "--format", "{{.Ports}}")) for one in runs(home())]
-    return set(re.findall(r"(127\.0\.0\.1:\d+)->2379", " ".join(told)))
+    ports = [
+        " ".join(docker("ps", "--filter", f"name=kchaos-{one}-", "--format", "{{.Ports}}")) for one in runs(home())
+    ]
+    return set(re.findall(r"(127\.0\.0\.1:\d+)->2379", " ".join(ports)))
 
 
 def in_chaos(
     run: subprocess.Popen[str], members: int = 3, where: Callable[[subprocess.Popen[str]], set[str]] = of_processes
 ) -> None:
-    """Wait until each member has told of many writes of the workload, which begins when faults do."""
+    """Wait until every member reports many writes. The workload starts with the chaos phase."""
     until = time.monotonic() + 120
     working: set[str] = set()
     while len(working) < members:
@@ -112,7 +116,7 @@ def in_chaos(
 def test_a_short_run_has_a_verdict_and_can_be_judged_again(
     backend: str, place: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """The result is the document of docs/etcd.md; the saved run gives the same."""
+    """The result is the document described in docs/etcd.md, and checking the saved run gives the same result."""
     assert (
         run_cli(["etcd", "--backend", backend, "--faults", "isolate", "--budget", "6s", "--seed", "1", "--json", "-q"])
         == 0
@@ -129,6 +133,7 @@ def test_a_short_run_has_a_verdict_and_can_be_judged_again(
     assert set(result["coverage"]["properties"].values()) == {"held"} and result["findings"] == []
     folder = place / ".kchaos" / "etcd"
     assert {"etcd.run.jsonl", "report.html", "result.json"} <= {one.name for one in folder.iterdir()}
+    assert_declared(load(folder / "etcd.run.jsonl"))
     assert run_cli(["etcd", "check", str(folder / "etcd.run.jsonl"), "--json"]) == 0
     again = json.loads(capfd.readouterr().out)
     assert {**again, "run": ""} == {**result, "run": ""}
@@ -138,7 +143,7 @@ def test_a_short_run_has_a_verdict_and_can_be_judged_again(
 @REAL
 @pytest.mark.needs("etcd-3.4")
 def test_the_oldest_version_is_run_and_judged_like_the_newest(place: Path) -> None:
-    """Debian's etcd 3.4 hands out progress notifications too early (https://github.com/etcd-io/etcd/issues/15220), and is found out now and then."""
+    """Debian's etcd 3.4 sometimes sends progress notifications early: https://github.com/etcd-io/etcd/issues/15220"""
     code = run_cli(
         ["etcd", "--binary", str(tool("etcd-3.4")), "--faults", "kill,isolate", "--budget", "8s", "--seed", "2", "-q"]
     )
@@ -157,7 +162,7 @@ def _events(run: Path) -> list[dict[str, Any]]:
 def test_a_lost_write_in_a_saved_run_is_found_with_its_witnesses(
     place: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """What every member's history no longer holds was acknowledged: exit 1, the operation is named, and the report shows it."""
+    """Removing an acknowledged write from the history gives exit code 1, and the result and report show it."""
     assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s", "-q"]) == 0
     run = place / ".kchaos" / "etcd" / "etcd.run.jsonl"
     lines = _events(run)
@@ -189,10 +194,8 @@ def test_an_interrupted_run_keeps_what_it_has_and_leaves_nothing(
 
 
 @REAL
-def test_who_interrupts_a_run_because_a_member_has_crashed_keeps_the_finding(
-    place: Path, capfd: pytest.CaptureFixture[str]
-) -> None:
-    """A Go program that gets SIGABRT prints its stacks and exits, as one that panics does; with --keep its log is there, too."""
+def test_a_crash_before_an_interrupt_is_still_reported(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """On SIGABRT a Go program prints its stacks and exits, as on a panic. With --keep its log is saved too."""
     with start("--budget", "60s", "--faults", "isolate", "--keep") as process:
         in_chaos(process)
         victim = etcds(process)[1]
@@ -207,8 +210,8 @@ def test_who_interrupts_a_run_because_a_member_has_crashed_keeps_the_finding(
     result = json.loads(capfd.readouterr().out)
     assert [one["id"] for one in result["findings"]] == ["KC409", "KC409"]
     assert [one["summary"].split(",")[0].split(";")[0] for one in result["findings"]] == [
-        "m2 has exited",
-        "the log of m2 holds a panic or a fatal error",
+        "m2 exited unexpectedly",
+        "the log of m2 contains a panic or a fatal error",
     ]
     assert result["coverage"]["properties"]["KC409"] == "violated"
 
@@ -225,20 +228,20 @@ def test_after_kill_9_the_next_run_cleans_up(place: Path) -> None:
 
 
 @REAL
-def test_one_operation_is_no_verdict(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """Little was asked: that is inconclusive, and no failure."""
+def test_a_single_operation_is_inconclusive(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """A run that tested too little is inconclusive, not a failure."""
     assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s", "--rate", "0.001"]) == 3
-    assert "KC401 linearizable was not put to the test" in capfd.readouterr().out
+    assert "KC401 linearizable was not exercised" in capfd.readouterr().out
 
 
 @REAL
-def test_a_named_fault_that_did_not_come_is_no_verdict(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """A second has no room for a kill loop: exit 3 and why, then and when the run is judged again; all faults may be few."""
+def test_a_named_fault_that_was_not_injected_is_inconclusive(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """A kill loop does not fit into one second. That gives exit code 3, also on a recheck, but only if it was named."""
     assert run_cli(["etcd", "--members", "1", "--faults", "kill-loop", "--budget", "1s"]) == 3
-    said = capfd.readouterr().out
+    message = capfd.readouterr().out
     assert (
-        said.startswith("UNKNOWN: kill-loop (never came) never bit, though --faults asks for it")
-        and "a longer --budget" in said
+        message.startswith("UNKNOWN: kill-loop (never injected) never had an effect, although --faults names it")
+        and "a longer --budget" in message
     )
     assert run_cli(["etcd", "check", str(place / ".kchaos" / "etcd" / "etcd.run.jsonl"), "-q"]) == 3
     assert run_cli(["etcd", "--members", "1", "--budget", "1s", "-q"]) == 0
@@ -246,12 +249,12 @@ def test_a_named_fault_that_did_not_come_is_no_verdict(place: Path, capfd: pytes
 
 @REAL
 def test_two_runs_do_not_share_a_folder(place: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    """The second is refused in a sentence and leaves the first alone; elsewhere it may run."""
+    """The second run is rejected without disturbing the first, but can use another folder."""
     with start("--budget", "60s", "--faults", "isolate") as process:
         in_chaos(process)
         assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s"]) == 2
         assert (
-            "another run is writing to .kchaos/etcd (wait until it has ended, or name another folder by --out)"
+            "another run is writing to .kchaos/etcd (wait until it has ended, or choose another folder with --out)"
             in capfd.readouterr().err
         )
         assert run_cli(["etcd", "--members", "1", "--faults", "none", "--budget", "1s", "-q", "--out", "other"]) == 0
@@ -264,8 +267,8 @@ def test_two_runs_do_not_share_a_folder(place: Path, capfd: pytest.CaptureFixtur
 
 
 @REAL
-def test_an_environment_that_breaks_in_the_middle_is_one_sentence_and_loses_nothing(place: Path) -> None:
-    """Toxiproxy is killed under a run: exit 4, what was recorded and the logs are kept, nothing else is left."""
+def test_an_environment_failure_is_reported_and_the_run_is_saved(place: Path) -> None:
+    """Killing Toxiproxy gives exit code 4. The run and the logs are kept, and nothing else is left behind."""
     with start("--budget", "60s", "--faults", "isolate,latency") as process:
         in_chaos(process)
         servers = [
@@ -287,7 +290,7 @@ def test_an_environment_that_breaks_in_the_middle_is_one_sentence_and_loses_noth
 @REAL
 @pytest.mark.parametrize("backend", ["process", pytest.param("containers", marks=DOCKER)])
 def test_a_member_that_someone_else_kills_ends_the_run_and_is_no_finding(backend: str, place: Path) -> None:
-    """What the cluster does then proves nothing about etcd, and what else fails because of it would mislead."""
+    """The cluster's behaviour after that proves nothing about etcd, and follow-up errors would mislead."""
     with start("--backend", backend, "--budget", "60s", "--faults", "latency") as process:
         if backend == "process":
             in_chaos(process)
@@ -306,7 +309,7 @@ def test_a_member_that_someone_else_kills_ends_the_run_and_is_no_finding(backend
 @pytest.mark.needs("mount")
 @pytest.mark.parametrize("faults", ["kill-loop", "none"])
 def test_a_disk_that_fills_up_in_the_middle_is_no_finding(faults: str, place: Path) -> None:
-    """etcd ends then, by design, when it writes or is started again; what was recorded is kept, as the results lie elsewhere."""
+    """etcd exits by design on its next write or start. The run is still saved, because it is on another disk."""
     with small_disk(place / "tmp", 90):
         with start("--members", "1", "--budget", "60s", "--faults", faults) as process:
             in_chaos(process, 1)
@@ -317,26 +320,27 @@ def test_a_disk_that_fills_up_in_the_middle_is_no_finding(faults: str, place: Pa
         (place / "tmp" / "filler").unlink()
         assert left(place) == []
     assert process.returncode == 4 and "Traceback" not in errors
-    said = errors.splitlines()[-1]
+    message = errors.splitlines()[-1]
     assert (
-        said.startswith("error: etcd m1 ") and "the disk that holds its data is full (no space left on device)" in said
+        message.startswith("error: etcd m1 ")
+        and "the disk that holds its data is full (no space left on device)" in message
     )
     run = place / ".kchaos" / "etcd" / "etcd.run.jsonl"
     assert run.is_file() and run_cli(["etcd", "check", str(run), "-q"]) == 3
 
 
 @pytest.mark.parametrize(
-    "arguments, code, said",
+    "arguments, code, message",
     [
         (("--faults", "isolat"), 2, "no such fault: isolat (did you mean isolate"),
         (("--faults", " , "), 2, "--faults names no fault"),
         (("--faults", "partition-ring"), 2, "partition-ring can't happen with 3 members"),
         (("--faults", "isolate", "--members", "1"), 2, "isolate can't happen with 1 member"),
-        (("--budget", "20"), 2, "--budget 20 is no time (write for example 60s or 10m)"),
+        (("--budget", "20"), 2, "--budget 20 is not a duration (write for example 60s or 10m)"),
         (("--budget", "soon"), 2, "not a budget: soon"),
-        (("--rate", "nan"), 2, "--rate nan is no rate"),
+        (("--rate", "nan"), 2, "--rate nan is not a rate"),
         (("--binary", "./no-etcd"), 4, "etcd ./no-etcd was not found: "),
-        (("--binary", "./text"), 2, "is no etcd server: "),
+        (("--binary", "./text"), 2, "is not an etcd server: "),
         (("--binary", "./old"), 2, "is etcd 3.3.27; kchaos needs 3.4 or newer"),
         (("--image", "x"), 2, "--image is for containers"),
         (("--backend", "containers", "--binary", "x"), 2, "--binary is for processes"),
@@ -345,11 +349,11 @@ def test_a_disk_that_fills_up_in_the_middle_is_no_finding(faults: str, place: Pa
         (("check", "cut.jsonl"), 2, "the run is incomplete: its last line is missing"),
         (("check", "half.jsonl"), 2, "half.jsonl:2: not JSON"),
         (("check", "kubernetes.jsonl"), 2, "is not a run of etcd"),
-        (("--seed", "2", "check", "cut.jsonl"), 2, "--seed stands before check"),
+        (("--seed", "2", "check", "cut.jsonl"), 2, "--seed has no effect before check"),
     ],
 )
-def test_what_is_wrong_is_one_sentence(
-    arguments: tuple[str, ...], code: int, said: str, place: Path, capfd: pytest.CaptureFixture[str]
+def test_bad_input_gives_a_one_sentence_error(
+    arguments: tuple[str, ...], code: int, message: str, place: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     (place / "text").write_text("hello\n", encoding="utf-8")
     (place / "old").write_text("#!/bin/sh\necho 'etcd Version: 3.3.27'\n", encoding="utf-8")
@@ -362,7 +366,7 @@ def test_what_is_wrong_is_one_sentence(
     (place / "kubernetes.jsonl").write_text(f"{header.replace('etcd', 'kubernetes')}\n{end}\n", encoding="utf-8")
     assert run_cli(["etcd", *arguments]) == code
     errors = capfd.readouterr().err
-    assert said in errors and "Traceback" not in errors
+    assert message in errors and "Traceback" not in errors
     assert left(place) == [] and not (place / ".kchaos").exists()
 
 

@@ -1,4 +1,4 @@
-"""A fault that does nothing never bit, whatever faults come before, after or beside it on a real cluster."""
+"""On a real cluster a no-op fault never gets evidence, whatever faults come before, after or at the same time."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from kchaos.engine.etcd import driver as driving
 from kchaos.engine.etcd.driver import Load, drive
 from kchaos.nemesis.etcd.catalog import catalog
-from kchaos.nemesis.etcd.evidence import Traces
+from kchaos.nemesis.etcd.evidence import EvidenceCollector
 from kchaos.nemesis.etcd.target import Target
 from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind
 from kchaos.nemesis.shapes import isolate
@@ -23,14 +23,14 @@ pytestmark = pytest.mark.needs("etcd", "toxiproxy")
 MEMBERS = ("m1", "m2", "m3")
 GAP_S = 0.5
 ENOUGH = 3
-"""How many times nothing must have come for a test to say something; on a slow machine it waits long for a calm cluster, and the time runs out."""
+"""The minimum number of no-op faults for a meaningful test. On a slow machine, waiting for calm uses up the time."""
 
 
-class Nothing:
-    """Looks on as a fault of a member's links does, and does nothing to them."""
+class NoOpFault:
+    """A fault that collects evidence like a network fault but changes nothing."""
 
     def __init__(self, target: Target, member: str, slowed: bool) -> None:
-        self._traces = Traces(target, isolate(member, target.cluster.members), slowed, (member,))
+        self._traces = EvidenceCollector(target, isolate(member, target.cluster.members), slowed, (member,))
 
     def undo(self) -> None:
         self._traces.close()
@@ -44,7 +44,7 @@ def with_nothing() -> Catalog[Target]:
     for name, slowed in (("nothing", False), ("nothing-slow", True)):
 
         def inject(target: Target, args: dict[str, Any], slowed: bool = slowed) -> Active:
-            return Nothing(target, args["target"], slowed)
+            return NoOpFault(target, args["target"], slowed)
 
         known.add(Kind(name=name, summary="nothing", klass="network", target="member", inject=inject))
     return known
@@ -52,7 +52,7 @@ def with_nothing() -> Catalog[Target]:
 
 @pytest.fixture(params=["etcd", pytest.param("etcd-3.4", marks=[pytest.mark.soak, pytest.mark.needs("etcd-3.4")])])
 def cluster(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
-    """Return three members of one version; the faults of this test are known to whoever drives them."""
+    """Start three members of one etcd version, and add the no-op faults to the driver's catalog."""
     monkeypatch.setattr(driving, "catalog", with_nothing)
     with ProcessCluster(3, str(tool(request.param)), toxiproxy=str(tool("toxiproxy"))) as made:
         yield made
@@ -63,7 +63,7 @@ def step(name: str, who: str, at_s: float, for_s: float, **args: Any) -> Step:
 
 
 def evidence(cluster: Cluster, steps: Sequence[Step], chaos_s: float) -> list[tuple[str, str, dict[str, Any]]]:
-    """Run steps under load; return name, status and what is not zero of each."""
+    """Run steps under load, and return the name, status and non-zero evidence of each."""
     budget = Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=30.0)
     scenario = Scenario(
         name="etcd",
@@ -92,10 +92,8 @@ BEFORE = (
 
 
 @pytest.mark.parametrize("waits", [True, False])
-def test_nothing_right_after_a_fault_has_never_bitten(
-    cluster: Cluster, waits: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Half a second after the undo; also if nobody waits until the cluster is calm, so that all of the aftermath falls into it."""
+def test_a_no_op_right_after_a_fault_is_inert(cluster: Cluster, waits: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The no-op starts half a second after the undo, with or without waiting for a calm cluster."""
     if not waits:
         monkeypatch.setattr(Target, "await_calm", lambda target: False)
     steps, at_s = [], 1.0
@@ -119,8 +117,8 @@ def test_nothing_right_after_a_fault_has_never_bitten(
 
 
 @pytest.mark.parametrize("first", [True, False])
-def test_nothing_beside_a_fault_of_processes_has_never_bitten(cluster: Cluster, first: bool) -> None:
-    """Its own member or another, the leader or a follower is killed or paused meanwhile; whichever of the two came first."""
+def test_a_no_op_during_a_process_fault_is_inert(cluster: Cluster, first: bool) -> None:
+    """Meanwhile its own member or another, leader or follower, is killed or paused. Either fault may start first."""
     steps, at_s = [], 1.0
     for index, (name, who) in enumerate(
         (("pause", "m2"), ("kill", "m1"), ("pause", "leader()"), ("kill", "leader()"), ("kill-all", "cluster"))

@@ -1,4 +1,4 @@
-"""A made-up run of etcd with marks of all sorts, and its result: for tests of reports. Nothing in it was measured."""
+"""A synthetic etcd run and its result, for report tests. Nothing in it was measured."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
 from kchaos.engine.etcd.result import Coverage, EtcdFinding, EtcdResult, FaultLine
-from kchaos.history.etcd.operations import Operation, Outcome, Seen, mark_data
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
 from kchaos.history.record import Header, Mark, Run
 
 MEMBERS = ("m1", "m2", "m3")
@@ -18,7 +18,7 @@ NAMES = ("isolate", "pause", "latency", "kill", "partition-halves", "one-way-fro
 def etcd_run(
     operations: int = 3000, seconds: float = 30.0, text: str = "", members: tuple[str, ...] = MEMBERS, seed: int = 1
 ) -> Run:
-    """Return a run of so many operations; ``text`` is in every field that comes from a client or a server."""
+    """Return a run with this many operations. ``text`` is in every field that comes from a client or a server."""
     rng = random.Random(seed)
     marks: list[Mark] = [Mark(0.0, "versions", {"etcd": f"3.5.1{text}", "backend": "process"})]
     for t, name in (
@@ -70,7 +70,9 @@ def etcd_run(
                         writes=((key, f"{n}{text}"),) if put else (),
                         reads=() if put else (key,),
                         revision=revision if outcome == Outcome.OK else 0,
-                        seen=() if put or outcome != Outcome.OK else (Seen(key, f"{n}{text}", revision, 1, revision),),
+                        seen=()
+                        if put or outcome != Outcome.OK
+                        else (KeyState(key, f"{n}{text}", revision, 1, revision),),
                         error=""
                         if outcome == Outcome.OK
                         else f"{rng.choice(('deadline exceeded', 'unavailable', 'leader changed'))}{text}",
@@ -142,7 +144,7 @@ def _faults(seconds: float, members: tuple[str, ...], text: str, each_s: float =
 
 
 def killed_often(kills: int, seconds: float, members: tuple[str, ...], seed: int = 3) -> tuple[Run, list[FaultLine]]:
-    """Return a run in which members are killed so often, each kill a fault, with elections and lost statuses all the time; and the faults."""
+    """Return a run with this many kills, constant elections and failed statuses, and one fault for each kill."""
     rng = random.Random(seed)
     run = etcd_run(2000, seconds, members=members)
     marks = [one for one in run.entries if isinstance(one, Mark) and one.what not in ("status", "member")]
@@ -209,7 +211,7 @@ def lost_write(text: str = "", number: int = 0) -> EtcdFinding:
                 Outcome.OK,
                 reads=(key,),
                 revision=821,
-                seen=(Seen(key, f"41{text}", 812, 1, 812),),
+                seen=(KeyState(key, f"41{text}", 812, 1, 812),),
             ),
         ),
     ]

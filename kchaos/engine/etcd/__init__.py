@@ -1,4 +1,4 @@
-"""Runs a workload and faults against a real etcd cluster, and judges what was recorded.
+"""Runs a workload and faults against a real etcd cluster, and checks what was recorded.
 
-Of the engine it may import `support`.
+Within the engine, it may import only `support`.
 """

@@ -1,12 +1,12 @@
-"""From a drawn request to a call of etcd's API, and from its answer to an operation of the history."""
+"""Turns a generated request into an etcd API call, and its response into an operation for the history."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from kchaos.engine.etcd.requests import Asked
-from kchaos.history.etcd.operations import Operation, Outcome, Seen
+from kchaos.engine.etcd.requests import RequestPlan
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
 from kchaos.real.messages import Answer, Compare, Delete, Get, Put, Request, Target
@@ -21,22 +21,23 @@ class Call(NamedTuple):
     reads: tuple[str, ...]
 
 
-def filled(asked: Asked, known: Mapping[str, int], process: int, count: int) -> Call:
-    """Return the call for a drawn request: values ``<process>-<n>`` from ``count`` on, which nobody else writes, and the revisions known.
+def build_call(plan: RequestPlan, known: Mapping[str, int], process: int, count: int) -> Call:
+    """Return the call for a generated request, with its values and expected revisions filled in.
 
-    A key of which nothing is known is compared as one that is not there.
+    Values are ``<process>-<n>``, with n starting at ``count``, so they are unique. A key that is not in ``known`` is
+    expected to be absent.
     """
     writes: list[tuple[str, str | None]] = [
-        (key, f"{process}-{number}") for number, key in enumerate(asked.puts, start=count)
+        (key, f"{process}-{number}") for number, key in enumerate(plan.puts, start=count)
     ]
-    writes += [(key, None) for key in asked.deletes]
-    return Call(asked.kind, tuple((key, known.get(key, 0)) for key in asked.compares), tuple(writes), asked.reads)
+    writes += [(key, None) for key in plan.deletes]
+    return Call(plan.kind, tuple((key, known.get(key, 0)) for key in plan.compares), tuple(writes), plan.reads)
 
 
-async def ask(client: Client, call: Call) -> Answer:
-    """Make the call: put, range and delete requests for the kinds of one key, else a transaction. Raises CallError.
+async def send(client: Client, call: Call) -> Answer:
+    """Send a call as a put, range or delete request, or otherwise as a transaction. Raises CallError.
 
-    In a transaction the reads come before the writes, because etcd carries its requests out in order and later ones see earlier ones.
+    A transaction lists its reads first, because etcd executes its requests in order and later ones see earlier ones.
     """
     kind = call.kind
     if kind == "put":
@@ -53,10 +54,12 @@ async def ask(client: Client, call: Call) -> Answer:
 
 
 def answered(process: int, member: str, call: Call, called_s: float, returned_s: float, answer: Answer) -> Operation:
-    """Return the operation of a call that got its answer."""
+    """Return the operation for a call that got a response."""
+    # In a transaction's response, the results of the writes follow those of the reads.
     seen = tuple(
-        Seen(*found[0]) if found else Seen(key, None) for key, found in zip(call.reads, answer.found, strict=False)
-    )  # a transaction's writes are answered after its reads
+        KeyState(*found[0]) if found else KeyState(key, None)
+        for key, found in zip(call.reads, answer.found, strict=False)
+    )
     return Operation(
         process,
         member,
@@ -77,7 +80,7 @@ def answered(process: int, member: str, call: Call, called_s: float, returned_s:
 def unanswered(
     process: int, member: str, call: Call, called_s: float, returned_s: float, error: CallError
 ) -> Operation:
-    """Return the operation of a call that ended with an error: failed if it certainly had no effect, as one without a write never has."""
+    """Return the operation for a call that raised: failed if it had no effect or no writes, otherwise unknown."""
     outcome = Outcome.FAILED if error.no_effect or not call.writes else Outcome.UNKNOWN
     return Operation(
         process,
@@ -93,8 +96,8 @@ def unanswered(
     )
 
 
-def learn(known: dict[str, int], operation: Operation) -> None:
-    """Take over which mod_revision of each key an operation has shown: what it read, then what it wrote (0: the key is gone)."""
+def update_revisions(known: dict[str, int], operation: Operation) -> None:
+    """Update the known mod_revision of each key from an operation's reads, then its writes (0 means absent)."""
     for seen in operation.seen:
         known[seen.key] = seen.mod_revision
     if operation.outcome is Outcome.OK and operation.succeeded:

@@ -1,4 +1,4 @@
-"""What has been done so far, for a display that looks at it while it happens."""
+"""Running counts of operations and elections, for the progress display."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ BUCKET_S = 0.1
 
 
 class Elections:
-    """How many new terms the members told of, whoever won them: the one definition for display, result and report.
+    """Counts new terms, whoever won them. The display, the result and the report all use this definition.
 
-    A term higher than any seen before is one; terms that came and went between two readings (four a second) are not seen.
+    Each term higher than all earlier ones counts once. Terms that start and end between two polls (four a second) are
+    missed.
     """
 
     def __init__(self) -> None:
@@ -20,7 +21,7 @@ class Elections:
         self.seen = 0
 
     def see(self, term: int) -> None:
-        """Take the term of one status, in the order in which they were recorded."""
+        """Process the term of one status. Call this in the order the statuses were recorded."""
         if self._highest is not None and term > self._highest:
             self.seen += 1
         self._highest = term if self._highest is None else max(self._highest, term)
@@ -38,16 +39,16 @@ class Counters:
 
     @property
     def operations(self) -> int:
-        """Return how many have ended."""
+        """Return the number of finished operations."""
         return self.outcomes.total()
 
     @property
     def unknown(self) -> int:
-        """Return how many nobody can tell of whether they took effect."""
+        """Return the number of operations with an unknown outcome."""
         return self.outcomes[Outcome.UNKNOWN]
 
     def add(self, operation: Operation) -> None:
-        """Count one that has ended."""
+        """Count a finished operation."""
         self.outcomes[operation.outcome] += 1
         self.kinds[operation.kind] += 1
         if operation.error:

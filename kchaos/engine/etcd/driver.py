@@ -1,7 +1,7 @@
-"""One run of a real etcd: boot, chaos, heal, settle, final reads; all of it recorded.
+"""Drives and records one run of a real etcd: boot, chaos, heal, settle and final reads.
 
-The workload and the watchers live on one asyncio loop. Faults act through calls that block (signals, Docker, Toxiproxy), so they have a
-thread of their own, one after the other: a rolling restart delays the next fault, never the workload.
+The workload and the watchers share one asyncio loop. Faults use blocking calls (signals, Docker, Toxiproxy), so they
+run one at a time in a separate thread. A rolling restart delays the next fault, but never the workload.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ import msgspec
 from kchaos import __version__
 from kchaos.engine.etcd.final_reads import final_reads
 from kchaos.engine.etcd.requests import Mix
-from kchaos.engine.etcd.schedule import LASTS_S, LONG, guess_s
+from kchaos.engine.etcd.schedule import BLOCKING, LASTS_S, estimate_s
 from kchaos.engine.etcd.status_poller import Poller
-from kchaos.engine.etcd.tasks import uncollected
+from kchaos.engine.etcd.tasks import freeze_gc
 from kchaos.engine.etcd.watchers import Watchers
 from kchaos.engine.etcd.workload import Workload
 from kchaos.engine.support.signals import cancelling, deaf
@@ -42,8 +42,8 @@ from kchaos.scenario import At, Scenario
 AFTER_S = 1.0
 """How long the workload goes on once the cluster has settled, so that there are reads after the last fault."""
 TICK_S = 0.05
-TELL_S = 0.25
-LOOK_S = 2.0
+PROGRESS_S = 0.25
+MONITOR_S = 2.0
 
 
 class Load(NamedTuple):
@@ -51,12 +51,12 @@ class Load(NamedTuple):
 
     clients: int = 24
     rate: float | None = None
-    """Operations per second in all; None: as fast as they are answered."""
+    """Total operations per second, or None for as many as possible."""
     mix: Mix = Mix()
 
 
 class Progress(NamedTuple):
-    """The figures of a run under way."""
+    """The statistics of a run in progress."""
 
     phase: str
     operations: int
@@ -66,19 +66,19 @@ class Progress(NamedTuple):
     faults: int
     """Injected so far."""
     bit: int
-    """Of those that are over, how many did something."""
+    """How many of the finished faults had an effect."""
     elections: int
 
 
 class Listener(Protocol):
-    """Hears how a run goes on; called a few times a second."""
+    """Receives the progress of a run a few times a second."""
 
-    def told(self, progress: Progress) -> None:
-        """Take the figures so far."""
+    def on_progress(self, progress: Progress) -> None:
+        """Handle the current statistics."""
 
 
 class Interrupted(Exception):
-    """Ctrl-C or SIGTERM in the middle: ``run`` is what was recorded until then."""
+    """The run was stopped by Ctrl-C or SIGTERM. ``run`` is what was recorded until then."""
 
     def __init__(self, run: Run) -> None:
         super().__init__("interrupted")
@@ -86,7 +86,7 @@ class Interrupted(Exception):
 
 
 class Failed(Exception):
-    """The environment failed in the middle: ``run`` is what was recorded until then, ``__cause__`` the error."""
+    """The environment failed during the run. ``run`` is what was recorded until then, ``__cause__`` the error."""
 
     def __init__(self, run: Run) -> None:
         super().__init__("failed")
@@ -100,24 +100,24 @@ def drive(
     listener: Listener | None = None,
     facts: Mapping[str, str] | None = None,
 ) -> Run:
-    """Run a scenario on a cluster that has been started, and return what happened; the cluster is whole again, and still there.
+    """Run a scenario on a started cluster and return the record. The cluster is left healed and running.
 
-    Raises Interrupted and Failed with what was recorded.
+    Raises Interrupted or Failed, which carry what was recorded.
     """
     driver = _Driver(cluster, scenario, load, listener, facts or {})
     try:
-        asyncio.run(driver.heedful())
+        asyncio.run(driver.run_until_signal())
     except KeyboardInterrupt as error:
-        deaf()  # one is enough: from here on the run is saved and the cluster stopped
+        deaf()  # ignore further signals while the run is saved and the cluster is stopped
         raise Interrupted(driver.so_far("interrupted")) from error
     except Exception as error:
-        cause = driver.disturbed() or _cause(error)  # what follows from that would mislead
+        cause = driver.disturbed() or _cause(error)  # errors that follow from a disturbance would mislead
         raise Failed(driver.so_far(str(cause))) from cause
     return driver.recorder.finish()
 
 
 def _cause(error: Exception) -> Exception:
-    """Return what failed first in a group of tasks: what we can say in a sentence before anything else."""
+    """Return the first error in an exception group, preferring a KchaosError because it has a clear message."""
     if not isinstance(error, ExceptionGroup):
         return error
     causes = [_cause(one) for one in error.exceptions]
@@ -125,7 +125,7 @@ def _cause(error: Exception) -> Exception:
 
 
 Due = list[tuple[float, int, Callable[[int], None]]]
-"""A heap of what is to be done when, in seconds of chaos, with which step."""
+"""A heap of (seconds into the chaos phase, step index, action)."""
 
 
 class _Driver:
@@ -144,13 +144,13 @@ class _Driver:
         self._target = Target(cluster, self.recorder.mark, self._now)
         self._nemesis = Nemesis(self._target, catalog(), scenario.steps, _never, self.recorder.mark)
         self._alarms: Counter[str] = Counter()
-        """How many lines of each member's log are recorded."""
+        """How many panic lines of each member's log are already recorded."""
         self._faults = 0
-        self._bit = 0
+        self._effective = 0
         self._phase = ""
-        self.recorder.listeners.append(self._seen)
+        self.recorder.listeners.append(self._on_entry)
 
-    def _seen(self, entry: Entry) -> None:
+    def _on_entry(self, entry: Entry) -> None:
         if not isinstance(entry, Mark):
             return
         if entry.what == "status":
@@ -163,18 +163,16 @@ class _Driver:
         self.recorder.mark("phase", name=phase)
 
     def so_far(self, why: str) -> Run:
-        """Return what was recorded, with what the members' logs cry out and what the faults have done until now, as far as the cluster still
-        tells, and why it ends here.
-        """
+        """Finish an aborted run: record why, and any exits, panics and fault evidence that can still be read."""
         with suppress(KchaosError):
-            self._ends()
+            self._record_exits_and_panics()
         self.recorder.mark("broken-off", reason=why)
         with suppress(KchaosError):
             self._nemesis.report()
         return self.recorder.finish()
 
-    async def heedful(self) -> None:
-        """Run until a signal asks to end; raise what it asked, once every task has ended."""
+    async def run_until_signal(self) -> None:
+        """Run all phases. If a signal cancels the run, raise its exception after every task has ended."""
         task = asyncio.current_task()
         assert task is not None
         with cancelling(task) as heard:
@@ -208,15 +206,15 @@ class _Driver:
             )
             poller = Poller(clients, self.recorder)
             watchers = Watchers(clients, self.recorder, seed=self._scenario.seed, keys=mix.names())
-            asked, polled = asyncio.Event(), asyncio.Event()
+            stop_workload, stop_polling = asyncio.Event(), asyncio.Event()
             async with watchers, asyncio.TaskGroup() as group:
                 try:
-                    group.create_task(uncollected(polled))
-                    group.create_task(poller.run(polled))
-                    asking = group.create_task(workload.run(asked))
-                    group.create_task(watchers.wander(asked))
-                    group.create_task(self._watch(polled))
-                    group.create_task(self._tell(workload, poller, polled))
+                    group.create_task(freeze_gc(stop_polling))
+                    group.create_task(poller.run(stop_polling))
+                    workload_task = group.create_task(workload.run(stop_workload))
+                    group.create_task(watchers.watch_from_past(stop_workload))
+                    group.create_task(self._monitor_environment(stop_polling))
+                    group.create_task(self._report_progress(workload, poller, stop_polling))
                     with ThreadPoolExecutor(1, "nemesis") as pool:
                         try:
                             await self._chaos(pool)
@@ -225,8 +223,8 @@ class _Driver:
                             self._target.ended.set()
                     await self._settle()
                     await asyncio.sleep(AFTER_S)
-                    asked.set()
-                    await asking
+                    stop_workload.set()
+                    await workload_task
                     self._begin("final")
                     self._nemesis.report()
                     within_s = self._scenario.budget.settle_s
@@ -235,16 +233,16 @@ class _Driver:
                     )
                     for late, revision in await watchers.caught_up(held, within_s=within_s):
                         self.recorder.mark("watch-late", watcher=late, revision=revision)
-                    await asyncio.to_thread(self._logs)
+                    await asyncio.to_thread(self._final_checks)
                 finally:
-                    asked.set()
-                    polled.set()
+                    stop_workload.set()
+                    stop_polling.set()
 
     async def _chaos(self, pool: ThreadPoolExecutor) -> None:
-        """Fire the steps at their times, and undo each when it has lasted; what comes late because another took long lasts as long as any.
+        """Fire each step at its time and undo it after its duration. A delayed step keeps its full duration.
 
-        A fault that is laid beside no other waits until the cluster is calm, some seconds at most, and those after it come so much later:
-        else the aftermath of the one before would pass for its doing.
+        If no other fault is active, a fault first waits a few seconds at most for a calm cluster, and later faults are
+        delayed by as much. Otherwise the effects of the previous fault would count as its evidence.
         """
         self._begin("chaos")
         loop = asyncio.get_running_loop()
@@ -269,21 +267,19 @@ class _Driver:
                     break
             await asyncio.sleep(max(0.0, began_s + at_s - self._now()))
             await loop.run_in_executor(pool, act, index)
-            if (
-                step.do in LONG and act == self._nemesis.fire
-            ):  # what comes after it comes later, too: nothing was meant to be laid beside it
-                overrun_s = self._now() - began_s - at_s - guess_s(step, self._cluster.members)
+            if step.do in BLOCKING and act == self._nemesis.fire:
+                # Delay the later steps too, because none was meant to overlap this one.
+                overrun_s = self._now() - began_s - at_s - estimate_s(step, self._cluster.members)
                 if overrun_s > 0:
                     due = _delayed(due, self._nemesis.fire, overrun_s)
-            if act == self._nemesis.fire and (
-                step.for_s is not None or step.do in LONG
-            ):  # the latter are over when they return
+            if act == self._nemesis.fire and (step.for_s is not None or step.do in BLOCKING):
+                # Blocking faults are over when they return.
                 heappush(due, (self._now() - began_s + (step.for_s or 0.0), index, self._undo))
         await asyncio.sleep(max(0.0, began_s + chaos_s - self._now()))
 
     def _undo(self, index: int) -> None:
         self._nemesis.undo(index)
-        self._bit += bit(self._nemesis.evidence(index))
+        self._effective += bit(self._nemesis.evidence(index))
 
     async def _heal(self, pool: ThreadPoolExecutor) -> None:
         self._begin("heal")
@@ -291,33 +287,33 @@ class _Driver:
         await asyncio.to_thread(self._cluster.links.heal)
 
     async def _settle(self) -> None:
-        """Wait until every member serves and all follow one leader, within the scenario's bound; KC410 judges whether they did."""
+        """Wait, up to the scenario's limit, until all members serve and follow one leader. KC410 checks the outcome."""
         self._begin("settle")
         until_s = self._now() + self._scenario.budget.settle_s
         while self._now() < until_s:
             served = await asyncio.gather(
                 *(asyncio.to_thread(serves, self._cluster.endpoint(name)) for name in self._cluster.members)
             )
-            since = [
+            recent = [
                 one
                 for name in self._cluster.members
                 if (one := self._target.statuses.get(name)) is not None and one.t > self._now() - 1.0
             ]
             if (
                 all(served)
-                and len(since) == len(self._cluster.members)
-                and len({one.leader for one in since}) == 1
-                and since[0].leader
+                and len(recent) == len(self._cluster.members)
+                and len({one.leader for one in recent}) == 1
+                and recent[0].leader
             ):
                 return
             await asyncio.sleep(TICK_S)
 
-    def _logs(self) -> None:
-        """Record who has ended by itself (what faults have killed is started again by now), and what the logs cry out."""
-        self._look()
-        self._ends()
+    def _final_checks(self) -> None:
+        """Record unexpected exits and panics. Members that faults killed have been restarted by now."""
+        self._check_environment()
+        self._record_exits_and_panics()
 
-    def _ends(self) -> None:
+    def _record_exits_and_panics(self) -> None:
         for member in self._cluster.members:
             if (
                 self._cluster.state(member) == "exited"
@@ -331,45 +327,45 @@ class _Driver:
                 self._alarms[member] += 1
 
     def disturbed(self) -> HarnessError | None:
-        """Return what to say if someone else holds a member, or it has ended for what it can't help."""
+        """Return an error if another program is holding a member, or a member exited because of its environment."""
         with suppress(KchaosError):
             for member in self._cluster.members:
-                if told := disturbed(self._cluster, member):
-                    return HarnessError(told)
+                if reason := disturbed(self._cluster, member):
+                    return HarnessError(reason)
         return None
 
-    def _look(self) -> None:
-        """Raise HarnessError if someone else holds a member, it has ended for what it can't help, or what stands between the members has ended."""
+    def _check_environment(self) -> None:
+        """Raise HarnessError if a member was disturbed from outside, or a proxy between the members has exited."""
         for member in self._cluster.members:
             self._cluster.state(member)
-        if told := self.disturbed():
-            raise told
+        if error := self.disturbed():
+            raise error
 
-    async def _watch(self, stop: asyncio.Event) -> None:
-        """Look every now and then, so that a run of ten minutes which proves nothing any more is not gone through to its end."""
+    async def _monitor_environment(self, stop: asyncio.Event) -> None:
+        """Check the environment periodically, so that a long run stops as soon as it can no longer prove anything."""
         while not stop.is_set():
-            await asyncio.to_thread(self._look)
+            await asyncio.to_thread(self._check_environment)
             with suppress(TimeoutError):
-                await asyncio.wait_for(stop.wait(), LOOK_S)
+                await asyncio.wait_for(stop.wait(), MONITOR_S)
 
-    async def _tell(self, workload: Workload, poller: Poller, stop: asyncio.Event) -> None:
+    async def _report_progress(self, workload: Workload, poller: Poller, stop: asyncio.Event) -> None:
         while self._listener is not None and not stop.is_set():
-            self._listener.told(
+            self._listener.on_progress(
                 Progress(
                     self._phase,
                     workload.counters.operations,
                     workload.counters.unknown,
                     workload.counters.rate(self._now()),
                     self._faults,
-                    self._bit,
+                    self._effective,
                     poller.elections,
                 )
             )
-            await asyncio.sleep(TELL_S)
+            await asyncio.sleep(PROGRESS_S)
 
 
 def _delayed(due: Due, fire: Callable[[int], None], by_s: float) -> Due:
-    """Return what is due, all that is yet to fire so much later."""
+    """Return the heap with all pending injections delayed by ``by_s`` seconds."""
     later = [(when + by_s * (what == fire), number, what) for when, number, what in due]
     heapify(later)
     return later

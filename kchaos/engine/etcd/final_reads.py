@@ -1,8 +1,8 @@
-"""What every member holds once all is healed and settled: a read through each, a hash at one revision, and the whole history of each.
+"""Reads the final state of each member after the cluster has settled: all keys, a hash and the whole history.
 
-The history is read by watches from revision 1 on over all keys. etcd hands a watch that is behind at most 1,000 revisions at a time, ten times
-a second, and reads all revisions that are left for each of these (storage/mvcc/watchable_store.go: syncWatchers), so that one watch over
-n revisions costs n²/1,000 reads; many watches, each over a window of revisions, are served by the same reads.
+The history is read by watching all keys from revision 1. etcd sends a lagging watch at most 1,000 revisions at a time,
+ten times a second, and reads all remaining revisions for each batch (storage/mvcc/watchable_store.go: syncWatchers). So
+one watch over n revisions costs n²/1,000 reads. Many watches, each over a window of revisions, share those reads.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ PART = 1000
 """Changes in one mark, at most (more only if one revision has more)."""
 WINDOW = 1000
 WINDOWS = 64
-"""Watches at a time, and the least revisions of each."""
-MOST_READS = 128
-"""etcd's own bound of one transaction (--max-txn-ops)."""
-AGAIN_S = 0.2
+"""The minimum number of revisions per watch (WINDOW), and the maximum number of concurrent watches (WINDOWS)."""
+MAX_READS = 128
+"""etcd's limit on the operations in one transaction (--max-txn-ops)."""
+RETRY_S = 0.2
 HASH_TIMEOUT_S = 10.0
-"""A hash goes over the whole store."""
+"""Hashing reads the whole store, so it needs a longer timeout."""
 
 
 async def final_reads(
@@ -43,18 +43,20 @@ async def final_reads(
     keys: Sequence[str],
     within_s: float,
 ) -> dict[str, int]:
-    """Record ``final``, ``hash`` and ``log`` of every member; return how far each reachable member's store goes, at most to the newest revision read.
+    """Record the ``final``, ``hash`` and ``log`` marks, and return the revision read from each reachable member.
 
-    Each member is asked for a linearizable read of all keys, as an operation of the history; it is reachable if it answers one within
-    ``within_s`` seconds. A member that then is behind what another has answered is asked once more: nothing is written any more, so a
-    second linearizable answer that is still behind says that the member has lost something. It is not waited for, and is read as far as it
-    goes. Hashes are taken at each revision at which a member's store ends, of all that go so far. What can't be read has a mark ``unread``.
+    Each member gets a linearizable read of all keys, recorded as an operation. It is reachable if it responds within
+    ``within_s`` seconds. A member that is behind another is read a second time. Writes have stopped, so if it is still
+    behind, it has lost data: its history is then read as far as it goes, without waiting.
+
+    Hashes are taken at each member's last revision, from all members that have that revision. A hash or log that can't
+    be read is recorded as ``unread``.
     """
     reads = await _reads(workload, clients, keys, within_s)
     behind = [member for member, revision in reads.items() if 0 < revision < max(reads.values())]
     reads |= await _reads(workload, behind, keys, within_s)
     reachable = [member for member, revision in reads.items() if revision]
-    for member, status in (await _agreed(poller, clients, reachable, within_s)).items():
+    for member, status in (await _await_agreement(poller, clients, reachable, within_s)).items():
         recorder.mark(
             "final",
             member=member,
@@ -84,22 +86,22 @@ async def _read(workload: Workload, member: str, keys: Sequence[str], within_s: 
     process, revision = workload.new_process(), 0
     try:
         async with asyncio.timeout(within_s):
-            for first in range(0, len(keys), MOST_READS):
-                call = Call("txn", (), (), tuple(keys[first : first + MOST_READS]))
+            for first in range(0, len(keys), MAX_READS):
+                call = Call("txn", (), (), tuple(keys[first : first + MAX_READS]))
                 while (operation := await workload.do(process, member, call)).outcome is not Outcome.OK:
-                    await asyncio.sleep(AGAIN_S)
+                    await asyncio.sleep(RETRY_S)
                 revision = operation.revision
     except TimeoutError:
         return 0
     return revision
 
 
-async def _agreed(
+async def _await_agreement(
     poller: Poller, clients: Mapping[str, Client], reachable: Sequence[str], within_s: float
 ) -> dict[str, Status | None]:
-    """Return each member's status, asked at one time; again, for ``within_s`` seconds at most, while those that are reachable differ.
+    """Poll all members together until the reachable ones agree on a leader, for at most ``within_s`` seconds.
 
-    An election may be under way, and a status may come late: neither is a cluster that does not recover.
+    An election may be in progress or a status may be late. Neither means that the cluster failed to recover.
     """
     until = asyncio.get_running_loop().time() + within_s
     while True:
@@ -107,7 +109,7 @@ async def _agreed(
         led = {(one.leader, one.raft_term) if (one := found[member]) is not None else (0, 0) for member in reachable}
         if (len(led) <= 1 and all(leader for leader, _ in led)) or asyncio.get_running_loop().time() > until:
             return found
-        await asyncio.sleep(AGAIN_S)
+        await asyncio.sleep(RETRY_S)
 
 
 async def _hash(recorder: Recorder, member: str, client: Client, revision: int) -> None:
@@ -121,7 +123,7 @@ async def _hash(recorder: Recorder, member: str, client: Client, revision: int) 
 
 
 async def _logs(clients: Mapping[str, Client], recorder: Recorder, held: Mapping[str, int], within_s: float) -> None:
-    """Record the members' histories as far as each goes, one after the other; what equals an earlier one is not repeated."""
+    """Record each member's history. A history that equals an earlier one is recorded as a reference to it."""
     known: dict[str, list[Change]] = {}
     for member, revision in held.items():
         try:
@@ -139,9 +141,10 @@ async def _logs(clients: Mapping[str, Client], recorder: Recorder, held: Mapping
 
 
 async def history(client: Client, revision: int, *, within_s: float) -> list[Change]:
-    """Return all changes that a member holds, of all keys, from its first revision to ``revision``, in its order.
+    """Return all of a member's changes up to ``revision``, in the order it delivers them.
 
-    ``within_s``: how long nothing new may come. Raises CallError if a watch ends or breaks, also if its past is compacted.
+    ``within_s`` is the longest wait for the next response. Raises CallError if a watch ends or breaks, or if the
+    revisions were compacted.
     """
     turn = asyncio.Semaphore(WINDOWS)
     size = max(WINDOW, -(-revision // WINDOWS))
@@ -152,9 +155,8 @@ async def history(client: Client, revision: int, *, within_s: float) -> list[Cha
 
     try:
         async with asyncio.TaskGroup() as group:
-            tasks = [
-                group.create_task(window(first)) for first in range(2, revision + 1, size)
-            ]  # revision 1 is the empty store
+            # Revision 1 is the empty store.
+            tasks = [group.create_task(window(first)) for first in range(2, revision + 1, size)]
     except* CallError as errors:
         raise errors.exceptions[0] from None
     return [change for task in tasks for change in task.result()]
@@ -182,9 +184,9 @@ async def _window(client: Client, first: int, last: int, within_s: float) -> lis
 
 
 def parts(log: Sequence[Change], revision: int) -> Iterator[tuple[int, int, Sequence[Change]]]:
-    """Yield a history in parts: first revision, last revision, changes; together they cover 1 to ``revision`` without a hole.
+    """Yield a history in parts (first revision, last revision, changes) that together cover 1 to ``revision``.
 
-    A revision is never divided.
+    A revision is never split across parts.
     """
     begin, first = 0, 1
     while begin < len(log):

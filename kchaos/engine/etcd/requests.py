@@ -1,7 +1,7 @@
-"""What a client of the workload asks next: drawn from a stream of its own, so that the same seed asks the same things in the same order.
+"""Generates each client's requests from its own random stream, so that a seed always gives the same sequence.
 
-Only the revisions that are compared with come from answers; how often the stream is asked does not depend on them, so that one client's
-requests stay the same whatever the cluster, the machine's speed or the other clients do.
+Only the revisions used in comparisons come from responses. The number of random values used does not depend on them, so
+a client's requests are independent of the cluster, the machine's speed and the other clients.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 PREFIX = "r/"
-"""All keys of the workload begin so."""
+"""The prefix of all keys in the workload."""
 
 
 @dataclass(frozen=True, slots=True)
 class Mix:
-    """What is asked how often: weights of the kinds (any positive numbers), and over how many registers."""
+    """The relative weight of each kind of request (any positive numbers), and the number of keys."""
 
     put: int = 30
     get: int = 22
@@ -25,20 +25,20 @@ class Mix:
     delete: int = 4
     txn: int = 16
     keys: int = 16
-    """Few, so that clients meet on the same key."""
+    """Kept small, so that clients compete for the same keys."""
 
     def kinds(self) -> tuple[tuple[str, ...], tuple[int, ...]]:
-        """Return the kinds as an operation names them, and their weights."""
+        """Return the operation kinds and their weights."""
         names = ("put", "get", "serializable-get", "cas", "delete", "txn")
         return names, (self.put, self.get, self.serializable_get, self.cas, self.delete, self.txn)
 
     def names(self) -> tuple[str, ...]:
-        """Return the registers' keys."""
+        """Return the workload's keys."""
         return tuple(f"{PREFIX}{number:02d}" for number in range(self.keys))
 
 
-class Asked(NamedTuple):
-    """One request before it is made: as :class:`kchaos.history.etcd.operations.Operation`, without what only the call brings."""
+class RequestPlan(NamedTuple):
+    """A generated request, before its values and expected revisions are filled in."""
 
     kind: str
     reads: tuple[str, ...] = ()
@@ -49,20 +49,20 @@ class Asked(NamedTuple):
     """Keys whose mod_revision must be the one last seen by this client."""
 
 
-class Drawer:
-    """The requests of one client, one after the other."""
+class RequestGenerator:
+    """Generates the requests of one client."""
 
     def __init__(self, rng: random.Random, mix: Mix) -> None:
-        """Take the client's own stream, and what to draw from it."""
+        """Set up the generator with the client's random stream and the request mix."""
         self._rng = rng
         self._kinds, self._weights = mix.kinds()
         self._keys = mix.names()
 
-    def next(self, retry: str = "") -> Asked:
-        """Draw the next request; ``retry``: a key on which a comparison has just failed, so that its newest revision is known.
+    def next(self, retry: str = "") -> RequestPlan:
+        """Return the next request. ``retry`` is a key whose comparison just failed, so its latest revision is known.
 
-        Every second such key is compared again at once: with many clients on few keys a revision is soon stale, and without this hardly
-        any comparison would hold.
+        Half of the time that key is compared again immediately. With many clients on few keys, revisions go stale
+        quickly, and otherwise almost no comparison would succeed.
         """
         rng = self._rng
         kind = rng.choices(self._kinds, self._weights)[0]
@@ -71,26 +71,26 @@ class Drawer:
         parts = tuple(rng.random() for _ in keys)
         again = rng.random() < 0.5
         if retry and again:
-            return Asked("cas", reads=(retry,), puts=(retry,), compares=(retry,))
+            return RequestPlan("cas", reads=(retry,), puts=(retry,), compares=(retry,))
         key = keys[0]
         if kind == "put":
-            return Asked(kind, reads=(key,) if dice < 0.25 else (), puts=(key,))
+            return RequestPlan(kind, reads=(key,) if dice < 0.25 else (), puts=(key,))
         if kind == "delete":
-            return Asked(kind, reads=(key,) if dice < 0.5 else (), deletes=(key,))
+            return RequestPlan(kind, reads=(key,) if dice < 0.5 else (), deletes=(key,))
         if kind == "cas":
-            return Asked(kind, reads=(key,), puts=(key,), compares=(key,))
+            return RequestPlan(kind, reads=(key,), puts=(key,), compares=(key,))
         if kind != "txn":
-            return Asked(kind, reads=(key,))
+            return RequestPlan(kind, reads=(key,))
         return _transaction(keys if dice < 0.5 else keys[:2], parts, compared=int(dice * 100) % 2 == 0)
 
 
-def _transaction(keys: list[str], parts: tuple[float, ...], *, compared: bool) -> Asked:
-    """Return a transaction over two or three keys: each is read, written, both, or deleted; some compare the first of them.
+def _transaction(keys: list[str], parts: tuple[float, ...], *, compared: bool) -> RequestPlan:
+    """Return a transaction that reads, writes or deletes two or three keys, and may compare the first.
 
-    One in about five of those without a write is a snapshot of all its keys.
+    About 15% of transactions are read-only snapshots of all their keys.
     """
     if parts[0] < 0.15:
-        return Asked("txn", reads=tuple(keys))
+        return RequestPlan("txn", reads=tuple(keys))
     reads, puts, deletes = [], [], []
     for key, part in zip(keys, parts, strict=False):
         if part < 0.65:
@@ -99,4 +99,4 @@ def _transaction(keys: list[str], parts: tuple[float, ...], *, compared: bool) -
             deletes.append(key)
         elif part >= 0.35:
             puts.append(key)
-    return Asked("txn", tuple(reads), tuple(puts), tuple(deletes), (keys[0],) if compared else ())
+    return RequestPlan("txn", tuple(reads), tuple(puts), tuple(deletes), (keys[0],) if compared else ())

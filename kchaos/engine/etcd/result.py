@@ -1,4 +1,4 @@
-"""What a run of a real etcd came to, as one JSON document (docs/etcd.md)."""
+"""The result of a run of real etcd, as one JSON document (docs/etcd.md)."""
 
 from __future__ import annotations
 
@@ -13,83 +13,123 @@ SCHEMA_VERSION = 1
 
 
 class FaultLine(msgspec.Struct, frozen=True, kw_only=True):
-    """One fault as it happened. ``bit``: its evidence shows that it did something; one that did not is never counted as survived."""
+    """One fault as it happened."""
 
     name: str
+    """The fault's name."""
     at_s: float
+    """When it was injected, in seconds since the start of the run."""
     until_s: float | None = None
-    """When it was healed; None: it ended by itself, or was never injected."""
+    """When it was healed, in seconds. Null if it ended by itself or was never injected."""
     targets: tuple[str, ...] = ()
+    """The members it was applied to, or ``cluster``."""
     args: dict[str, Any] = {}
+    """Its arguments, without the target."""
     bit: bool
+    """Whether the evidence shows an effect. A fault without effect never counts as survived."""
     evidence: dict[str, int | float | str] = {}
+    """What was measured while it was active."""
     why: str = ""
     """Why it had no target, if it had none."""
 
 
 class EtcdFinding(msgspec.Struct, frozen=True, kw_only=True):
-    """A failed property: what it claims, in words what is wrong, and the two to four operations or events that prove it."""
+    """A violated property, with the two to four operations or events that prove the violation."""
 
     id: str
+    """The property's id, such as KC401."""
     property: str
+    """The property's name."""
     claim: str
+    """What the property guarantees."""
     source: str
+    """Where etcd documents that guarantee."""
     severity: Severity
+    """How serious the finding is. Only an error fails the run."""
     summary: str
+    """What went wrong."""
     witness: tuple[str, ...] = ()
+    """The operations or events that prove the violation, one sentence each."""
     proof: tuple[dict[str, Any], ...] = ()
-    """The witness as data, in its order (the last is what contradicts the others), each as :meth:`kchaos.history.etcd.anomaly.Witness.data`
-    gives it: ``words``, and if it is an operation of a client ``operation`` (the fields of its mark)."""
+    """The witnesses as data, in the same order. The last one contradicts the others.
+
+    Each has ``words``. A client's operation also has ``index`` and ``operation`` (the fields of its mark).
+    """
     t: float = 0.0
+    """When the violation became visible, in seconds since the start of the run."""
     times: int = 1
-    """How many violations of this root there are; the first is told."""
+    """The number of violations with the same root cause. The finding describes the first."""
     fingerprint: str = ""
+    """Identifies the same property and root cause across runs."""
     replay: str = ""
-    """The command that judges the saved run again: what happened on a real cluster can't be made to happen again."""
+    """The command that checks the saved run again. A run on a real cluster cannot be reproduced."""
 
 
 class Coverage(msgspec.Struct, frozen=True, kw_only=True):
-    """What was put to the test, and what was not: nothing is claimed of the latter."""
+    """What was tested and what was not. The verdict covers only what was tested."""
 
     properties: dict[str, str] = {}
-    """id: held, violated, unknown, or not exercised."""
+    """The outcome by property id: held, violated, unknown or not exercised."""
     names: dict[str, str] = {}
-    """id: the property's name."""
+    """The property names by id."""
     faults_bit: tuple[str, ...] = ()
+    """Faults that had an effect at least once."""
     faults_inert: tuple[str, ...] = ()
+    """Faults that had no effect, or no target, at least once."""
     faults_never: tuple[str, ...] = ()
+    """Faults that were enabled but never fired."""
     remarks: tuple[str, ...] = ()
-    """What weakens the verdict, in words: few operations, many unknown outcomes, logs that could not be read."""
+    """What weakens the verdict: few operations, many unknown outcomes, or properties that were not exercised."""
 
 
 class EtcdResult(msgspec.Struct, frozen=True, kw_only=True):
-    """Verdict, figures, faults, findings, versions."""
+    """The verdict, statistics, faults, findings and versions of a run of real etcd."""
 
     schema_version: int = SCHEMA_VERSION
+    """The version of this document's format."""
     kchaos: str
+    """The version of kchaos that checked the run."""
     command: str
+    """The command line that started the run."""
     verdict: Verdict
+    """The overall outcome: pass, fail or unknown."""
     exit_code: int
+    """The command's exit code."""
     reasons: tuple[str, ...] = ()
-    """Why the verdict is unknown, or in one line each why it is fail."""
+    """Why the verdict is fail or unknown, one line per reason."""
     backend: str
+    """The backend that ran the members (``--backend``)."""
     members: int
+    """The number of members."""
     seed: int
+    """The seed for the requests and faults."""
     seconds: float
-    """From the first to the last phase."""
+    """The duration of the run from the first phase to the last, in seconds."""
     operations: int
+    """The total number of client operations."""
     ok: int
+    """The number of acknowledged operations."""
     failed: int
+    """The number of operations that failed and certainly had no effect."""
     unknown: int
+    """The number of operations that may or may not have taken effect."""
     operations_per_s: float
+    """Acknowledged operations per second."""
     by_kind: dict[str, int] = {}
+    """The number of operations of each kind."""
     elections: int = 0
+    """The number of new Raft terms observed."""
     faults: tuple[FaultLine, ...] = ()
+    """The faults, in order of time."""
     findings: tuple[EtcdFinding, ...] = ()
+    """The findings, most serious first."""
     coverage: Coverage = Coverage()
+    """What was tested and what was not."""
     versions: dict[str, str] = {}
+    """The versions of etcd and the other software in use."""
     run: str = ""
-    """Where the run is saved."""
+    """The path of the saved run."""
     digest: str = ""
+    """The digest of the saved run."""
     not_modelled: tuple[str, ...] = ()
-    """What such a run does not do."""
+    """What runs of real etcd do not test."""

@@ -1,7 +1,8 @@
-"""The folder of a run of real etcd: it holds the last run; what kchaos did not write is never touched, what may be the only proof never lost.
+"""Manages the output folder of etcd runs, without touching other files or losing the proof of a violation.
 
-A violation on a real cluster can't be made to happen again, so an earlier run goes only if it was judged and nothing was found broken; any
-other is moved into a folder of its own. Nothing goes before the new run is written.
+The folder holds the latest run. A violation on a real cluster can't be reproduced, so an earlier run is replaced only
+if it was checked and had no violation. Otherwise it is moved to a subfolder. Nothing is removed before the new run is
+written.
 """
 
 from __future__ import annotations
@@ -21,61 +22,62 @@ from kchaos.history.record import FORMAT, Run
 
 RUN, REPORT, RESULT, LOGS = "etcd.run.jsonl", "report.html", "result.json", "logs"
 EARLIER = "earlier"
-"""Earlier runs that may be the only proof of something are in ``earlier-1``, ``earlier-2``, …"""
+"""Earlier runs that may prove a violation are kept in ``earlier-1``, ``earlier-2``, …"""
 _LOG = re.compile(r"(m[1-9]|front|toxiproxy(-m[1-9])?)\.log")
 _TITLE = b"<title>kchaos etcd: "
 _HEAD = _TAIL = 4096
-"""Bytes that hold a page's title, and the last line of a run."""
+"""How many bytes to read to find a page's title, or the last line of a run."""
 
 
 def refuse_foreign(folder: Path, names: tuple[str, ...] = (RUN, REPORT, RESULT)) -> None:
-    """Raise InvalidScenario if a file of someone else lies where one of these, or with a run the logs, are to be written."""
-    foreign = [folder / name for name in names if _there(folder / name) and not _OURS[name](folder / name)]
+    """Raise InvalidScenario if writing these files, or a run's logs, would overwrite a file kchaos did not write."""
+    foreign = [folder / name for name in names if _exists(folder / name) and not _OURS[name](folder / name)]
     if RUN in names and not _is_run(folder / RUN):
         foreign += _logs(folder)
     if foreign:
-        hint = "name another folder by --out, or move that file away"
+        hint = "choose another folder with --out, or move that file"
         raise InvalidScenario(f"{foreign[0]} was not written by `kchaos etcd`, and would be overwritten", hint=hint)
 
 
 def save(run: Run, folder: Path) -> tuple[Path, Path | None, list[str]]:
-    """Save a run in a folder, or a temporary one if that can't be written; return (its file, whereto an earlier run was moved, what went wrong).
+    """Save a run in a folder, or in a temporary folder if that one is not writable.
 
-    Raises HarnessError if it can't be saved anywhere.
+    Return the run's path, the folder that an earlier run was moved to, and any problems. Raises HarnessError if the run
+    can't be saved anywhere.
     """
     moved: list[Path] = []
     stale: list[Path] = []
 
-    def write(part: Path) -> None:  # when the old run goes the new one is whole
+    def write(part: Path) -> None:  # the new run is complete before the old one is removed
         run.save(part)
         if not _is_run(part.with_name(RUN)):
             return
         stale.extend(_files(part.parent))
-        if not _worthless(part.parent):
-            moved.append(_new(part.parent))
+        if not _replaceable(part.parent):
+            moved.append(_new_archive_folder(part.parent))
             _set_aside(part.parent, moved[-1])
 
     where, problems = write_all(folder, lambda _: {RUN: write}, keep=True)
     if where is None:
         raise HarnessError(f"the run can't be saved: {'; '.join(problems)}")
     if where == folder:
-        with suppress(OSError):  # what stays all the same is told by its digest to be of another run
+        with suppress(OSError):  # if a file remains, its digest shows that it is from another run
             for old in stale:
                 old.unlink(missing_ok=True)
-            (where / LOGS).rmdir()  # not if others have files in it
+            (where / LOGS).rmdir()  # fails if it contains other files
     return where / RUN, moved[0] if moved else None, problems
 
 
 def _set_aside(folder: Path, aside: Path) -> None:
-    """Move all that belongs to the run in a folder into another."""
+    """Move a run and its report, result and logs to another folder."""
     (folder / RUN).replace(aside / RUN)
     for old in _files(folder):
-        whereto = aside / old.relative_to(folder)
-        whereto.parent.mkdir(exist_ok=True)
-        old.replace(whereto)
+        destination = aside / old.relative_to(folder)
+        destination.parent.mkdir(exist_ok=True)
+        old.replace(destination)
 
 
-def _new(folder: Path) -> Path:
+def _new_archive_folder(folder: Path) -> Path:
     number = 1
     while True:
         try:
@@ -87,20 +89,20 @@ def _new(folder: Path) -> Path:
 
 
 def _files(folder: Path) -> Iterator[Path]:
-    """Yield what else than the run itself is of a run: report, result and logs, if they are there and ours."""
+    """Yield the report, result and logs in a folder, if kchaos wrote them."""
     yield from (folder / name for name in (REPORT, RESULT) if _OURS[name](folder / name))
     yield from _logs(folder)
 
 
 def _logs(folder: Path) -> list[Path]:
-    """Return logs by names that kchaos gives them; they are of a run if one lies beside."""
+    """Return the logs whose names kchaos uses. They belong to a run only if the folder also has a run file."""
     with suppress(OSError):
         return sorted(path for path in (folder / LOGS).iterdir() if _LOG.fullmatch(path.name))
     return []
 
 
-def _worthless(folder: Path) -> bool:
-    """Tell whether the run in a folder was judged, and nothing was found broken."""
+def _replaceable(folder: Path) -> bool:
+    """Return whether the run in a folder was checked and had no violation."""
     result = _result(folder / RESULT)
     return result.get("verdict") in (Verdict.PASS, Verdict.UNKNOWN) and result.get("digest") == _digest(folder / RUN)
 
@@ -114,7 +116,7 @@ def _digest(run: Path) -> str | None:
 
 
 def _is_run(path: Path) -> bool:
-    """Tell whether a file is a run of etcd, whole or not."""
+    """Return whether a file is an etcd run, complete or not."""
     with suppress(OSError, ValueError), path.open("rb") as file:
         header = json.loads(file.readline())
         return (
@@ -132,7 +134,7 @@ def _is_page(path: Path) -> bool:
 
 
 def _result(path: Path) -> dict[str, Any]:
-    """Return the result of a run of etcd; empty if a file is none."""
+    """Read the result of an etcd run. Return an empty dict if the file is not one."""
     with suppress(OSError, ValueError):
         found = json.loads(path.read_bytes())
         return (
@@ -144,7 +146,7 @@ def _result(path: Path) -> dict[str, Any]:
     return {}
 
 
-def _there(path: Path) -> bool:
+def _exists(path: Path) -> bool:
     try:
         path.lstat()
     except OSError:

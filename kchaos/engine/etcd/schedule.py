@@ -1,8 +1,8 @@
-"""When which fault comes: drawn from the seed alone, so that the same seed asks for the same faults, whatever the cluster makes of them.
+"""Generates the fault schedule from the seed alone, so that it does not depend on the cluster's behaviour.
 
-Kinds are dealt like cards: each comes once before any comes again, so that a short run meets as many sorts as it can. Sometimes a second
-fault comes while the first lasts. After each the cluster has time to heal, without which every later fault would meet a cluster without a
-quorum, and few writes would be acknowledged: there would be little to judge.
+Fault kinds are dealt like cards: each is used once before any repeats, so a short run covers as many as possible.
+Sometimes a second fault overlaps the first. After each fault the cluster gets time to recover. Otherwise later faults
+would hit a cluster without quorum, and there would be few acknowledged writes to check.
 """
 
 from __future__ import annotations
@@ -19,33 +19,38 @@ from kchaos.nemesis.fault import Kind
 from kchaos.scenario import At, Step
 
 FIRST_S = 1.0
-"""Without faults at the begin: so that there is something to lose."""
+"""The time before the first fault, so that there is data to lose."""
 LASTS_S = (1.0, 4.0)
-"""An election takes 1 to 2 s (etcd's default timeout is 1 s): shorter and longer than that."""
+"""The range of fault durations: shorter and longer than an election (1 to 2 s with etcd's default 1 s timeout)."""
 CALM_S = (0.5, 2.5)
 TWO_AT_ONCE = 0.25
-"""How often a second fault comes beside one; never two of links, since Toxiproxy 2.12 can hang or crash when toxics overlap on a connection."""
-LONG = ("rolling-restart", "kill-loop")
-"""They last as long as they take: nothing undoes them, and nothing is laid beside them."""
+"""The probability that a second fault overlaps the first.
+
+Two network faults never overlap, because Toxiproxy 2.12 can hang or crash when toxics overlap on a connection.
+"""
+BLOCKING = ("rolling-restart", "kill-loop")
+"""Faults that run until they are finished. They need no undo, and no other fault overlaps them."""
 RESTART_S = 0.5
-"""How long a restart takes at a guess, an election now and then included; only the next fault's time hangs on it."""
-NEEDS = {"partition-ring": 5, "partition-bridge": 3}
-"""Members that a shape needs to be one."""
+"""The estimated time for a restart, including an occasional election. It only affects when the next fault starts."""
+MIN_MEMBERS = {"partition-ring": 5, "partition-bridge": 3}
+"""The minimum number of members for these partitions."""
 
 
-def fitting(kinds: Sequence[Kind[Target]], members: int) -> tuple[Kind[Target], ...]:
-    """Return the kinds that mean something with that many members: one alone has no peers."""
+def applicable(kinds: Sequence[Kind[Target]], members: int) -> tuple[Kind[Target], ...]:
+    """Return the fault kinds that apply to a cluster of this size. A single member has no peers."""
     return tuple(
         kind
         for kind in kinds
-        if members >= NEEDS.get(kind.name, 1)
+        if members >= MIN_MEMBERS.get(kind.name, 1)
         and (members > 1 or kind.klass != "network")
         and (members > 1 or kind.name != "kill-all")
     )
 
 
-def draw(seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos_s: float) -> tuple[Step, ...]:
-    """Return the steps of a run's chaos, by time. ``chaos_s``: none is begun later than that less the time that it lasts."""
+def random_schedule(
+    seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos_s: float
+) -> tuple[Step, ...]:
+    """Return the fault steps in order of time. A fault is started only if its duration fits into ``chaos_s``."""
     rng = random.Random(f"{seed}/etcd-faults")
     deck: list[Kind[Target]] = []
     steps: list[Step] = []
@@ -57,7 +62,7 @@ def draw(seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos
         kind = deck.pop()
         lasts_s = round(rng.uniform(*LASTS_S), 2)
         step = _fitted(_step(rng, kind, members, at_s, lasts_s), members, chaos_s - at_s)
-        lasts_s = guess_s(step, members) if kind.name in LONG else lasts_s
+        lasts_s = estimate_s(step, members) if kind.name in BLOCKING else lasts_s
         if at_s + lasts_s > chaos_s:
             if deck and at_s + LASTS_S[0] < chaos_s:
                 continue  # another kind may still fit
@@ -66,9 +71,9 @@ def draw(seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos
         beside = [
             one
             for one in deck
-            if one.name not in LONG and one.name != kind.name and "process" in (kind.klass, one.klass)
+            if one.name not in BLOCKING and one.name != kind.name and "process" in (kind.klass, one.klass)
         ]
-        if beside and kind.name not in LONG and rng.random() < TWO_AT_ONCE:
+        if beside and kind.name not in BLOCKING and rng.random() < TWO_AT_ONCE:
             other = rng.choice(beside)
             deck.remove(other)
             later_s = round(at_s + rng.uniform(0.0, lasts_s / 2), 2)
@@ -83,19 +88,19 @@ def _step(rng: random.Random, kind: Kind[Target], members: Sequence[str], at_s: 
         "cluster" if kind.target == "cluster" else rng.choice([*SYMBOLS, *members] if len(members) > 1 else [*members])
     )
     args: dict[str, Any] = {"target": who, **{one.name: _value(rng, one) for one in kind.arguments}}
-    return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in LONG else lasts_s)
+    return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in BLOCKING else lasts_s)
 
 
 def _fitted(step: Step, members: Sequence[str], room_s: float) -> Step:
-    """Return a loop with as many turns as there is room for, one at least; any other step as it is."""
-    if "times" not in step.args or guess_s(step, members) <= room_s:
+    """Reduce a loop's repetitions to fit into ``room_s``, to no fewer than one. Other steps are unchanged."""
+    if "times" not in step.args or estimate_s(step, members) <= room_s:
         return step
-    turn_s = guess_s(step, members) / step.args["times"]
+    turn_s = estimate_s(step, members) / step.args["times"]
     return msgspec.structs.replace(step, args={**step.args, "times": max(1, int(room_s / turn_s))})
 
 
-def guess_s(step: Step, members: Sequence[str]) -> float:
-    """Return how long a fault that lasts as long as it takes will last."""
+def estimate_s(step: Step, members: Sequence[str]) -> float:
+    """Return the estimated duration of a blocking fault, in seconds."""
     if step.do == "rolling-restart":
         return RESTART_S * len(members)
     return round(float(step.args["times"]) * (RESTART_S + float(step.args["serving_ms"]) / 1000), 2)

@@ -1,4 +1,4 @@
-"""What the members say of themselves, four times a second: revision, term, leader, how far each has applied."""
+"""Polls each member's status four times a second: revision, term, leader and applied index."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping
 
 from kchaos.engine.etcd.counters import Elections
-from kchaos.engine.etcd.tasks import slept
+from kchaos.engine.etcd.tasks import sleep_or_stop
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
@@ -14,11 +14,11 @@ from kchaos.real.messages import Status
 
 EVERY_S = 0.25
 TIMEOUT_S = 1.0
-"""A member that does not answer for so long has no state that is worth waiting for: a status needs no quorum."""
+"""A status needs no quorum, so there is no point in waiting longer than this."""
 
 
 class Poller:
-    """Asks each member for its status while :meth:`run` runs, records it, and keeps the newest for a display."""
+    """Polls and records each member's status while :meth:`run` runs, and keeps the latest for the display."""
 
     def __init__(self, clients: Mapping[str, Client], recorder: Recorder) -> None:
         self._clients = clients
@@ -26,15 +26,15 @@ class Poller:
         self._names: dict[int, str] = {0: ""}
         self._elections = Elections()
         self.newest: dict[str, Status | None] = dict.fromkeys(clients)
-        """Each member's last answer; None: it has not answered the last time."""
+        """Each member's latest status, or None if the last request failed."""
 
     @property
     def elections(self) -> int:
-        """Return how many new terms were seen since the first answer."""
+        """Return the number of new terms since the first response."""
         return self._elections.seen
 
     async def run(self, stop: asyncio.Event) -> None:
-        """Ask all members, each at its own pace, until ``stop``."""
+        """Poll each member independently until ``stop`` is set."""
         async with asyncio.TaskGroup() as group:
             for member in self._clients:
                 group.create_task(self._member(member, stop))
@@ -42,10 +42,10 @@ class Poller:
     async def _member(self, member: str, stop: asyncio.Event) -> None:
         while not stop.is_set():
             await self.once(member)
-            await slept(stop, EVERY_S)
+            await sleep_or_stop(stop, EVERY_S)
 
     async def once(self, member: str) -> Status | None:
-        """Ask one member now, and record what it says, or why it says nothing, and when it was asked: answers may come in another order."""
+        """Poll one member. Record its status or error, with the request time because responses may be reordered."""
         asked_s = round(self._recorder.now(), 6)
         try:
             status = await self._clients[member].status(timeout_s=TIMEOUT_S)
@@ -70,5 +70,5 @@ class Poller:
         return status
 
     def name(self, member_id: int) -> str:
-        """Return the member's name for etcd's id: "" for 0 (none), the id in hexadecimal, as etcd writes it, until the member has answered."""
+        """Return a member's name by its etcd id: "" for 0, or the id in hex until that member has responded."""
         return self._names.get(member_id, f"{member_id:x}")

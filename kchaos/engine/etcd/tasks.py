@@ -1,4 +1,4 @@
-"""Tasks of one event loop: waiting until something stops, ending what runs, and keeping the garbage collector out of its way."""
+"""Helpers for asyncio: interruptible sleep, cancelling tasks, and avoiding long garbage collector pauses."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from typing import Any
 
 
-async def slept(stop: asyncio.Event, seconds: float) -> bool:
-    """Wait, at most until ``stop``; True if that came first."""
+async def sleep_or_stop(stop: asyncio.Event, seconds: float) -> bool:
+    """Sleep for ``seconds`` or until ``stop`` is set. Return whether it was set."""
     if seconds <= 0:
         return stop.is_set()
     try:
@@ -20,8 +20,8 @@ async def slept(stop: asyncio.Event, seconds: float) -> bool:
     return True
 
 
-async def cancelled(tasks: Iterable[asyncio.Task[Any]]) -> None:
-    """End tasks, and wait for them. What one of them has failed with, if it was not this, is raised."""
+async def cancel_all(tasks: Iterable[asyncio.Task[Any]]) -> None:
+    """Cancel tasks and wait for them. Re-raise any error other than the cancellation."""
     ending = list(tasks)
     for task in ending:
         task.cancel()
@@ -30,15 +30,15 @@ async def cancelled(tasks: Iterable[asyncio.Task[Any]]) -> None:
             raise outcome
 
 
-async def uncollected(stop: asyncio.Event, every_s: float = 1.0) -> None:
-    """Until ``stop``, keep what has been recorded from being looked through by Python's garbage collector.
+async def freeze_gc(stop: asyncio.Event, every_s: float = 1.0) -> None:
+    """Periodically hide the recorded history from Python's garbage collector, until ``stop`` is set.
 
-    A history only grows, and has no cycles; yet the collector goes over all of it now and then, while the loop stands still: measured 1 s at
-    300,000 operations and 3 s at 900,000, longer than a call may take, so that calls would seem to be unanswered. Cycles that are made
-    meanwhile (of errors and tasks) stay until ``stop``.
+    A history only grows and has no cycles, but a full collection scans all of it and blocks the loop. That was measured
+    at 1 s for 300,000 operations and 3 s for 900,000, which exceeds the call timeout and would make calls look
+    unanswered. Cycles created meanwhile (by errors and tasks) remain until ``stop``.
     """
     try:
-        while not await slept(stop, every_s):
+        while not await sleep_or_stop(stop, every_s):
             gc.freeze()
     finally:
         gc.unfreeze()

@@ -1,12 +1,13 @@
-"""Watchers that write down every event of their stream, and go on after a break where etcd guarantees that nothing is missed.
+"""Watchers that record every event, and resume a broken stream where etcd guarantees that nothing is missed.
 
-That is the revision after the last event seen, after the last progress notification, or, for a watch from now on that has seen nothing
-yet, after the revision that its member had reached before it was asked: since 3.4.38, 3.5.22 and 3.6.2 etcd may still send events up to the
-revision of its confirmation, by which etcd's own client goes (client/v3/watch.go: serveSubstream). A response's header says more only if
-it has no events. A watcher stays with its member.
+A watcher stays with its member and resumes after its last event or progress notification. A watch from now on that has
+received neither resumes after the revision its member had reached before the request. etcd's own client uses the
+revision of the confirmation (client/v3/watch.go: serveSubstream), but since 3.4.38, 3.5.22 and 3.6.2 etcd may still
+send events up to that revision. The revision in a response's header is used only if the response has no events.
 
-Progress is also asked for, and believed. etcd before the fix of https://github.com/etcd-io/etcd/issues/15220 (among them 3.5.1) may answer
-too early: that is a broken promise of etcd, and what a watcher misses by it is for the checkers to find.
+Watchers also request progress notifications and trust them. Versions without the fix for
+https://github.com/etcd-io/etcd/issues/15220, such as 3.5.1, may send them too early. That breaks etcd's guarantee, and
+the checkers report the events missed because of it.
 """
 
 from __future__ import annotations
@@ -16,20 +17,20 @@ import random
 from collections.abc import Mapping, Sequence
 
 from kchaos.engine.etcd.requests import PREFIX
-from kchaos.engine.etcd.tasks import cancelled, slept
+from kchaos.engine.etcd.tasks import cancel_all, sleep_or_stop
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client, Watch
 from kchaos.real.failures import CallError
 from kchaos.real.messages import WatchAnswer, prefix_end
 
 PAUSE_S = 0.2
-"""Between a break and the next try."""
+"""The delay before a broken watch is retried."""
 PROGRESS_S = 1.0
-"""How often a progress notification is asked for; of itself etcd sends one every 10 minutes."""
+"""How often a progress notification is requested. Unprompted, etcd sends one only every 10 minutes."""
 PAST_S = 5.0
 """How long a watch from a random past revision lives before another takes its place."""
 PAST_REVISIONS = 2000
-"""How far back such a watch begins at most: each event that it repeats is recorded again."""
+"""How far back such a watch may start. It is limited because each repeated event is recorded again."""
 
 
 class Watcher:
@@ -38,11 +39,11 @@ class Watcher:
     def __init__(
         self, name: str, member: str, client: Client, recorder: Recorder, key: str, *, single: bool, from_revision: int
     ) -> None:
-        """Take what to watch: one key, or all that begin with ``key``; from which revision on (0: from now on)."""
+        """Set up a watch of ``key`` or, unless ``single``, of that prefix. ``from_revision`` 0 means from now on."""
         self.name = name
         self.member = member
         self.next_revision = from_revision
-        """Nothing before it is missing; 0: nothing is known yet."""
+        """The revision to resume from: nothing before it is missing. 0 if it is not known yet."""
         self._client = client
         self._recorder = recorder
         self._key = key
@@ -64,7 +65,7 @@ class Watcher:
                     try:
                         reason, compacted = await self._read(watch, reached)
                     finally:
-                        await cancelled((asking,))
+                        await cancel_all((asking,))
             except CallError as error:
                 reason = str(error)
             finally:
@@ -80,7 +81,7 @@ class Watcher:
             return 0
 
     async def _read(self, watch: Watch, reached: int) -> tuple[str, int]:
-        """Record until the server ends the watch; return its reason and, if the past is gone, the first revision that is not."""
+        """Record responses until the server ends the watch. Return its reason and the compact revision, if any."""
         async for answer in watch:
             if answer.canceled:
                 return answer.reason or "cancelled by the server", answer.compact_revision
@@ -101,7 +102,7 @@ class Watcher:
 
 
 async def _ask_progress(watch: Watch) -> None:
-    """Ask again and again. A stream that has ended in the meantime tells its reader."""
+    """Request progress notifications periodically. If the stream has ended, its reader handles the error."""
     while True:
         await asyncio.sleep(PROGRESS_S)
         try:
@@ -111,14 +112,14 @@ async def _ask_progress(watch: Watch) -> None:
 
 
 class Watchers:
-    """All watchers of a run: of the whole prefix from now on and from revision 1 on, of single keys, and from random past revisions.
+    """All watchers of a run: of all keys (from now, from revision 1, from random past revisions) and of single keys.
 
-    Use it with ``async with``; :meth:`wander` starts the watches from the past, one after the other on changing members, while the
-    workload runs; :meth:`caught_up` waits for the others at the end.
+    Use it with ``async with``. While the workload runs, :meth:`watch_from_past` runs the watches from past revisions,
+    on each member in turn. At the end, :meth:`caught_up` waits for the other watchers.
     """
 
     def __init__(self, clients: Mapping[str, Client], recorder: Recorder, *, seed: int, keys: Sequence[str]) -> None:
-        """Take each member's client, where to record, and the workload's keys, of which each member gets one to watch."""
+        """Create the permanent watchers. Each member gets one for a random key out of ``keys``."""
         self._clients = clients
         self._recorder = recorder
         self._rng = random.Random(f"{seed}/watchers")
@@ -142,37 +143,40 @@ class Watchers:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await cancelled(self._tasks)
+        await cancel_all(self._tasks)
 
-    async def wander(self, stop: asyncio.Event) -> None:
-        """Watch from random past revisions until ``stop``: each watch lives for a few seconds, then one on the next member follows."""
+    async def watch_from_past(self, stop: asyncio.Event) -> None:
+        """Watch from random past revisions until ``stop``, for a few seconds on each member in turn."""
         members = list(self._clients)
         number = 0
         while not stop.is_set():
             newest = max(watcher.next_revision for watcher in self._watchers)
             if newest <= 1:
-                await slept(stop, PAUSE_S)
+                await sleep_or_stop(stop, PAUSE_S)
                 continue
             member = members[(number + 2) % len(members)]
             first = self._rng.randint(max(1, newest - PAST_REVISIONS), newest - 1)
             task = asyncio.create_task(self._new(f"past-{number}", member, PREFIX, from_revision=first).run())
             number += 1
             try:
-                await slept(stop, PAST_S)
+                await sleep_or_stop(stop, PAST_S)
             finally:
-                await cancelled((task,))
+                await cancel_all((task,))
 
     async def caught_up(self, held: Mapping[str, int], *, within_s: float) -> Sequence[tuple[str, int]]:
-        """Wait until the lasting watchers have seen, or been told of, all that their members hold; return those that have not, and up to where.
+        """Wait for the permanent watchers to catch up.
 
-        ``held``: how far each member's store goes; members that are not named are not waited for, and should have told all that any holds.
+        Return those that did not, with the revision they should reach.
+
+        ``held`` has each member's last revision. Watchers of other members are not waited for, but are expected to have
+        reached the highest of those revisions.
         """
         try:
             async with asyncio.timeout(within_s):
                 while any(watcher.member in held for watcher, _ in self._late(held)):
                     await asyncio.sleep(PAUSE_S)
         except TimeoutError:
-            pass  # said by who is late
+            pass  # the late watchers are returned below
         return [(watcher.name, revision) for watcher, revision in self._late(held)]
 
     def _late(self, held: Mapping[str, int]) -> Sequence[tuple[Watcher, int]]:

@@ -1,8 +1,8 @@
-"""Clients that each ask one member one thing after the other, and write down what came back.
+"""The workload: clients that each send requests to one member, one at a time, and record the responses.
 
-As in Jepsen: a client is a process that does one call at a time; once an outcome is unknown its process is over, for the call may take
-effect at any later time, and the client goes on under a new number. A client stays with its member, so that each member's own answers
-are seen through every fault.
+As in Jepsen, a client is a process with at most one call in flight. A call with an unknown outcome may still take
+effect later, so its process ends and the client continues under a new number. A client stays with its member, so that
+each member's responses are observed through every fault.
 """
 
 from __future__ import annotations
@@ -11,17 +11,17 @@ import asyncio
 import random
 from collections.abc import Callable, Mapping
 
-from kchaos.engine.etcd.calls import Call, answered, ask, filled, learn, unanswered
+from kchaos.engine.etcd.calls import Call, answered, build_call, send, unanswered, update_revisions
 from kchaos.engine.etcd.counters import Counters
-from kchaos.engine.etcd.requests import Drawer, Mix
-from kchaos.engine.etcd.tasks import slept
+from kchaos.engine.etcd.requests import Mix, RequestGenerator
+from kchaos.engine.etcd.tasks import sleep_or_stop
 from kchaos.history.etcd.operations import OP, Operation, Outcome, mark_data
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
 
 PAUSE_S = 0.1
-"""After a call that failed, so that a member that is down does not get thousands of calls a second that say nothing."""
+"""The delay after a failed call, so that a member that is down does not get thousands of useless calls a second."""
 
 
 class Workload:
@@ -38,9 +38,9 @@ class Workload:
         mix: Mix | None = None,
         rate: float = 0.0,
     ) -> None:
-        """Take each member's client, where to record, the run's clock (seconds since its begin, monotonic), and what to do.
+        """Set up the workload. ``now`` is the run's monotonic clock, in seconds since its start.
 
-        ``rate``: operations per second of all clients together; 0: as many as they can.
+        ``rate`` is the total number of operations per second, or 0 for as many as possible.
         """
         self.counters = Counters()
         self._clients = clients
@@ -54,62 +54,61 @@ class Workload:
         self._processes = 0
 
     async def run(self, stop: asyncio.Event) -> None:
-        """Ask until ``stop`` is set; then wait for the calls under way, which end by their time-out. May be run again."""
+        """Send requests until ``stop`` is set, then wait for open calls to return or time out. Can be run again."""
         members = list(self._clients)
         async with asyncio.TaskGroup() as group:
             for number in range(self._count):
                 group.create_task(self._client(self.new_process(), members[number % len(members)], stop))
 
     def new_process(self) -> int:
-        """Return the number of a process that nobody has had."""
+        """Return an unused process number."""
         self._processes += 1
         return self._processes - 1
 
     def record(self, operation: Operation) -> None:
-        """Write an operation down, and count it."""
+        """Record and count an operation."""
         self._recorder.mark(OP, **mark_data(operation))
         self.counters.add(operation)
 
     async def _client(self, process: int, member: str, stop: asyncio.Event) -> None:
-        drawer = Drawer(random.Random(f"{self._seed}/client-{process}"), self._mix)
+        generator = RequestGenerator(random.Random(f"{self._seed}/client-{process}"), self._mix)
         count, retry = 0, ""
         known: dict[str, int] = {}
         while not stop.is_set():
             if self._between_s and not await self._turn(stop):
                 return
-            call = filled(drawer.next(retry), known, process, count)
+            call = build_call(generator.next(retry), known, process, count)
             count += len(call.writes)
             operation = await self.do(process, member, call)
-            learn(known, operation)
+            update_revisions(known, operation)
             failed_cas = operation.kind == "cas" and operation.outcome is Outcome.OK and not operation.succeeded
             retry = call.reads[0] if failed_cas else ""
             if operation.outcome is Outcome.UNKNOWN:
                 process = self.new_process()
             if operation.outcome is not Outcome.OK:
-                await slept(stop, PAUSE_S)
+                await sleep_or_stop(stop, PAUSE_S)
 
     async def do(self, process: int, member: str, call: Call) -> Operation:
-        """Make one call and record it. However it ends it is recorded, also if it is cancelled or a library fails: it may have been sent."""
-        called_s = round(
-            self._now(), 6
-        )  # rounding keeps the order of any two instants, or makes them equal: it can't hide an overlap
+        """Make one call and record it, even if it is cancelled or a library fails, because it may have been sent."""
+        # Rounding keeps two times in order or makes them equal, so it can't hide an overlap.
+        called_s = round(self._now(), 6)
         try:
-            answer = await ask(self._clients[member], call)
+            answer = await send(self._clients[member], call)
             operation = answered(process, member, call, called_s, round(self._now(), 6), answer)
         except CallError as error:
             operation = unanswered(process, member, call, called_s, round(self._now(), 6), error)
         except BaseException as error:
-            told = (
+            call_error = (
                 CallError("CANCELLED", "by kchaos")
                 if isinstance(error, asyncio.CancelledError)
                 else CallError(type(error).__name__, str(error))
             )
-            self.record(unanswered(process, member, call, called_s, round(self._now(), 6), told))
+            self.record(unanswered(process, member, call, called_s, round(self._now(), 6), call_error))
             raise
         self.record(operation)
         return operation
 
     async def _turn(self, stop: asyncio.Event) -> bool:
-        """Wait for the next slot of the wished rate; False if all is over before it comes."""
+        """Wait for the next slot at the requested rate. Return False if ``stop`` is set first."""
         self._slot_s = max(self._now(), self._slot_s + self._between_s)
-        return not await slept(stop, self._slot_s - self._now())
+        return not await sleep_or_stop(stop, self._slot_s - self._now())

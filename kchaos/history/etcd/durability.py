@@ -1,4 +1,4 @@
-"""Durability: what was acknowledged is in every member's history, at its revision, with its content, whatever became of the members.
+"""Durability: every acknowledged change is in every member's history, with its revision and content.
 
 etcd: "any completed operations are durable" (https://etcd.io/docs/v3.6/learning/api_guarantees/#durability).
 """
@@ -7,42 +7,45 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from kchaos.history.etcd.anomaly import MOST, Anomaly, Judgement, Witness, is_write, judgement, seconds, witness
+from kchaos.history.etcd.anomaly import MAX_PER_RULE, Anomaly, Judgement, Witness, is_write, judgement, seconds, witness
 from kchaos.history.etcd.events import Event, Log
 from kchaos.history.etcd.operations import Operation, Outcome
-from kchaos.history.etcd.run_marks import Life, killed_after
+from kchaos.history.etcd.run_marks import ProcessEvent, killed_after
 
 LOST = "lost"
 OTHERWISE = "otherwise"
 
 
 def durable(
-    operations: Sequence[Operation], logs: Mapping[str, Log], lives: Sequence[Life] = (), final_s: float | None = None
+    operations: Sequence[Operation],
+    logs: Mapping[str, Log],
+    process_events: Sequence[ProcessEvent] = (),
+    final_s: float | None = None,
 ) -> Judgement:
-    """Judge a history by each member's log; where there is none, by the reads that were called from ``final_s`` on."""
+    """Check durability against each member's log or, without logs, against the reads called from ``final_s`` on."""
     written = [(number, one) for number, one in enumerate(operations) if one.outcome == Outcome.OK and is_write(one)]
     anomalies: list[Anomaly] = []
-    untold = 0
+    omitted = 0
     for log in _distinct(logs):
         lost = [
             pair
             for pair in written
-            if pair[1].revision >= log.first and not _told(pair[1], log.revisions.get(pair[1].revision, ()))
+            if pair[1].revision >= log.first and not _matches(pair[1], log.revisions.get(pair[1].revision, ()))
         ]
-        anomalies += [_lost(number, one, log, logs, lives) for number, one in lost[:MOST]]
-        untold += len(lost[MOST:])
+        anomalies += [_lost(number, one, log, logs, process_events) for number, one in lost[:MAX_PER_RULE]]
+        omitted += len(lost[MAX_PER_RULE:])
     if not logs and final_s is not None:
         anomalies += _by_reads(operations, written, final_s)
-    return judgement(anomalies, untold=untold)
+    return judgement(anomalies, omitted=omitted)
 
 
-def final_read(one: Operation, final_s: float) -> bool:
-    """Tell whether an operation has read the latest state in the end: a serializable one may be answered from the past."""
+def is_final_read(one: Operation, final_s: float) -> bool:
+    """Return whether an operation read the final state. Serializable reads don't count, since they may be stale."""
     return one.outcome == Outcome.OK and bool(one.seen) and not one.serializable and one.call_s >= final_s
 
 
 def _distinct(logs: Mapping[str, Log]) -> list[Log]:
-    """Return each different log once, in the name of all members that tell it."""
+    """Return each distinct log once, named after all the members that have it."""
     out: list[Log] = []
     for log in logs.values():
         same = next((i for i, other in enumerate(out) if other[1:] == log[1:]), None)
@@ -53,8 +56,8 @@ def _distinct(logs: Mapping[str, Log]) -> list[Log]:
     return out
 
 
-def _told(one: Operation, events: Sequence[Event]) -> bool:
-    """Tell whether a revision's events are what an acknowledged change did."""
+def _matches(one: Operation, events: Sequence[Event]) -> bool:
+    """Return whether the events of a revision match an acknowledged change."""
     by_key = {event.key: event for event in events}
     gone = 0
     for key, value in one.writes:
@@ -69,39 +72,45 @@ def _told(one: Operation, events: Sequence[Event]) -> bool:
     return gone == one.deleted and not by_key
 
 
-def _lost(number: int, one: Operation, log: Log, logs: Mapping[str, Log], lives: Sequence[Life]) -> Anomaly:
+def _lost(
+    number: int, one: Operation, log: Log, logs: Mapping[str, Log], process_events: Sequence[ProcessEvent]
+) -> Anomaly:
     events = log.revisions.get(one.revision, ())
     whose = f"the history of {log.member}"
     if events:
-        told = (
-            f"{whose} holds something else at revision {one.revision}: {'; '.join(event.words() for event in events)}"
+        actual = (
+            f"{whose} holds something else at revision {one.revision}: "
+            f"{'; '.join(event.describe() for event in events)}"
         )
     elif one.revision > log.last:
-        told = f"{whose} ends at revision {log.last}"
+        actual = f"{whose} ends at revision {log.last}"
     else:
-        told = f"{whose} holds nothing at revision {one.revision}"
-    seen = [Witness(-1, None, told)]
-    elsewhere = _found(one, log)
+        actual = f"{whose} holds nothing at revision {one.revision}"
+    witnesses = [Witness(-1, None, actual)]
+    elsewhere = _find_elsewhere(one, log)
     if elsewhere is not None:
-        seen.append(Witness(-1, None, f"{whose} holds it elsewhere: {elsewhere.words()}"))
+        witnesses.append(Witness(-1, None, f"{whose} holds it elsewhere: {elsewhere.describe()}"))
     holding = [
         name
         for name, other in logs.items()
-        if other.covers(one.revision) and _told(one, other.revisions.get(one.revision, ()))
+        if other.covers(one.revision) and _matches(one, other.revisions.get(one.revision, ()))
     ]
     where = (
-        f"it is, at revision {one.revision}, in the history of {', '.join(holding)}"
+        f"it is at revision {one.revision} in the history of {', '.join(holding)}"
         if holding
-        else "it is at its revision in no member's history"
+        else "no member's history has it at that revision"
     )
-    seen.append(Witness(-1, None, where))
-    killed = "; ".join(killed_after(lives, member, one.return_s) for member in log.member.split(", "))
-    words = f"revision {one.revision}, acknowledged at {seconds(one.return_s)}, is not in {whose} as it was acknowledged; {killed}"
-    return Anomaly(OTHERWISE if events else LOST, words, one.return_s, (witness(number, one), *seen))
+    witnesses.append(Witness(-1, None, where))
+    killed = "; ".join(killed_after(process_events, member, one.return_s) for member in log.member.split(", "))
+    message = (
+        f"revision {one.revision}, acknowledged at {seconds(one.return_s)}, is not in {whose} as it was acknowledged; "
+        f"{killed}"
+    )
+    return Anomaly(OTHERWISE if events else LOST, message, one.return_s, (witness(number, one), *witnesses))
 
 
-def _found(one: Operation, log: Log) -> Event | None:
-    """Return an event of a log, at another revision, that has a change's content."""
+def _find_elsewhere(one: Operation, log: Log) -> Event | None:
+    """Return an event that has the content of a change but a different revision, if the log has one."""
     wanted = {(key, value) for key, value in one.writes if value is not None}
     for events in log.revisions.values():
         for event in events:
@@ -113,7 +122,7 @@ def _found(one: Operation, log: Log) -> Event | None:
 def _by_reads(
     operations: Sequence[Operation], written: Sequence[tuple[int, Operation]], final_s: float
 ) -> list[Anomaly]:
-    """Hold the final reads against the last acknowledged change of each key: they must know of that one or a later one."""
+    """Check that the final reads see the last acknowledged change to each key, or a later one."""
     last: dict[str, tuple[int, Operation]] = {}
     deleted = {key for one in operations if one.outcome != Outcome.FAILED for key, value in one.writes if value is None}
     for number, one in written:
@@ -122,7 +131,7 @@ def _by_reads(
                 last[key] = (number, one)
     out = []
     for number, read in enumerate(operations):
-        if not final_read(read, final_s):
+        if not is_final_read(read, final_s):
             continue
         for seen in read.seen:
             known = last.get(seen.key)
@@ -132,6 +141,9 @@ def _by_reads(
             if absent and seen.key in deleted:
                 continue
             if seen.mod_revision < known[1].revision and (dict(known[1].writes)[seen.key] is not None or not absent):
-                words = f"the final read of {seen.key} at {read.member} knows nothing of revision {known[1].revision}, acknowledged at {seconds(known[1].return_s)}"
-                out.append(Anomaly(LOST, words, read.return_s, (witness(*known), witness(number, read))))
+                message = (
+                    f"the final read of {seen.key} at {read.member} misses revision {known[1].revision}, "
+                    f"acknowledged at {seconds(known[1].return_s)}"
+                )
+                out.append(Anomaly(LOST, message, read.return_s, (witness(*known), witness(number, read))))
     return out

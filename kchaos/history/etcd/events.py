@@ -1,4 +1,4 @@
-"""What etcd's watches tell: events by revision, and the whole log of a store, which a watch from its first revision gives."""
+"""Watch events, and the full log of a store as read by watching from its first revision."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import msgspec
 
 
 class Event(NamedTuple):
-    """One change of one key (etcd's Event message); ``value`` None: it was deleted, and version and create_revision are 0."""
+    """One change to one key (etcd's Event message). A delete has value None, version 0 and create_revision 0."""
 
     key: str
     value: str | None
@@ -17,36 +17,39 @@ class Event(NamedTuple):
     create_revision: int = 0
     version: int = 0
 
-    def words(self) -> str:
-        """Return it in words."""
+    def describe(self) -> str:
+        """Return a description for use in messages."""
         if self.value is None:
             return f"{self.key} deleted at revision {self.mod_revision}"
-        return f"{self.key}={self.value} at revision {self.mod_revision} (version {self.version}, create_revision {self.create_revision})"
+        return (
+            f"{self.key}={self.value} at revision {self.mod_revision} (version {self.version}, "
+            f"create_revision {self.create_revision})"
+        )
 
 
 class Log(NamedTuple):
-    """All changes of a store of the revisions ``first`` to ``last``, as one member told them."""
+    """All changes from revision ``first`` to ``last``, as one member reported them."""
 
     member: str
     first: int
     last: int
     revisions: Mapping[int, tuple[Event, ...]]
-    """The events of each revision, in order of key: the order within one revision means nothing."""
+    """The events of each revision, sorted by key. The order within a revision has no meaning."""
     misplaced: tuple[str, Event, Event] | None = None
-    """The first event that was told out of order ("order"), or once more ("twice"), behind which other one."""
+    """The first event delivered out of "order" or "twice", as (rule, the earlier event, that event)."""
 
     def covers(self, revision: int) -> bool:
-        """Tell whether it says what happened at a revision."""
+        """Return whether a revision is within the log's range."""
         return self.first <= revision <= self.last
 
 
 def events_of(rows: Sequence[Sequence[Any]]) -> list[Event]:
-    """Return the events of a ``watched`` or ``log`` mark. Raises msgspec.ValidationError for what are none."""
+    """Return the events of a ``watched`` or ``log`` mark. Raises msgspec.ValidationError if they are malformed."""
     return msgspec.convert(rows, list[Event])
 
 
 def log_of(member: str, events: Iterable[Event], first: int, last: int) -> Log:
-    """Return the log that a member's events, in the order in which they were told, make."""
+    """Build a member's log from its events, given in the order they were delivered."""
     by_revision: dict[int, list[Event]] = {}
     misplaced = newest = None
     for event in events:

@@ -1,4 +1,4 @@
-"""The past of a store: what each key was as of any revision, by a log, or, as far as acknowledged changes tell, without one."""
+"""The state of each key at any revision, taken from a log or, without one, from the acknowledged changes."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from kchaos.history.etcd.events import Event, Log
 from kchaos.history.etcd.operations import Operation, Outcome
 
 
-class Past:
-    """Events by key. ``whole``: nothing is missing, so that what is not there did not happen."""
+class KeyHistory:
+    """Events by key. If ``complete`` is true, an event that is not here did not happen."""
 
     def __init__(self, operations: Sequence[Operation], log: Log | None) -> None:
-        self.whole = log is not None
+        self.complete = log is not None
         self.first = log.first if log is not None else 1
         self.last = log.last if log is not None else 0
         self._revisions: dict[str, list[int]] = {}
@@ -36,7 +36,10 @@ class Past:
 
 
 def _acknowledged(operations: Sequence[Operation]) -> list[Event]:
-    """Return the events of the acknowledged changes; which of several keys a change deleted is not known, so such deletes are left out."""
+    """Return the events of the acknowledged changes.
+
+    Deletes are omitted if a change deleted only some of its keys, because the response does not say which.
+    """
     out = []
     for one in operations:
         if one.outcome == Outcome.OK and is_write(one):

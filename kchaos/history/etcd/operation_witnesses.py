@@ -1,4 +1,4 @@
-"""What is on record beside an operation: who bears witness with it where no other operation contradicts it by itself."""
+"""Supporting witnesses for an operation that no single other operation contradicts."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.operations import Operation, Outcome
 
 
-def held(log: Log | None, revision: int) -> list[Witness]:
-    """Return what a log holds at a revision, or that it does not go there; nothing if there is no log."""
+def log_witness(log: Log | None, revision: int) -> list[Witness]:
+    """Return a witness for the log's events at a revision, or for its not covering it. Empty without a log."""
     if log is None:
         return []
     whose = f"the history of {log.member}"
     if not log.covers(revision):
-        return [Witness(-1, None, f"{whose} tells of the revisions {log.first} to {log.last}, not of {revision}")]
-    there = "; ".join(event.words() for event in log.revisions.get(revision, ())) or "nothing"
+        return [Witness(-1, None, f"{whose} covers revisions {log.first} to {log.last}, not {revision}")]
+    there = "; ".join(event.describe() for event in log.revisions.get(revision, ())) or "nothing"
     return [Witness(-1, None, f"{whose} holds at revision {revision}: {there}")]
 
 
-def held_of(log: Log | None, key: str, revision: int) -> list[Witness]:
-    """Return what a log says that a key was as of a revision; nothing if there is no log."""
+def key_witness(log: Log | None, key: str, revision: int) -> list[Witness]:
+    """Return a witness for the state of a key at a revision, according to the log. Empty without a log."""
     if log is None:
         return []
     whose = f"the history of {log.member}"
@@ -38,13 +38,14 @@ def held_of(log: Log | None, key: str, revision: int) -> list[Witness]:
         Witness(
             -1,
             None,
-            f"{whose} holds as the last change of {key} up to revision {revision}: {max(events, key=lambda one: one.mod_revision).words()}",
+            f"{whose} holds as the last change of {key} up to revision {revision}: "
+            f"{max(events, key=lambda one: one.mod_revision).describe()}",
         )
     ]
 
 
-def refused(operations: Sequence[Operation], wanted: Collection[tuple[str, str | None]]) -> list[int]:
-    """Return the first call that failed and would have written one of these (key, value): what is there all the same may be its."""
+def failed_write(operations: Sequence[Operation], wanted: Collection[tuple[str, str | None]]) -> list[int]:
+    """Return the first failed call that tried to write one of these (key, value) pairs: it may be their source."""
     return next(
         (
             [number]
@@ -56,12 +57,12 @@ def refused(operations: Sequence[Operation], wanted: Collection[tuple[str, str |
 
 
 def nearest(order: Sequence[int], place: int) -> list[int]:
-    """Return the operation that stands right before a place in the order of revisions, or, if there is none, the one behind it."""
+    """Return the operation just before a position in the revision order, or else the one just after it."""
     return [order[one] for one in (place - 1, place + 1) if 0 <= one < len(order)][:1]
 
 
-def told_of(operations: Sequence[Operation], number: int, key: str) -> list[int]:
-    """Return the other answer that is nearest to one by revision: of those that speak of a key, or, if none does, of all."""
+def nearest_response(operations: Sequence[Operation], number: int, key: str) -> list[int]:
+    """Return the other response nearest by revision to operation ``number``, preferring those that read ``key``."""
     one = operations[number]
     answers = [
         (not any(seen.key == key for seen in other.seen), abs(other.revision - one.revision), i)

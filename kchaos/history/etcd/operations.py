@@ -1,7 +1,8 @@
-"""Operations on a key-value store as clients saw them: what was asked, what came back, and between which two instants.
+"""Operations on a key-value store as clients saw them: the request, the response, and the times of both.
 
-One shape for all of etcd's requests: a transaction that compares, reads and writes. A client's call is in exactly one of Jepsen's three
-outcomes (https://github.com/jepsen-io/jepsen): ``ok``, ``failed`` (it certainly took no effect), ``unknown`` (nobody can say, for ever after).
+Every etcd request is represented as a transaction that compares, reads and writes. Each call has one of Jepsen's three
+outcomes (https://github.com/jepsen-io/jepsen): ``ok``, ``failed`` (it certainly had no effect) or ``unknown`` (it may
+take effect at any later time, or never).
 """
 
 from __future__ import annotations
@@ -14,19 +15,19 @@ import msgspec
 from kchaos.history.record import Mark
 
 OP = "op"
-"""The sort of mark that holds an operation."""
+"""The kind of mark that records an operation."""
 
 
 class Outcome(StrEnum):
-    """What a client knows of its call."""
+    """What a client knows about the effect of its call."""
 
     OK = "ok"
     FAILED = "failed"
     UNKNOWN = "unknown"
 
 
-class Seen(NamedTuple):
-    """What a read saw of one key; ``value`` None and zeros: the key is not there (etcd's KeyValue message)."""
+class KeyState(NamedTuple):
+    """The result of reading one key (etcd's KeyValue message). An absent key has value None and zeros."""
 
     key: str
     value: str | None
@@ -36,24 +37,27 @@ class Seen(NamedTuple):
 
 
 class Operation(NamedTuple):
-    """One call of one client, in etcd's terms.
+    """One call by one client, in etcd's terms.
 
-    It takes effect at one instant between ``call_s`` and ``return_s`` (an unknown one at any later instant too, or never): if each of
-    ``compares`` (key, expected mod_revision; 0: absent) holds, it ``reads`` and then applies ``writes`` (key, value; None: delete; a
-    delete of an absent key changes nothing). If one does not hold, it reads only. A write that changes something takes the next revision,
-    all its keys the same; no key is written twice. ``revision`` is the answer's header.revision: the revision that was taken, or, if
-    nothing was written, the store's revision as of the reads. Reads of a transaction that writes see what was before its writes.
+    It takes effect at one instant between ``call_s`` and ``return_s``. With an unknown outcome it may also take effect
+    later, or never. It first does its ``reads``, which don't see its own writes. If all ``compares`` hold (key,
+    expected mod_revision; 0 means absent), it then applies its ``writes`` (key, value; None deletes). Deleting an
+    absent key changes nothing, and no key is written twice.
+
+    An operation that changes something takes the next revision, the same for all its keys. ``revision`` is the
+    response's header.revision: the revision it took or, if nothing changed, the store's revision at the time of the
+    reads.
     """
 
     process: int
-    """The client: one call after the other (Jepsen's word)."""
+    """The client, which makes one call at a time (Jepsen's term)."""
     member: str
-    """Whom it asked."""
+    """The member that it called."""
     kind: str
     """put, get, serializable-get, cas, delete or txn."""
     call_s: float
     return_s: float
-    """When the answer came, or the client gave up."""
+    """When the response arrived, or the client gave up."""
     outcome: Outcome
     compares: tuple[tuple[str, int], ...] = ()
     writes: tuple[tuple[str, str | None], ...] = ()
@@ -61,16 +65,16 @@ class Operation(NamedTuple):
     revision: int = 0
     succeeded: bool = True
     """Whether all compares held; meaningless unless ok."""
-    seen: tuple[Seen, ...] = ()
+    seen: tuple[KeyState, ...] = ()
     """One for each of ``reads``, in order, if ok."""
     deleted: int = 0
-    """How many keys its deletes took away."""
+    """How many keys it deleted."""
     error: str = ""
     """Why it failed or is unknown."""
 
     @property
     def serializable(self) -> bool:
-        """Tell whether it may be answered from any member's past."""
+        """Return whether this is a serializable read, which may return a member's stale state."""
         return self.kind == "serializable-get"
 
 
@@ -79,14 +83,14 @@ _FIELDS = frozenset(Operation._fields)
 
 
 def mark_data(operation: Operation) -> dict[str, Any]:
-    """Return an operation as the data of a mark; what is as by default is left out."""
+    """Return an operation as the data of a mark, omitting fields that have their default value."""
     return {
         name: value for name, value in operation._asdict().items() if name not in _DEFAULTS or value != _DEFAULTS[name]
     }
 
 
 def operation_of(mark: Mark) -> Operation:
-    """Return the operation that a mark holds. Raises msgspec.ValidationError for one that holds none."""
+    """Return the operation recorded in a mark. Raises msgspec.ValidationError if the mark is malformed."""
     data = mark.data
     if not data.keys() <= _FIELDS:
         raise msgspec.ValidationError(f"an operation has no `{min(data.keys() - _FIELDS)}`")

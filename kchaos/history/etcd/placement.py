@@ -1,10 +1,10 @@
-"""Placement: where in the revision order each answered operation stands, and whether that order agrees with real time.
+"""Orders the answered operations by revision, and checks that this order agrees with real time.
 
-etcd gives every change the next revision, and every answer the revision that it was given at, so that the only linearization that can
-be right is known beforehand: change after change by revision, and behind each change the answers that were given as of it. What is left
-to check is O(n log n): an operation that returned before another was called must not stand behind it (Herlihy & Wing, "Linearizability",
-1990, section 2.2; the revision: https://etcd.io/docs/v3.6/learning/api/#response-header). Two operations of which neither returned
-before the other was called, equal instants included, may stand in any order.
+etcd gives each change the next revision, and each response the revision it was served at
+(https://etcd.io/docs/v3.6/learning/api/#response-header). So the only possible linearization is known in advance: the
+changes by revision, each followed by the responses served at that revision. The remaining check is O(n log n): an
+operation that returned before another was called must not be ordered after it (Herlihy & Wing, "Linearizability", 1990,
+section 2.2). Operations that overlap, even for one instant, may be in any order.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from kchaos.history.etcd.anomaly import MOST, Anomaly, anomaly, is_write, seconds, witness
+from kchaos.history.etcd.anomaly import MAX_PER_RULE, Anomaly, anomaly, is_write, seconds, witness
 from kchaos.history.etcd.events import Log
-from kchaos.history.etcd.operation_witnesses import held, refused
+from kchaos.history.etcd.operation_witnesses import failed_write, log_witness
 from kchaos.history.etcd.operations import Operation, Outcome
 
 FIRST_REVISION = 1
@@ -23,7 +23,7 @@ FIRST_REVISION = 1
 
 
 class Placed(NamedTuple):
-    """The operations that count. Position 2r: the change that took revision r; 2r + 1: an answer as of r; -1: not placed."""
+    """The revision order. Position 2r is the change that took revision r, 2r + 1 a response at r, -1 not placed."""
 
     position: list[int]
     order: list[int]
@@ -33,16 +33,16 @@ class Placed(NamedTuple):
     doubled: Sequence[tuple[int, int]]
     """Pairs of operations that were acknowledged with the same revision."""
     unknown: list[int]
-    """Indices of writes without an answer."""
+    """Indices of the unanswered writes."""
 
 
 class Timed(NamedTuple):
-    """What real time says."""
+    """The constraints that follow from real time."""
 
     floor: Mapping[int, int]
-    """Unknown write -> the highest revision that any client had been told of before it was called: it took none up to that."""
+    """Unknown write -> the highest revision any client saw before it was called. It can only take a higher one."""
     inverted: Sequence[tuple[int, int]]
-    """Pairs (a, b): a returned before b was called, yet stands behind it."""
+    """Pairs (a, b) where a returned before b was called, but is ordered after it."""
 
 
 def place(operations: Sequence[Operation]) -> Placed:
@@ -53,7 +53,7 @@ def place(operations: Sequence[Operation]) -> Placed:
     writer: dict[int, int] = {}
     doubled: list[tuple[int, int]] = []
     unknown: list[int] = []
-    ok, nobody_knows = Outcome.OK, Outcome.UNKNOWN
+    ok, unanswered = Outcome.OK, Outcome.UNKNOWN
     for index, (_, _, kind, _, _, outcome, _, writes, _, revision, succeeded, _, deleted, _) in enumerate(operations):
         if outcome == ok and kind != "serializable-get":
             order.append(index)
@@ -69,14 +69,14 @@ def place(operations: Sequence[Operation]) -> Placed:
                 put(2 * revision + 1)
         else:
             put(-1)
-            if outcome == nobody_knows and writes:
+            if outcome == unanswered and writes:
                 unknown.append(index)
     order.sort(key=position.__getitem__)
     return Placed(position, order, writer, doubled, unknown)
 
 
 def timed(operations: Sequence[Operation], placed: Placed) -> Timed:
-    """Compare the revision order with real time: one walk over all calls, behind which the returns follow."""
+    """Compare the revision order with real time, in one pass over the calls and returns."""
     position = placed.position
     returns = [operation[4] for operation in operations]
     calls = [operation[3] for operation in operations]
@@ -101,7 +101,7 @@ def timed(operations: Sequence[Operation], placed: Placed) -> Timed:
         at = position[index]
         if at < highest:
             if at >= 0:
-                if holder >= 0:  # else it is as of a revision that no store has: replay tells
+                if holder >= 0:  # otherwise its revision is impossible, which the replay reports
                     inverted.append((holder, index))
             elif index in unknown:
                 floor[index] = highest >> 1
@@ -109,7 +109,7 @@ def timed(operations: Sequence[Operation], placed: Placed) -> Timed:
 
 
 def two_at_one_revision(operations: Sequence[Operation], placed: Placed) -> list[Anomaly]:
-    """Return an anomaly for each revision that two changes were acknowledged with, for the first few."""
+    """Return anomalies for the first few revisions that were given to two changes."""
     return [
         Anomaly(
             "duplicate-revision",
@@ -117,38 +117,39 @@ def two_at_one_revision(operations: Sequence[Operation], placed: Placed) -> list
             max(operations[a].return_s, operations[b].return_s),
             (witness(a, operations[a]), witness(b, operations[b])),
         )
-        for a, b in placed.doubled[:MOST]
+        for a, b in placed.doubled[:MAX_PER_RULE]
     ]
 
 
 def against_real_time(operations: Sequence[Operation], timed_: Timed) -> list[Anomaly]:
-    """Return an anomaly for each operation that stands before one that was over when it was called; of each rule the first few."""
+    """Return anomalies for operations ordered before one that had already returned: the first few of each rule."""
     out = []
-    told: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     for a, b in timed_.inverted:
         first, then = operations[a], operations[b]
-        words = f"revision {first.revision} was answered at {seconds(first.return_s)}"
+        earlier = f"revision {first.revision} was answered at {seconds(first.return_s)}"
         rule = "revision-order" if is_write(then) else "stale-read"
-        told[rule] += 1
-        if told[rule] > MOST:
+        counts[rule] += 1
+        if counts[rule] > MAX_PER_RULE:
             continue
         if is_write(then):
-            then_ = f"the change called at {seconds(then.call_s)} took revision {then.revision}, which is not after it"
+            later = f"the change called at {seconds(then.call_s)} took revision {then.revision}, which is not after it"
         else:
-            then_ = f"the answer to the call of {seconds(then.call_s)} is as of revision {then.revision}"
-        out.append(Anomaly(rule, f"{words}; {then_}", then.return_s, (witness(a, first), witness(b, then))))
+            later = f"the response to the call at {seconds(then.call_s)} is as of revision {then.revision}"
+        out.append(Anomaly(rule, f"{earlier}; {later}", then.return_s, (witness(a, first), witness(b, then))))
     return out
 
 
 def gaps(
     operations: Sequence[Operation], placed: Placed, timed_: Timed, log: Log | None = None
 ) -> tuple[list[int], list[Anomaly]]:
-    """Return the revisions that no acknowledged change took, which unknown writes must have taken; or why they can't have.
+    """Return the gaps (revisions that no acknowledged change took), and an anomaly if unknown writes can't fill them.
 
-    By a ``log`` the revisions up to its last are known to exist, whether or not an answer told of them.
+    With a ``log``, all revisions up to its last are known to exist, even if no response mentions them.
 
-    An unknown write may take any revision above its floor, so of the gaps in ascending order the j-th needs j writes that may take it or an
-    earlier one; since what may take a gap may take all later ones, that is also enough as far as time goes (Hall's theorem on nested sets).
+    An unknown write can take any revision above its floor, so the j-th lowest gap needs j writes that can take it or an
+    earlier gap. A write that can take one gap can take all later ones, so for timing this condition is also sufficient
+    (Hall's theorem on nested sets).
     """
     floors = sorted(timed_.floor.values())
     found: list[int] = []
@@ -164,38 +165,39 @@ def gaps(
             while able < len(floors) and floors[able] < low:
                 able += 1
             if len(found) >= able:
-                return found, [_nobody(operations, placed, log, (low, high), place_, able)]
+                return found, [_unfillable_gap(operations, placed, log, (low, high), place_, able)]
             found.append(low)
             low += 1
         last = max(last, revision)
     return found, []
 
 
-def _nobody(
+def _unfillable_gap(
     operations: Sequence[Operation], placed: Placed, log: Log | None, span: tuple[int, int], at: int, able: int
 ) -> Anomaly:
-    """Return the anomaly of revisions that nobody took, right before a place in the order: who tells of them, or else what else counts."""
+    """Return the anomaly for revisions that no write can have taken, just before position ``at`` in the order."""
     low, high = span
     taken = f"revision {low} was" if low == high else f"revisions {low} to {high} were"
     short = (
-        "no call without an answer can have taken it"
+        "no unanswered call can have taken it"
         if low == high
-        else "the calls without an answer are too few to have taken them"
+        else "there are too few unanswered calls to have taken them"
     )
-    told = f"{taken} taken by nobody: no acknowledged change has it, and {short} ({able} could have taken it or an earlier gap)"
+    message = (
+        f"{taken} not written by any client: no acknowledged change has it, "
+        f"and {short} ({able} could have taken it or an earlier gap)"
+    )
     before, after = placed.order[max(0, at - 1) : at], placed.order[at : at + 1]
     events = log.revisions.get(low, ()) if log is not None else ()
-    beside = refused(operations, {(event.key, event.value) for event in events})
-    logged = (
-        held(log, low) if log is None or log.covers(low) or not (before and after) else []
-    )  # that it does not go there proves little
+    beside = failed_write(operations, {(event.key, event.value) for event in events})
+    # A log that does not cover the revision is weak evidence.
+    logged = log_witness(log, low) if log is None or log.covers(low) or not (before and after) else []
     if len(before) + len(after) + len(beside) + len(logged) < 2:
-        beside = (
-            placed.unknown[:1] or placed.order[at + 1 : at + 2]
-        )  # what came too late or was one too few; or who else was told of a later revision
+        # Add a write that could not fill the gap, or another response with a later revision.
+        beside = placed.unknown[:1] or placed.order[at + 1 : at + 2]
     shown = [
         *(witness(i, operations[i]) for i in (*before, *beside)),
         *logged,
         *(witness(i, operations[i]) for i in after),
     ]
-    return anomaly("gap", told, max((operations[i].return_s for i in (*before, *after)), default=0.0), shown)
+    return anomaly("gap", message, max((operations[i].return_s for i in (*before, *after)), default=0.0), shown)

@@ -1,7 +1,8 @@
-"""Replay of the revision order: what a store that does one change after the other would have answered, against what was answered.
+"""Replays the operations in revision order on a sequential store, and compares its responses with the real ones.
 
-The store is etcd's: a change takes the next revision; a key has its value, the revision of its last change (mod_revision), of its making
-(create_revision), and how often it was written since (version): https://etcd.io/docs/v3.6/learning/data_model/#logical-view.
+The store follows etcd's data model (https://etcd.io/docs/v3.6/learning/data_model/#logical-view). Each change takes the
+next revision. A key has a value, the revision of its last change (mod_revision), the revision that created it
+(create_revision), and the number of writes since then (version).
 """
 
 from __future__ import annotations
@@ -14,13 +15,13 @@ from kchaos.history.etcd.operations import Operation
 from kchaos.history.etcd.placement import FIRST_REVISION, Placed
 
 Key = tuple[str, str | None, int, int, int]
-"""What a store holds of a key, as :class:`kchaos.history.etcd.operations.Seen` has it: key, value, mod_revision, version, create_revision."""
+"""The state of a key: key, value, mod_revision, version, create_revision, as in ``operations.KeyState``."""
 
-NOTHING = (None, 0, 0, 0)
+ABSENT = (None, 0, 0, 0)
 
 
 class Failure(NamedTuple):
-    """The answer that replay contradicts: ``at``: its place in the order; ``have``: the keys concerned, as of replay."""
+    """A response that contradicts the replay. ``at`` is its position, ``have`` the replayed state of its keys."""
 
     at: int
     number: int
@@ -30,7 +31,7 @@ class Failure(NamedTuple):
 
 
 class Stop(NamedTuple):
-    """Why replay stopped at place ``at``: at a ``gap`` (the revision that nobody acknowledged), at a failure, or (neither) at the end."""
+    """Why the replay stopped at position ``at``: a ``gap`` (an unacknowledged revision), a failure, or the end."""
 
     at: int
     gap: int = 0
@@ -38,7 +39,7 @@ class Stop(NamedTuple):
 
 
 class Replay:
-    """A store that is driven along the order; ``rewind`` takes changes back, so that a search can try another way."""
+    """A store that applies operations in revision order. ``rewind`` undoes changes so that a search can backtrack."""
 
     def __init__(
         self, operations: Sequence[Operation], placed: Placed, log: Log | None = None, undoable: bool = False
@@ -53,7 +54,10 @@ class Replay:
         self._undo: list[tuple[str, Key | None]] | None = [] if undoable else None
 
     def run(self, at: int) -> Stop:
-        """Replay from a place in the order on, until something stops it; a change that is at fault is made all the same."""
+        """Replay from position ``at`` until a gap, a failure or the end.
+
+        A change that fails a check is still applied.
+        """
         operations, position, order, state, undo = (
             self._operations,
             self._placed.position,
@@ -84,7 +88,7 @@ class Replay:
                     failure = Failure(place, index, "answer", {})
                 for key, one in zip(reads, seen, strict=False):
                     have = get(key)
-                    if have != one and (have is not None or one[0] != key or one[1:] != NOTHING):
+                    if have != one and (have is not None or one[0] != key or one[1:] != ABSENT):
                         failure = Failure(place, index, "answer", {key: have})
                         break
             if compares or not succeeded:
@@ -114,7 +118,7 @@ class Replay:
                     failure = Failure(
                         place, index, "deleted", {key: get(key) for key, value in writes if value is None}
                     )
-                if log is not None and not self._told(log, revision, before):
+                if log is not None and not self._matches_log(log, revision, before):
                     failure = Failure(place, index, "log", {key: get(key) for key, _ in writes})
             if failure is not None:
                 self.revision, self.steps = revision, self.steps + place + 1 - at
@@ -123,12 +127,12 @@ class Replay:
         return Stop(len(order))
 
     def mark(self) -> tuple[int, int]:
-        """Return the present as a point that :meth:`rewind` can return to."""
+        """Return a checkpoint for :meth:`rewind`."""
         assert self._undo is not None, "only an undoable replay goes back"
         return len(self._undo), self.revision
 
     def rewind(self, mark: tuple[int, int]) -> None:
-        """Return to a point in the past."""
+        """Undo all changes made since a checkpoint."""
         assert self._undo is not None, "only an undoable replay goes back"
         length, self.revision = mark
         while len(self._undo) > length:
@@ -139,7 +143,7 @@ class Replay:
                 self.state[key] = have
 
     def fill(self, operation: Operation) -> bool:
-        """Let an unknown write take the next revision, and tell whether that agrees with the log."""
+        """Apply an unknown write at the next revision, and return whether that agrees with the log."""
         assert self._undo is not None, "what may have happened must be undoable"
         self.revision += 1
         before = {key: self.state.get(key) for key, _ in operation.writes}
@@ -152,10 +156,10 @@ class Replay:
                 self.state[key] = (key, value, self.revision, 1, self.revision)
             else:
                 self.state[key] = (key, value, self.revision, have[3] + 1, have[4])
-        return self._log is None or self._told(self._log, self.revision, before)
+        return self._log is None or self._matches_log(self._log, self.revision, before)
 
-    def _told(self, log: Log, revision: int, before: Mapping[str, Key | None]) -> bool:
-        """Tell whether the log holds, at a revision that it covers, the change that was just made of the keys in ``before``."""
+    def _matches_log(self, log: Log, revision: int, before: Mapping[str, Key | None]) -> bool:
+        """Return whether the log agrees with the change just made to the keys in ``before``, or doesn't cover it."""
         if not log.covers(revision):
             return True
         events = {event.key: event for event in log.revisions.get(revision, ())}

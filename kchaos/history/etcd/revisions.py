@@ -1,16 +1,17 @@
-"""Revisions never go back: neither what one member tells during one life of its process, nor, for who asks for the latest, anybody's.
+"""Checks that revisions never decrease: on one member between restarts, and across members for linearizable calls.
 
-etcd: "the revision ... is a global logical clock" that only grows (https://etcd.io/docs/v3.6/learning/api/#revisions). Whatever tells of a
-revision (an answer, an event, a progress notification, a status) tells of what a member has applied, and only what is committed is
-applied; so a linearizable answer must know of everything that anybody was told before it was asked for, and a change must come after it.
+etcd: "the revision ... is a global logical clock" that only grows (https://etcd.io/docs/v3.6/learning/api/#revisions).
+Any revision in a response, event, progress notification or status has been applied by a member, and only committed
+entries are applied. So a linearizable response must reflect every revision reported before its request, and a change
+must take a higher one.
 
-A serializable answer and a status come from one member's store, which a restart may set back to what was last committed to disk: those
-are compared within one life of the process, and so is the term. That one is the term of the entry that the member has applied last
-(etcd's server.go: setTerm), and terms never fall along a log (Raft, section 5.3). Events prove nothing there: etcd hands them out right
-before the store's own revision moves (watchable_store_txn.go: End).
+Serializable responses and statuses come from one member's store, which a restart may reset to its last commit to disk.
+They are therefore compared only between restarts, and so are terms. A status has the term of the last applied entry
+(etcd's server.go: setTerm), and terms never decrease along a log (Raft, section 5.3). Events are not used for this
+comparison, because etcd sends them just before the store's revision advances (watchable_store_txn.go: End).
 
-Not judged: two leaders in one term. A status reads the leader from the newest message and the term from the last applied entry, so that
-a healthy member names the new leader beside the old term for as long as it has not applied the new leader's first entry.
+Two leaders in one term are not checked. A status takes the leader from the newest message and the term from the last
+applied entry, so a healthy member reports the new leader with the old term until it applies that leader's first entry.
 """
 
 from __future__ import annotations
@@ -19,64 +20,65 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from operator import itemgetter
 
-from kchaos.history.etcd.anomaly import MOST, Anomaly, Judgement, Witness, is_write, judgement, seconds, witness
+from kchaos.history.etcd.anomaly import MAX_PER_RULE, Anomaly, Judgement, Witness, is_write, judgement, seconds, witness
 from kchaos.history.etcd.operations import Operation, Outcome
-from kchaos.history.etcd.run_marks import Life, Response, Status, Stretch
-from kchaos.history.etcd.watch_witnesses import response
+from kchaos.history.etcd.run_marks import ProcessEvent, Response, Status, WatchStream
+from kchaos.history.etcd.watch_witnesses import response_witness
 
 ENDS = ("killed", "restarted", "exited", "started")
 
-Source = int | Status | tuple[Stretch, Response]
-"""Who told: an operation by its number, a status, a response to a watcher."""
-Told = tuple[float, float, int, Source]
-"""When it was asked for, when it was told, and a number that must not fall: a revision or a term. Plain, for there are very many."""
+Source = int | Status | tuple[WatchStream, Response]
+"""Where a number was reported: an operation (by index), a status, or a watch response."""
+Observation = tuple[float, float, int, Source]
+"""Request time, response time, a revision or term, and its source. A plain tuple, because there are very many."""
 
 
-def never_back(
+def revisions_monotonic(
     operations: Sequence[Operation],
     statuses: Sequence[Status] = (),
-    lives: Sequence[Life] = (),
-    stretches: Sequence[Stretch] = (),
+    process_events: Sequence[ProcessEvent] = (),
+    streams: Sequence[WatchStream] = (),
 ) -> Judgement:
-    """Judge all answers, by every member and among members; the first few of each that went back are told."""
-    answered: list[Told] = [
+    """Check all responses, per member and across members, and report the first few decreases of each kind."""
+    answered: list[Observation] = [
         (one.call_s, one.return_s, one.revision, number)
         for number, one in enumerate(operations)
         if one.outcome == Outcome.OK
     ]
-    said: list[Told] = [(one.asked_s, one.t, one.revision, one) for one in statuses]
-    watched: list[Told] = [
-        (one.t, one.t, _revision(one), (stretch, one)) for stretch in stretches for one in stretch.responses
+    polled: list[Observation] = [(one.asked_s, one.t, one.revision, one) for one in statuses]
+    watched: list[Observation] = [
+        (one.t, one.t, _revision(one), (stream, one)) for stream in streams for one in stream.responses
     ]
-    latest: list[Told] = [
+    latest: list[Observation] = [
+        # A change was applied to the state one revision before its own.
         (
             one.call_s,
             one.return_s,
             one.revision - is_write(one),
             number,
-        )  # a change was made of what is one revision before it
+        )
         for number, one in enumerate(operations)
         if one.outcome == Outcome.OK and not one.serializable
     ]
     anomalies = [
-        _anomaly("revision-went-back", "", pair, operations) for pair in _falls([*answered, *said, *watched], latest)
+        _anomaly("revision-went-back", "", pair, operations)
+        for pair in _decreases([*answered, *polled, *watched], latest)
     ]
-    by_member: dict[str, list[Told]] = {}
-    for one, told in zip((one for one in operations if one.outcome == Outcome.OK), answered, strict=True):
-        by_member.setdefault(one.member, []).append(told)
-    for status, told in zip(statuses, said, strict=True):
-        by_member.setdefault(status.member, []).append(told)
-    for member, told_by in by_member.items():
-        breaks = sorted(one.t for one in lives if one.member == member and one.event in ENDS)
-        for found in _by_life(told_by, breaks):
-            later = [
-                one for one in found if not isinstance(one[3], int) or operations[one[3]].serializable
-            ]  # the others have been compared with everything
-            anomalies += [_anomaly("member-went-back", member, pair, operations) for pair in _falls(found, later)]
-            terms: list[Told] = [
+    by_member: dict[str, list[Observation]] = {}
+    for one, observed in zip((one for one in operations if one.outcome == Outcome.OK), answered, strict=True):
+        by_member.setdefault(one.member, []).append(observed)
+    for status, observed in zip(statuses, polled, strict=True):
+        by_member.setdefault(status.member, []).append(observed)
+    for member, observations in by_member.items():
+        breaks = sorted(one.t for one in process_events if one.member == member and one.event in ENDS)
+        for found in _by_lifetime(observations, breaks):
+            # Linearizable operations were already compared with everything.
+            later = [one for one in found if not isinstance(one[3], int) or operations[one[3]].serializable]
+            anomalies += [_anomaly("member-went-back", member, pair, operations) for pair in _decreases(found, later)]
+            terms: list[Observation] = [
                 (one[0], one[1], one[3].raft_term, one[3]) for one in found if isinstance(one[3], Status)
             ]
-            anomalies += [_fell(member, pair) for pair in _falls(terms, terms)]
+            anomalies += [_term_anomaly(member, pair) for pair in _decreases(terms, terms)]
     return judgement(anomalies)
 
 
@@ -84,58 +86,60 @@ def _revision(one: Response) -> int:
     return one.events[-1].mod_revision if one.events else one.revision
 
 
-def _by_life(told: Sequence[Told], breaks: Sequence[float]) -> Iterator[Sequence[Told]]:
-    """Yield what was asked for and told within one life of a process, life by life."""
+def _by_lifetime(observed: Sequence[Observation], breaks: Sequence[float]) -> Iterator[Sequence[Observation]]:
+    """Yield the observations grouped by process lifetime, without those that span a restart."""
     if not breaks:
-        yield told
+        yield observed
         return
-    lives: dict[int, list[Told]] = {}
-    for one in told:
-        life = bisect_right(breaks, one[0])
-        if life == bisect_right(breaks, one[1]):
-            lives.setdefault(life, []).append(one)
-    yield from lives.values()
+    lifetimes: dict[int, list[Observation]] = {}
+    for one in observed:
+        lifetime = bisect_right(breaks, one[0])
+        if lifetime == bisect_right(breaks, one[1]):
+            lifetimes.setdefault(lifetime, []).append(one)
+    yield from lifetimes.values()
 
 
-def _falls(before: Sequence[Told], after: Sequence[Told]) -> Iterator[tuple[Told, Told]]:
-    """Yield pairs of which the first was told before the second was asked for, and is higher: the first few."""
-    told = sorted(before, key=itemgetter(1))
+def _decreases(
+    before: Sequence[Observation], after: Sequence[Observation]
+) -> Iterator[tuple[Observation, Observation]]:
+    """Yield the first few pairs where the first number is higher, but was reported before the second was requested."""
+    observed = sorted(before, key=itemgetter(1))
     highest, holder, place, found = -1, None, 0, 0
     for one in sorted(after, key=itemgetter(0)):
         asked_s = one[0]
-        while place < len(told) and told[place][1] < asked_s:
-            if told[place][2] > highest:
-                highest, holder = told[place][2], told[place]
+        while place < len(observed) and observed[place][1] < asked_s:
+            if observed[place][2] > highest:
+                highest, holder = observed[place][2], observed[place]
             place += 1
         if one[2] < highest and holder is not None:
             yield holder, one
             found += 1
-            if found == MOST:
+            if found == MAX_PER_RULE:
                 return
 
 
-def _anomaly(rule: str, member: str, pair: tuple[Told, Told], operations: Sequence[Operation]) -> Anomaly:
+def _anomaly(rule: str, member: str, pair: tuple[Observation, Observation], operations: Sequence[Operation]) -> Anomaly:
     first, then = pair
-    words = f"{_first(first)}; {_then(then, operations)}"
+    message = f"{_describe_earlier(first)}; {_describe_later(then, operations)}"
     shown = (_witness(first[3], operations), _witness(then[3], operations))
-    return Anomaly(rule, f"{member} went back without a restart: {words}" if member else words, then[1], shown)
+    return Anomaly(rule, f"{member} went back without a restart: {message}" if member else message, then[1], shown)
 
 
-def _first(told: Told) -> str:
-    if isinstance(told[3], Status):
-        return f"{told[3].member} said at {seconds(told[1])} that it is at revision {told[2]}"
-    if isinstance(told[3], tuple):
-        return f"watcher {told[3][0].watcher} was told of revision {told[2]} at {seconds(told[1])}"
-    return f"revision {told[2]} was answered at {seconds(told[1])}"
+def _describe_earlier(observed: Observation) -> str:
+    if isinstance(observed[3], Status):
+        return f"{observed[3].member} reported at {seconds(observed[1])} that it is at revision {observed[2]}"
+    if isinstance(observed[3], tuple):
+        return f"watcher {observed[3][0].watcher} received revision {observed[2]} at {seconds(observed[1])}"
+    return f"revision {observed[2]} was answered at {seconds(observed[1])}"
 
 
-def _then(told: Told, operations: Sequence[Operation]) -> str:
-    if not isinstance(told[3], int):
-        return f"the status that was asked for at {seconds(told[0])} says revision {told[2]}"
-    one = operations[told[3]]
+def _describe_later(observed: Observation, operations: Sequence[Operation]) -> str:
+    if not isinstance(observed[3], int):
+        return f"the status requested at {seconds(observed[0])} reports revision {observed[2]}"
+    one = operations[observed[3]]
     if is_write(one) and not one.serializable:
         return f"the change called at {seconds(one.call_s)} took revision {one.revision}, which is not after it"
-    return f"the answer to the call of {seconds(one.call_s)} is as of revision {one.revision}"
+    return f"the response to the call at {seconds(one.call_s)} is as of revision {one.revision}"
 
 
 def _witness(source: Source, operations: Sequence[Operation]) -> Witness:
@@ -143,17 +147,19 @@ def _witness(source: Source, operations: Sequence[Operation]) -> Witness:
         return witness(source, operations[source])
     if isinstance(source, Status):
         return Witness(
-            -1, None, f"{source.member} said at {seconds(source.t)} that it is at revision {source.revision}"
+            -1, None, f"{source.member} reported at {seconds(source.t)} that it is at revision {source.revision}"
         )
-    return response(*source)
+    return response_witness(*source)
 
 
-def _fell(member: str, pair: tuple[Told, Told]) -> Anomaly:
+def _term_anomaly(member: str, pair: tuple[Observation, Observation]) -> Anomaly:
     first, then = pair
-    words = f"{member} went back from term {first[2]} to {then[2]} without a restart"
+    message = f"{member} went back from term {first[2]} to {then[2]} without a restart"
     return Anomaly(
         "term-went-back",
-        words,
+        message,
         then[1],
-        tuple(Witness(-1, None, f"{member} said at {seconds(t)} that it is in term {term}") for _, t, term, _ in pair),
+        tuple(
+            Witness(-1, None, f"{member} reported at {seconds(t)} that it is in term {term}") for _, t, term, _ in pair
+        ),
     )

@@ -1,4 +1,7 @@
-"""What the marks of a run of real etcd say, sorted by what they are about: the only thing that its checkers look at (docs/etcd-run.md)."""
+"""Parses the marks of an etcd run into typed records, which are the checkers' only input.
+
+The marks are declared in :mod:`kchaos.history.etcd.run_format`.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +18,11 @@ from kchaos.history.etcd.operations import OP, Operation, Outcome, operation_of
 from kchaos.history.record import Mark
 
 _CONFIRMS_LATE: Mapping[tuple[int, ...], tuple[int, ...]] = {(3, 4): (3, 4, 38), (3, 5): (3, 5, 22), (3, 6): (3, 6, 2)}
-"""The first patch of each release that does."""
+"""For each minor release of etcd, the first patch version that confirms watches late (see :func:`confirms_late`)."""
 
 
 class Response(NamedTuple):
-    """One message to a watcher: events, or (none) the notification that all up to ``revision`` were told."""
+    """One message to a watcher. Without events, it is a progress notification for ``revision``."""
 
     t: float
     revision: int
@@ -27,28 +30,28 @@ class Response(NamedTuple):
 
 
 @dataclass(slots=True)
-class Stretch:
-    """One watch request and what came of it; a watcher that resumes has several, one after the other."""
+class WatchStream:
+    """One watch request and its responses. A watcher that resumes has several in sequence."""
 
     watcher: str
     member: str
     prefix: str
     from_revision: int
-    """0: from its creation on."""
+    """0 means from the time the watch is created."""
     asked_s: float
     single: bool = False
     """Whether ``prefix`` is the one key that is watched."""
     created_revision: int | None = None
     confirmed_late: bool = False
-    """Whether its member is of a version that confirms a watch with the revision of the confirmation, not with that where the watch begins."""
+    """Whether this etcd version confirms a watch with the current revision, which may be past the watch's start."""
     known_revision: int = 0
-    """What its member's store had reached for certain when it was asked: no watch from now on begins before."""
+    """A revision that the member had reached before the request. A watch from now on can't start earlier."""
     responses: list[Response] = field(default_factory=list)
     compact_revision: int = 0
 
     @property
     def begins(self) -> int | None:
-        """Return the first revision that it must be told of; None: that is not known, it was never confirmed."""
+        """Return the first revision that the watch must deliver, or None if that is unknown (never confirmed)."""
         if self.from_revision or self.created_revision is None:
             return self.from_revision or None
         after = self.created_revision + 1
@@ -56,12 +59,12 @@ class Stretch:
         return first if self.confirmed_late and self.known_revision < first < after else after
 
     def wants(self, key: str) -> bool:
-        """Tell whether it must be told of a key."""
+        """Return whether the watch covers a key."""
         return key == self.prefix if self.single else key.startswith(self.prefix)
 
 
 class Hash(NamedTuple):
-    """A member's HashKV answer."""
+    """A member's HashKV response."""
 
     t: float
     member: str
@@ -71,19 +74,19 @@ class Hash(NamedTuple):
 
 
 class Status(NamedTuple):
-    """A member's answer to a status request; ``leader``: the name of whom it follows, empty if it knows none."""
+    """A member's status response. ``leader`` is the name of its leader, or empty if it has none."""
 
     t: float
     member: str
     revision: int
     raft_term: int = 0
-    """The term of the entry that it has applied last."""
+    """The term of the last applied entry."""
     leader: int | str = ""
     asked_s: float = 0.0
-    """When it was asked, or, if that is not known, a time before which it was not."""
+    """When the request was sent, or a lower bound if that was not recorded."""
 
 
-class Silence(NamedTuple):
+class FailedStatus(NamedTuple):
     """A status request that a member did not answer."""
 
     t: float
@@ -92,7 +95,7 @@ class Silence(NamedTuple):
 
 
 class Final(NamedTuple):
-    """A member at the end."""
+    """The state of a member at the end of the run."""
 
     t: float
     member: str
@@ -102,16 +105,16 @@ class Final(NamedTuple):
     revision: int
 
 
-class Life(NamedTuple):
-    """Something that was done to a member's process, or that it did."""
+class ProcessEvent(NamedTuple):
+    """An event of a member's process, such as a start, kill or exit."""
 
     t: float
     member: str
     event: str
 
 
-class Late(NamedTuple):
-    """A watcher that was not told of all up to a revision within the time that it was given, although all faults were healed."""
+class LateWatcher(NamedTuple):
+    """A watcher that did not catch up to ``revision`` in time, although all faults were healed."""
 
     t: float
     watcher: str
@@ -119,7 +122,7 @@ class Late(NamedTuple):
 
 
 class Unread(NamedTuple):
-    """What a reachable member would not tell at the end: its hash or its log."""
+    """A hash or log that could not be read from a reachable member at the end."""
 
     member: str
     what: str
@@ -127,42 +130,42 @@ class Unread(NamedTuple):
 
 
 class Panic(NamedTuple):
-    """A line of a member's log that tells of a panic or a fatal error."""
+    """A line in a member's log that reports a panic or a fatal error."""
 
     t: float
     member: str
     line: str
 
 
-class Collected:
-    """Fills as marks come. A mark that holds nothing of the sort that it says raises msgspec.ValidationError or KeyError."""
+class ParsedMarks:
+    """Collects typed records from marks. A malformed mark raises msgspec.ValidationError or KeyError."""
 
     def __init__(self) -> None:
         self.operations: list[Operation] = []
-        self.stretches: list[Stretch] = []
+        self.streams: list[WatchStream] = []
         self.hashes: list[Hash] = []
         self.statuses: list[Status] = []
-        self.silences: list[Silence] = []
+        self.failed_statuses: list[FailedStatus] = []
         self.finals: list[Final] = []
-        self.lives: list[Life] = []
+        self.process_events: list[ProcessEvent] = []
         self.panics: list[Panic] = []
-        self.late: list[Late] = []
+        self.late: list[LateWatcher] = []
         self.unread: list[Unread] = []
         self.phases: list[tuple[float, str]] = []
         self.members: dict[str, None] = {}
-        """In the order in which they were first told of."""
-        self._current: dict[str, Stretch] = {}
+        """Member names, in order of first appearance."""
+        self._current: dict[str, WatchStream] = {}
         self._parts: dict[str, list[tuple[int, int, list[Event]]]] = {}
         self._same: dict[str, str] = {}
         self._reached: dict[str, int] = {}
-        """The highest revision that each member has told of since it was last started."""
+        """The highest revision that each member has reported since it last started."""
         self._confirms_late = False
-        self._heard: dict[str, float] = {}
+        self._last_status_s: dict[str, float] = {}
         """When each member's last status, or its failure, was recorded."""
         self._final_reads = False
 
     def handlers(self) -> Mapping[str, Callable[[Mark], None]]:
-        """Return what takes each sort of mark."""
+        """Return the handler for each kind of mark."""
         return {
             OP: self._op,
             "watch": self._watch,
@@ -200,7 +203,7 @@ class Collected:
 
     def _watch(self, mark: Mark) -> None:
         data = mark.data
-        stretch = Stretch(
+        stream = WatchStream(
             str(data["watcher"]),
             data["member"],
             data["prefix"],
@@ -208,38 +211,40 @@ class Collected:
             mark.t,
             bool(data.get("single")),
         )
-        stretch.confirmed_late, stretch.known_revision = self._confirms_late, self._reached.get(stretch.member, 0)
-        self._current[stretch.watcher] = stretch
-        self.stretches.append(stretch)
+        stream.confirmed_late, stream.known_revision = self._confirms_late, self._reached.get(stream.member, 0)
+        self._current[stream.watcher] = stream
+        self.streams.append(stream)
 
     def _created(self, mark: Mark) -> None:
-        self._of(mark).created_revision = _number(mark.data["revision"])
+        self._current_stream(mark).created_revision = _number(mark.data["revision"])
 
     def _watched(self, mark: Mark) -> None:
         events = tuple(events_of(mark.data["events"]))
-        self._of(mark).responses.append(Response(mark.t, _number(mark.data["revision"]), events))
+        self._current_stream(mark).responses.append(Response(mark.t, _number(mark.data["revision"]), events))
 
     def _progress(self, mark: Mark) -> None:
-        self._of(mark).responses.append(Response(mark.t, _number(mark.data["revision"]), ()))
+        self._current_stream(mark).responses.append(Response(mark.t, _number(mark.data["revision"]), ()))
 
     def _ended(self, mark: Mark) -> None:
-        self._of(mark).compact_revision = _number(mark.data.get("compact_revision", 0))
+        self._current_stream(mark).compact_revision = _number(mark.data.get("compact_revision", 0))
 
-    def _of(self, mark: Mark) -> Stretch:
+    def _current_stream(self, mark: Mark) -> WatchStream:
         watcher = str(mark.data["watcher"])
         if watcher not in self._current:
-            raise msgspec.ValidationError(f"watcher {watcher} was told of something before it had asked")
+            raise msgspec.ValidationError(f"watcher {watcher} received a response before it requested a watch")
         return self._current[watcher]
 
     def _status(self, mark: Mark) -> None:
         self.members.setdefault(mark.data["member"])
         data = mark.data
         member = data["member"]
-        # runs of kchaos before it said asked_s: until the final reads a member was asked again only when it had answered
-        asked_s = data.get("asked_s", 0.0 if self._final_reads else nextafter(self._heard.get(member, 0.0), inf))
-        self._heard[member] = mark.t
+        # Older runs lack asked_s. Until the final reads, a member was polled only after its previous response.
+        asked_s = data.get(
+            "asked_s", 0.0 if self._final_reads else nextafter(self._last_status_s.get(member, 0.0), inf)
+        )
+        self._last_status_s[member] = mark.t
         if "error" in data:
-            self.silences.append(Silence(mark.t, member, str(data["error"])))
+            self.failed_statuses.append(FailedStatus(mark.t, member, str(data["error"])))
         else:
             term = _number(data.get("raft_term", 0), "term")
             self._reaches(member, _number(data["revision"]))
@@ -278,22 +283,21 @@ class Collected:
 
     def _member(self, mark: Mark) -> None:
         self.members.setdefault(mark.data["member"])
-        self.lives.append(Life(mark.t, mark.data["member"], mark.data["event"]))
-        self._reached.pop(
-            mark.data["member"], None
-        )  # a member that starts again may serve before it has applied all that it had
+        self.process_events.append(ProcessEvent(mark.t, mark.data["member"], mark.data["event"]))
+        # A restarted member may serve requests before it has reapplied everything.
+        self._reached.pop(mark.data["member"], None)
 
     def _panic(self, mark: Mark) -> None:
         self.panics.append(Panic(mark.t, mark.data["member"], str(mark.data["line"])))
 
     def _late(self, mark: Mark) -> None:
-        self.late.append(Late(mark.t, str(mark.data["watcher"]), _number(mark.data["revision"])))
+        self.late.append(LateWatcher(mark.t, str(mark.data["watcher"]), _number(mark.data["revision"])))
 
     def _unread(self, mark: Mark) -> None:
         self.unread.append(Unread(mark.data["member"], mark.data["unread"], str(mark.data["error"])))
 
     def logs(self) -> dict[str, Log]:
-        """Return each member's whole history, of those that told it."""
+        """Return the full history of each member that it could be read from."""
         out = {
             member: log_of(
                 member,
@@ -310,13 +314,16 @@ class Collected:
 
 
 def confirms_late(version: str) -> bool:
-    """Tell whether an etcd may send events up to the revision that confirms a watch after the confirmation, as runs have shown it of these."""
+    """Return whether an etcd version may confirm a watch and then send events up to the confirmation's revision.
+
+    The list of versions comes from observed runs.
+    """
     numbers = tuple(int(one) for one in re.findall(r"\d+", version)[:3])
     return len(numbers) == 3 and numbers >= _CONFIRMS_LATE.get(numbers[:2], (3, 7))
 
 
-def agreed(logs: Mapping[str, Log]) -> Log | None:
-    """Return the log that most members tell, the longest of those; None if nobody tells one."""
+def majority_log(logs: Mapping[str, Log]) -> Log | None:
+    """Return the log that most members have (the longest in a tie), or None if there are no logs."""
     groups: list[list[Log]] = []
     for log in logs.values():
         same = next((group for group in groups if group[0].revisions is log.revisions or group[0][1:] == log[1:]), None)
@@ -329,24 +336,24 @@ def agreed(logs: Mapping[str, Log]) -> Log | None:
 
 def _number(value: Any, what: str = "revision") -> int:
     if not isinstance(value, int):
-        raise msgspec.ValidationError(f"{value!r} is no {what}")
+        raise msgspec.ValidationError(f"{value!r} is not a {what}")
     return value
 
 
-def killed_after(lives: Sequence[Life], member: str, since_s: float) -> str:
-    """Return in words how soon after a moment a member's process was killed: what was acknowledged just before is what a kill can lose."""
-    kills = [one for one in lives if one.member == member and one.event == "killed"]
+def killed_after(process_events: Sequence[ProcessEvent], member: str, since_s: float) -> str:
+    """Describe how soon after ``since_s`` a member was killed. A kill can lose what was acknowledged just before."""
+    kills = [one for one in process_events if one.member == member and one.event == "killed"]
     first = next((one.t for one in kills if one.t >= since_s), None)
     if first is None:
-        return times_killed(lives, member)
+        return times_killed(process_events, member)
     return f"{member} was killed {first - since_s:.3f} s later" + (
-        f" ({len(kills)} times in all)" if len(kills) > 1 else ""
+        f" ({len(kills)} times in total)" if len(kills) > 1 else ""
     )
 
 
-def times_killed(lives: Sequence[Life], member: str) -> str:
-    """Return in words how often a member's process was killed."""
-    kills = [one for one in lives if one.member == member and one.event == "killed"]
+def times_killed(process_events: Sequence[ProcessEvent], member: str) -> str:
+    """Describe how often a member's process was killed."""
+    kills = [one for one in process_events if one.member == member and one.event == "killed"]
     if not kills:
         return f"{member} was never killed"
     return f"{member} was killed {len(kills)} time{'s' if len(kills) > 1 else ''}, last at {kills[-1].t:.3f} s"

@@ -1,11 +1,15 @@
-"""Search: which unknown write took which gap in the revision order, so that every answer is what replay gives.
+"""Searches for an assignment of unknown writes to revision gaps under which every response matches the replay.
 
-Exact: depth first in the order of revisions, with conflict-directed backjumping (Prosser, "Hybrid algorithms for the constraint
-satisfaction problem", 1993): a contradiction about a key goes back to the last gap that may have touched this key. Three things mostly
-spare it that: an answer that names a gap as mod_revision says what was written there; an answer that names an earlier revision forbids
-the gaps between to touch the key; and the version that is seen next says how many writes lie between. Writes that differ by a value that
-nobody saw are one class: which of them it was can't matter, and of one class the one with the lowest floor is taken first, since
-whatever may take a gap may take every later one.
+The search is exact. It goes depth first in revision order, with conflict-directed backjumping (Prosser, "Hybrid
+algorithms for the constraint satisfaction problem", 1993): a contradiction about a key jumps back to the last gap that
+may have changed that key. Three facts avoid most backtracking:
+
+- A response whose mod_revision is a gap shows what was written there.
+- A response with an earlier mod_revision shows that the gaps in between did not change the key.
+- The next version that is read shows how many writes came in between.
+
+Writes that differ only in a value that was never read are interchangeable and form one class. Within a class, the write
+with the lowest floor is used first, because a write that can take one gap can take every later one.
 """
 
 from __future__ import annotations
@@ -18,42 +22,42 @@ from typing import NamedTuple
 from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.operations import Operation
 from kchaos.history.etcd.placement import Placed, Timed
-from kchaos.history.etcd.replay import NOTHING, Failure, Key, Replay
+from kchaos.history.etcd.replay import ABSENT, Failure, Key, Replay
 
 ANY = ""
-"""Of a write in a class: a value that nobody saw; as a demand: whatever value. Real values have a mark before them (:func:`_told`)."""
+"""In a class, a value that was never read. In a demand, any value. Real values have a prefix (:func:`_tagged`)."""
 
 
 @dataclass(slots=True, eq=False)
-class Class:
-    """Unknown writes that nobody can tell apart, by floor."""
+class WriteClass:
+    """Interchangeable unknown writes, sorted by floor."""
 
     compares: tuple[tuple[str, int], ...]
     effects: Mapping[str, str | None]
-    """Key -> what is put there (:func:`_told`), None: it is deleted."""
+    """Key -> the value written (see :func:`_tagged`), or None for a delete."""
     members: list[int] = field(default_factory=list)
     floors: list[int] = field(default_factory=list)
     users: list[int] = field(default_factory=list)
-    """The nodes that have taken one, in order."""
+    """The search nodes that use one of these writes, in order."""
 
 
 @dataclass(slots=True)
 class Node:
-    """One gap under decision."""
+    """A search node: the choice of a write for one gap."""
 
     gap: int
     at: int
     mark: tuple[int, int]
-    options: list[Class]
+    options: list[WriteClass]
     touches: frozenset[str]
-    """Keys that it may have changed, whatever was decided before."""
+    """Keys that this gap may have changed, regardless of earlier choices."""
     conflicts: set[int]
-    """Earlier nodes but for whose decision a refused option might have done."""
-    chosen: Class | None = None
+    """Earlier nodes whose choices caused an option here to be rejected."""
+    chosen: WriteClass | None = None
 
 
-class Ahead(NamedTuple):
-    """What the first answer behind a gap says of one key: so many ``puts`` of it are certain and so many other ``gaps`` lie between."""
+class Lookahead(NamedTuple):
+    """The first response about a key after a gap, with the numbers of certain ``puts`` and other ``gaps`` before it."""
 
     place: int
     seen: Key
@@ -62,19 +66,19 @@ class Ahead(NamedTuple):
     mod_only: bool
 
 
-class Found(NamedTuple):
-    """How it ended: an assignment of gaps to unknown writes; or the ``failure`` that came last and no assignment avoids; or neither: given up."""
+class SearchResult(NamedTuple):
+    """An assignment of gaps to unknown writes or, if none was found, the furthest ``failure`` the search reached."""
 
     assigned: Mapping[int, int]
     failure: Failure | None
     empty_gap: int
     """The gap that nothing can fill, if that is the failure."""
     exhausted: bool
-    """Whether every possibility was looked at."""
+    """False if the search gave up before it had a definite result."""
 
 
 class Search:
-    """One search over one history. ``effort``: how many operations may be replayed or looked at beyond the first time."""
+    """One search over one history. ``effort`` limits how many operations may be replayed or examined again."""
 
     def __init__(
         self,
@@ -95,22 +99,22 @@ class Search:
         self._nodes: list[Node] = []
         self._touching: dict[str, list[int]] = {}
         self._about: dict[str, list[int]] = {key: [] for index in placed.unknown for key, _ in operations[index].writes}
-        """Key that an unknown write touches -> the places in the order at which anything is said or done about it."""
+        """Key of an unknown write -> the positions in the order where it is read, compared or written."""
         self._demands = self._demanded()
         self._certain: dict[str, list[int]] = {}
         """Key -> the gaps that must have put it."""
         for gap in sorted(self._demands):
-            for key, told in self._demands[gap].items():
-                if told is not None:
+            for key, tagged in self._demands[gap].items():
+                if tagged is not None:
                     self._certain.setdefault(key, []).append(gap)
-        self._by_key: dict[str, list[Class]] = {}
+        self._by_key: dict[str, list[WriteClass]] = {}
         self._classify(timed)
-        self._looked: dict[int, dict[str, Ahead]] = {}
+        self._looked: dict[int, dict[str, Lookahead]] = {}
         self._steps = 0
         self._deepest: tuple[int, Failure | None, int] = (-1, None, 0)
 
-    def run(self) -> Found:
-        """Search until an assignment is found, none can be, or the effort is spent."""
+    def run(self) -> SearchResult:
+        """Search until an assignment is found, none is possible, or the effort limit is reached."""
         at = 0
         while True:
             if self._steps + self._replay.steps > self._effort:
@@ -120,13 +124,13 @@ class Search:
                 self._fail(stop.failure.at, stop.failure, 0)
                 conflicts = self._deciding(stop.failure.have)
                 if not conflicts:
-                    return Found({}, stop.failure, 0, True)  # whatever was decided: no better proof could be shown
+                    return SearchResult({}, stop.failure, 0, True)  # it depends on no choice, so it is the best proof
                 going = self._back(conflicts)
             elif stop.gap or self._replay.revision < self._last:
                 self._push(self._replay.revision + 1, stop.at)
                 going = self._choose()
             else:
-                return Found(self._assigned(), None, 0, True)
+                return SearchResult(self._assigned(), None, 0, True)
             if not going:
                 return self._result(exhausted=True)
             at = self._nodes[-1].at
@@ -138,9 +142,9 @@ class Search:
             out[node.gap] = node.chosen.members[node.chosen.users.index(number)]
         return out
 
-    def _result(self, exhausted: bool) -> Found:
+    def _result(self, exhausted: bool) -> SearchResult:
         _, failure, gap = self._deepest
-        return Found({}, failure, gap, exhausted)
+        return SearchResult({}, failure, gap, exhausted)
 
     def _fail(self, at: int, failure: Failure | None, gap: int) -> None:
         if at > self._deepest[0]:
@@ -150,7 +154,7 @@ class Search:
         """Return the nodes on which the state of these keys depends."""
         return {node for key in keys for node in self._touching.get(key, ())}
 
-    # -- decisions -----------------------------------------------------------------------------------------------------
+    # Choosing and backtracking
 
     def _push(self, gap: int, at: int) -> None:
         options = list(self._options(gap, at))
@@ -163,7 +167,7 @@ class Search:
             self._touching.setdefault(key, []).append(number)
 
     def _choose(self) -> bool:
-        """Take the last node's next option, or go back; False: there is nothing left to go back to."""
+        """Try the last node's next option, or backtrack. Return False if no options are left anywhere."""
         while True:
             node = self._nodes[-1]
             while node.options:
@@ -176,8 +180,8 @@ class Search:
             if not self._return_to(conflicts):
                 return False
 
-    def _take(self, node: Node, one: Class) -> bool:
-        """Let a class fill the gap, unless there is a reason against it; the reason's nodes are noted."""
+    def _take(self, node: Node, one: WriteClass) -> bool:
+        """Try to fill the gap with a write from a class. On failure, record the nodes that caused the conflict."""
         number = len(self._nodes) - 1
         state = self._replay.state
         if len(one.users) >= bisect_left(one.floors, node.gap):
@@ -207,7 +211,7 @@ class Search:
         return (node for node in self._touching.get(key, ()) if node < number)
 
     def _back(self, conflicts: set[int]) -> bool:
-        """Return to the last decision that a contradiction depends on, and decide anew."""
+        """Jump back to the last choice that a contradiction depends on, and choose again."""
         return self._return_to(conflicts) and self._choose()
 
     def _return_to(self, conflicts: set[int]) -> bool:
@@ -234,10 +238,10 @@ class Search:
             node.chosen.users.pop()
             node.chosen = None
 
-    # -- what is possible at all ---------------------------------------------------------------------------------------
+    # Candidates for each gap
 
     def _demanded(self) -> dict[int, dict[str, str | None]]:
-        """Return what each gap must have done, by the log and by answers that name it; note where each key is spoken of."""
+        """Return what each gap must have written, given the log and the responses, and index where keys are used."""
         gaps = set(self._gaps)
         demands: dict[int, dict[str, str | None]] = {}
         about = self._about
@@ -248,7 +252,7 @@ class Search:
                 if key in about:
                     about[key].append(place)
                     if mod in gaps:
-                        demands.setdefault(mod, {})[key] = _told(value)
+                        demands.setdefault(mod, {})[key] = _tagged(value)
                     if create in gaps:
                         demands.setdefault(create, {}).setdefault(key, ANY)
             if compares and succeeded:
@@ -263,40 +267,40 @@ class Search:
         for gap in self._gaps if self._log is not None else ():
             assert self._log is not None
             if self._log.covers(gap):
-                demands[gap] = {event.key: _told(event.value) for event in self._log.revisions.get(gap, ())}
+                demands[gap] = {event.key: _tagged(event.value) for event in self._log.revisions.get(gap, ())}
         return demands
 
     def _classify(self, timed: Timed) -> None:
         wanted = {(key, value) for demand in self._demands.values() for key, value in demand.items()}
-        classes: dict[object, Class] = {}
+        classes: dict[object, WriteClass] = {}
         for index in sorted(self._placed.unknown, key=lambda one: timed.floor[one]):
             operation = self._operations[index]
             effects: dict[str, str | None] = {}
             for key, value in operation.writes:
-                told = _told(value)
-                effects[key] = told if told is None or (key, told) in wanted else ANY
+                tagged = _tagged(value)
+                effects[key] = tagged if tagged is None or (key, tagged) in wanted else ANY
             ident = (operation.compares, frozenset(effects.items()))
             found = classes.get(ident)
             if found is None:
-                found = classes[ident] = Class(operation.compares, effects)
+                found = classes[ident] = WriteClass(operation.compares, effects)
                 for key in effects:
                     self._by_key.setdefault(key, []).append(found)
             found.members.append(index)
             found.floors.append(timed.floor[index])
-        self._putting: dict[tuple[str, str | None], list[Class]] = {}
+        self._putting: dict[tuple[str, str | None], list[WriteClass]] = {}
         for one in classes.values():
-            for key, told in one.effects.items():
-                self._putting.setdefault((key, told), []).append(one)
+            for key, tagged in one.effects.items():
+                self._putting.setdefault((key, tagged), []).append(one)
 
     def _deletable(self, key: str) -> bool:
-        """Tell whether any unknown write deletes a key."""
+        """Return whether any unknown write deletes a key."""
         return (key, None) in self._putting
 
-    def _options(self, gap: int, at: int) -> Iterator[Class]:
-        """Yield the classes that may fill a gap, whatever was decided before."""
+    def _options(self, gap: int, at: int) -> Iterator[WriteClass]:
+        """Yield the classes that may fill a gap, regardless of earlier choices."""
         demand = self._demands.get(gap)
         if demand is None:
-            ahead = self._look(gap, at)
+            ahead = self._look_ahead(gap, at)
             barred = {key for key, one in ahead.items() if one.seen[2] and one.seen[2] < gap}
             offered: set[int] = set()
             for key, classes in self._by_key.items():
@@ -311,25 +315,25 @@ class Search:
         exact = self._log is not None and self._log.covers(gap)
         for one in self._by_key.get(key, ()) if demand[key] == ANY else self._putting.get((key, demand[key]), ()):
             fits = all(
-                k in one.effects and (one.effects[k] == told or (told == ANY and one.effects[k] is not None))
-                for k, told in demand.items()
+                k in one.effects and (one.effects[k] == tagged or (tagged == ANY and one.effects[k] is not None))
+                for k, tagged in demand.items()
             )
             if (
                 fits
                 and one.floors[0] < gap
-                and not (exact and any(k not in demand for k, told in one.effects.items() if told is not None))
+                and not (exact and any(k not in demand for k, tagged in one.effects.items() if tagged is not None))
             ):
                 yield one
 
-    # -- what the next answers say -------------------------------------------------------------------------------------
+    # Pruning by looking ahead
 
-    def _look(self, gap: int, at: int) -> dict[str, Ahead]:
-        """Return what the next answer about each key says, as far as no acknowledged delete lies between."""
+    def _look_ahead(self, gap: int, at: int) -> dict[str, Lookahead]:
+        """Return the next response about each key, unless an acknowledged delete comes first."""
         found = self._looked.get(gap)
         if found is not None:
             return found
         first = bisect_left(self._gaps, gap)
-        out: dict[str, Ahead] = {}
+        out: dict[str, Lookahead] = {}
         for key, places in self._about.items():
             if self._by_key[key][0].floors[0] < gap:
                 ahead = self._next(key, places, bisect_left(places, at), first)
@@ -338,8 +342,8 @@ class Search:
         self._looked[gap] = out
         return out
 
-    def _next(self, key: str, places: Sequence[int], start: int, first: int) -> Ahead | None:
-        """Return the next answer about a key, from the ``start``-th place at which it is spoken of; ``first``: the number of the gap at hand."""
+    def _next(self, key: str, places: Sequence[int], start: int, first: int) -> Lookahead | None:
+        """Return the next response about a key from ``places[start]`` on. ``first`` is the current gap's index."""
         puts = 0
         for number in range(start, len(places)):
             place = places[number]
@@ -347,43 +351,42 @@ class Search:
             position = self._placed.position[index]
             operation = self._operations[index]
             self._steps += 1
-            as_of = (position >> 1) - (not position & 1)  # a change answers as of before it
+            as_of = (position >> 1) - (not position & 1)  # a change reads the state before itself
             for seen in operation.seen:
                 if seen[0] == key:
-                    return self._ahead(place, tuple(seen), puts, first, as_of, False)  # type: ignore[arg-type]  # a NamedTuple of the same fields
+                    return self._ahead(place, tuple(seen), puts, first, as_of, False)  # type: ignore[arg-type]
             for one, mod in operation.compares if operation.succeeded else ():
                 if one == key:
                     return self._ahead(place, (key, None, mod, 0, 0), puts, first, as_of, True)
             for one, value in operation.writes if operation.succeeded else ():
                 if one == key:
                     if position & 1:  # it deleted nothing
-                        return self._ahead(place, (key, *NOTHING), puts, first, as_of, True)
+                        return self._ahead(place, (key, *ABSENT), puts, first, as_of, True)
                     if value is None:
                         return None
                     puts += 1
         return None
 
-    def _ahead(self, place: int, seen: Key, puts: int, first: int, as_of: int, mod_only: bool) -> Ahead:
+    def _ahead(self, place: int, seen: Key, puts: int, first: int, as_of: int, mod_only: bool) -> Lookahead:
         certain = self._certain.get(seen[0], ())
         known = bisect_right(certain, as_of) - bisect_left(certain, self._gaps[first]) if first < len(self._gaps) else 0
-        return Ahead(place, seen, puts + known, bisect_right(self._gaps, as_of) - first - known, mod_only)
+        return Lookahead(place, seen, puts + known, bisect_right(self._gaps, as_of) - first - known, mod_only)
 
     def _prune(self, node: Node) -> None:
-        """Leave the options that the next answers allow, those that they ask for first; what they depend on is noted."""
+        """Keep the options that the next responses allow, most urgent first, and record the conflicts."""
         state = self._replay.state
         barred: set[str] = set()
         absent: set[str] = set()
-        """Keys that must stay so: to delete them is no change."""
+        """Keys that must stay absent. Deleting them changes nothing."""
         forced: set[str] = set()
-        asked: dict[str, int] = {}
-        """Key that must be put in some gap up to a place in the order -> that place."""
-        for key, (place, seen, puts, gaps, mod_only) in self._look(node.gap, node.at).items():
+        deadlines: dict[str, int] = {}
+        """Key that some gap must put -> the position in the order by which that must happen."""
+        for key, (place, seen, puts, gaps, mod_only) in self._look_ahead(node.gap, node.at).items():
             have = state.get(key)
             if key not in node.touches:
                 continue
-            if seen[2] == 0 or (
-                not mod_only and seen[4] > node.gap
-            ):  # absent as of then, or made only later: what is there must be deleted before
+            if seen[2] == 0 or (not mod_only and seen[4] > node.gap):
+                # The key is absent then, or was created later, so any current value must be deleted first.
                 if have is None and not self._deletable(key):
                     absent.add(key)
                 elif seen[2] == 0 and puts == 0 and gaps == 1:
@@ -400,8 +403,8 @@ class Search:
                 elif needed == gaps:
                     forced.add(key)
                 else:
-                    asked[key] = place
-        left: list[Class] = []
+                    deadlines[key] = place
+        left: list[WriteClass] = []
         for one in node.options:
             put = any(one.effects.get(key) is not None for key in absent)
             if barred.isdisjoint(one.effects) and forced <= one.effects.keys() and not put:
@@ -409,18 +412,17 @@ class Search:
         if len(left) < len(node.options):
             for key in barred | forced | absent:
                 node.conflicts.update(self._before(len(self._nodes) - 1, key))
-        never = len(
-            self._placed.order
-        )  # whose answer comes first is served first, which is the best for jobs of one gap each (Jackson's rule)
+        # Earliest deadline first, which is optimal for jobs of one gap each (Jackson's rule).
+        never = len(self._placed.order)
         left.sort(
             key=lambda one: (
-                min(asked.get(key, never) for key in one.effects),
+                min(deadlines.get(key, never) for key in one.effects),
                 sum(value != ANY for value in one.effects.values()),
             )
         )
         node.options = left
 
 
-def _told(value: str | None) -> str | None:
-    """Return a value so that none is :data:`ANY`."""
+def _tagged(value: str | None) -> str | None:
+    """Prefix a value so that it can't be confused with :data:`ANY`."""
     return None if value is None else "=" + value

@@ -1,29 +1,30 @@
-"""What a watcher was told, as a witness: the request, and each response to it."""
+"""Witnesses for a watch request and for its responses."""
 
 from __future__ import annotations
 
 from kchaos.history.etcd.anomaly import Witness, seconds
-from kchaos.history.etcd.run_marks import Response, Stretch
+from kchaos.history.etcd.run_marks import Response, WatchStream
 
 
-def told_up_to(one: Response) -> int:
-    """Return the last revision that a response tells of."""
+def last_revision(one: Response) -> int:
+    """Return the last revision that a response covers."""
     return max(event.mod_revision for event in one.events) if one.events else one.revision
 
 
-def asked(stretch: Stretch) -> Witness:
-    """Return who asked whom for what."""
-    what = f"from revision {stretch.from_revision}" if stretch.from_revision else "from then on"
-    key = f"{stretch.prefix}{'' if stretch.single else '*'}"
+def request_witness(stream: WatchStream) -> Witness:
+    """Return a watch request as a witness."""
+    what = f"from revision {stream.from_revision}" if stream.from_revision else "from then on"
+    key = f"{stream.prefix}{'' if stream.single else '*'}"
     return Witness(
-        -1, None, f"watcher {stretch.watcher} asked {stretch.member} at {seconds(stretch.asked_s)} for {key} {what}"
+        -1, None, f"watcher {stream.watcher} asked {stream.member} at {seconds(stream.asked_s)} for {key} {what}"
     )
 
 
-def response(stretch: Stretch, one: Response) -> Witness:
-    """Return what it was told in one response."""
-    told = (
-        "; ".join(event.words() for event in one.events[:4]) or f"that all up to revision {one.revision} had been told"
+def response_witness(stream: WatchStream, one: Response) -> Witness:
+    """Return one watch response as a witness."""
+    content = (
+        "; ".join(event.describe() for event in one.events[:4])
+        or f"a progress notification for revision {one.revision}"
     )
     more = f"; and {len(one.events) - 4} more" if len(one.events) > 4 else ""
-    return Witness(-1, None, f"watcher {stretch.watcher} was told at {seconds(one.t)}: {told}{more}")
+    return Witness(-1, None, f"watcher {stream.watcher} received at {seconds(one.t)}: {content}{more}")

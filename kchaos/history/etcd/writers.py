@@ -1,7 +1,7 @@
-"""Authors: who can have made a change, the call that was acknowledged with its revision or else one without an answer that would have done that.
+"""Finds the author of a change: the call acknowledged with its revision, or else a matching unanswered call.
 
-Nobody can be told of a change before it was asked for. If it may be of several calls without an answer, the one that was called first is
-taken: no earlier one can be, so that what was told even before that was told too early, whichever it was.
+A change can't be observed before it is requested. If several unanswered calls match, the earliest is used: an
+observation before that call is too early, whichever call really made the change.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from kchaos.history.etcd.operations import Operation, Outcome
 
 
 class Authors:
-    """Authors by revision and content; operations are told by their number."""
+    """Looks up the author of a change by revision and content. Operations are identified by their index."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         self._operations = operations
         self.acknowledged: dict[int, int] = {}
         self.unanswered: dict[tuple[str, str | None], int] = {}
-        """By key and value (None: deleted), the write without an answer that was called first."""
+        """The earliest unanswered write for each key and value (None for a delete)."""
         for number, one in enumerate(operations):
             if one.outcome == Outcome.OK:
                 if is_write(one):
@@ -32,23 +32,23 @@ class Authors:
                         self.unanswered[change] = number
 
     def of(self, key: str, value: str | None, revision: int) -> int | None:
-        """Return who made a change, or, if it got no answer, the first who can have; None: nobody is known."""
+        """Return the author of a change, the earliest candidate if it was unanswered, or None if there is none."""
         found = self.acknowledged.get(revision)
         return found if found is not None else self.unanswered.get((key, value))
 
     def of_log(self, log: Log) -> list[tuple[int, int]]:
-        """Return (revision, author) of the revisions of a log that were not acknowledged: one call made all changes of each."""
+        """Return (revision, author) for a log's unacknowledged revisions. One call made all changes of a revision."""
         out = []
         for revision, events in log.revisions.items():
             if revision not in self.acknowledged:
-                able = [number for number in self._able(events) if number is not None]
-                if able:
-                    out.append((revision, max(able, key=self.called_s)))
+                candidates = [number for number in self._candidates(events) if number is not None]
+                if candidates:
+                    out.append((revision, max(candidates, key=self.called_s)))
         return out
 
     def called_s(self, number: int) -> float:
         """Return when an operation was called."""
         return self._operations[number].call_s
 
-    def _able(self, events: Iterable[Event]) -> Iterable[int | None]:
+    def _candidates(self, events: Iterable[Event]) -> Iterable[int | None]:
         return (self.unanswered.get((event.key, event.value)) for event in events)

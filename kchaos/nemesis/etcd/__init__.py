@@ -1,1 +1,5 @@
-"""Faults of a real etcd cluster: its peer connections by Toxiproxy, its processes by signals; each with the evidence that it bit."""
+"""Faults for a real etcd cluster, each with evidence of its effect.
+
+Network faults use Toxiproxy and process faults use signals. May import the rest of `kchaos.nemesis`, `kchaos.real` and
+the layers below it.
+"""

@@ -8,7 +8,7 @@ from kchaos.nemesis.fault import Catalog
 
 
 def catalog() -> Catalog[Target]:
-    """Return the kinds, those of connections first."""
+    """Return the catalog of fault kinds, network faults first."""
     found: Catalog[Target] = Catalog(resolve)
     for kind in (*links.KINDS, *processes.KINDS):
         found.add(kind)

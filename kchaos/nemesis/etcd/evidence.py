@@ -1,11 +1,13 @@
-"""Evidence that a fault bit: what changed in the members and between them while it lasted, and what nothing else can have caused.
+"""Evidence that a fault had an effect: changes observed while it was active that nothing else can have caused.
 
-Four things: a member whose applied index stands still while another's goes on, a new term or leader, broken connections between peers
-(etcd's own counters), and bytes that one member has sent and the other has not got. None of it says by itself who caused it, so
+There are four signs: a member's applied index stalls while another's advances; the term or leader changes; peer
+connections break (by etcd's own counters); and bytes sent by one member don't reach another. No sign identifies its
+cause, so two rules apply:
 
-- what the whole cluster shows (terms, leaders, broken connections) counts for a fault that met a calm cluster (:meth:`Target.calm`), and as
-  long as it is alone; terms and leaders only if the leader before or after is one of those whom the fault is about;
-- from the moment another fault comes, members that this one disturbs are left out, and links from and to them. What was seen before stays.
+- Cluster-wide signs (terms, leaders, broken connections) count only if the fault started on a calm cluster
+  (:meth:`Target.calm`), and only while no other fault is active. Terms and leaders count only if the fault targets the
+  old or the new leader.
+- Once another fault starts, the members it affects and their links are ignored. Earlier evidence is kept.
 """
 
 from __future__ import annotations
@@ -15,29 +17,35 @@ from collections.abc import Sequence
 from kchaos.nemesis.etcd.target import Status, Target
 from kchaos.nemesis.fault import Evidence
 
-MOVES = 20
-"""Entries that another member must have applied for a stand-still to count: fewer can be an idle cluster, or a poll between two batches."""
-BEHIND_S = 0.5
-"""For how long a member must have been so far behind: a follower hears of what is committed within a heartbeat, 100 ms."""
-HELD, HELD_SHARE = 1000, 0.2
-"""Bytes, and share of all that was sent, that must not have arrived to count as held where links are cut. Where connections are slow what is
-under way is late, not lost, and less of it: there :data:`READS` is the bound.
+MIN_ENTRIES = 20
+"""Entries that another member must apply for a stall to count.
+
+Fewer may be an idle cluster or a gap between batches.
 """
-READS = 1.5
-"""The counters of two members are read at two instants, so they differ by what passes while all are read; it does not pass evenly, so this many
-times that must be missing.
+BEHIND_S = 0.5
+"""How long a member must stay that far behind. A follower learns of a commit within one heartbeat (100 ms)."""
+HELD, HELD_SHARE = 1000, 0.2
+"""The minimum bytes, and share of the bytes sent, that must be missing on a cut link to count as held.
+
+On a slow link, data is late rather than lost and less of it is missing, so :data:`SKEW_FACTOR` sets the share.
+"""
+SKEW_FACTOR = 1.5
+"""The safety factor for traffic that passes while the counters are being read.
+
+Two members' counters are read at different times, so they differ by that traffic. Traffic is uneven, so this many times
+as much must be missing.
 """
 Pairs = Sequence[tuple[str, str]]
 Counts = dict[str, int | float]
 
 
-class Traces:
-    """Looks on from injection to :meth:`close`; ``pairs`` are the links that the fault is about. Made before anything is done."""
+class EvidenceCollector:
+    """Collects evidence until :meth:`close`. Create it before injecting the fault; ``pairs`` are the affected links."""
 
     def __init__(self, target: Target, pairs: Pairs = (), slowed: bool = False, victims: Sequence[str] = ()) -> None:
         self._target = target
         self._victims = tuple(victims) or target.cluster.members
-        """Who may stand still for it."""
+        """The members whose stalls count as evidence."""
         self._pairs = tuple(pairs)
         self.touched = frozenset((*self._victims, *(name for pair in pairs for name in pair)))
         self._slowed = slowed
@@ -50,27 +58,27 @@ class Traces:
         self._trouble = target.trouble()
         disturbed = [other.touched for other in target.watched]
         self._alone = target.watch(self)
-        """Whether what the whole cluster shows is this fault's doing."""
+        """Whether cluster-wide signs can be attributed to this fault."""
         self._others = target.unsettled.union(*disturbed)
-        """Whom other faults disturb, or have disturbed and it is not over yet."""
+        """Members that other faults affect, or that have not yet recovered from one."""
         self._term = target.term
         self._leader = target.leader
         began = target.now()
         self._before = target.cluster.links.bytes() if self._pairs else {}
         self._read_at = target.now()
         self._reading_s = self._read_at - began
-        self._clean: Counts = {}
+        self._before_overlap: Counts = {}
         self._found: Counts | None = None
-        target.listeners.append(self._seen)
+        target.listeners.append(self._on_status)
 
     def overlap(self, members: frozenset[str]) -> None:
-        """Keep what was seen until now, and leave out from now on whatever those members show, and the cluster as a whole."""
-        self._clean = self._counted()
+        """Keep the evidence so far, and from now on ignore these members and all cluster-wide signs."""
+        self._before_overlap = self._counted()
         self._alone = False
         self._others |= members
 
-    def _seen(self, member: str, status: Status) -> None:
-        """Take one status: a member stands still while its applied index is what it was, and the others' rises."""
+    def _on_status(self, member: str, status: Status) -> None:
+        """Process one status. A member is stalled while its applied index stays the same and another's rises."""
         if status.leader in self._target.cluster.members and status.leader != self._leader:
             self._leaders |= {status.leader}
         if member not in self._victims or member in self._others:
@@ -84,24 +92,24 @@ class Traces:
             self._behind.pop(member, None)
             return
         since, front_then = self._since.setdefault(member, (status.t, front))
-        if front - front_then >= MOVES and status.t - self._behind.setdefault(member, status.t) >= BEHIND_S:
+        if front - front_then >= MIN_ENTRIES and status.t - self._behind.setdefault(member, status.t) >= BEHIND_S:
             self._still_s = max(self._still_s, status.t - since)
             self._lag = max(self._lag, front - status.applied)
 
     def close(self) -> Evidence:
-        """Stop looking, and return what was seen; the same again when called again."""
+        """Stop collecting and return the evidence. Further calls return the same evidence."""
         if self._found is None:
-            self._target.listeners.remove(self._seen)
+            self._target.listeners.remove(self._on_status)
             self._found = self._counted()
             self._target.unwatch(self)
         return {**self._found}
 
     def so_far(self) -> Evidence:
-        """Return what was seen until now."""
+        """Return the evidence collected so far."""
         return {**(self._found if self._found is not None else self._counted())}
 
     def _failures(self) -> int:
-        """Return how many more connections broke, member by member: one that has started anew counts from 0."""
+        """Return how many connections broke since the injection. A restarted member's counter starts at 0."""
         before = self._trouble
         return int(
             sum(
@@ -111,22 +119,22 @@ class Traces:
         )
 
     def _counted(self) -> Counts:
-        """Return what is seen now, and where it was more before another fault came: that."""
+        """Return the current counts, or those from before another fault started where they are higher."""
         found: Counts = {"stood_still_s": round(self._still_s, 2), "applied_lag": self._lag}
         if self._alone:
-            about_it = self._leader in self._victims or any(name in self._victims for name in self._leaders)
+            targets_leader = self._leader in self._victims or any(name in self._victims for name in self._leaders)
             terms = max(0, self._target.term - self._term)
             found |= {
-                "terms": terms * about_it,
-                "new_leaders": len(self._leaders) * about_it,
+                "terms": terms * targets_leader,
+                "new_leaders": len(self._leaders) * targets_leader,
                 "peer_failures": self._failures(),
             }
         if self._pairs:
             found["bytes_held"] = self._held()
-        return found | {name: value for name, value in self._clean.items() if value > found.get(name, 0)}
+        return found | {name: value for name, value in self._before_overlap.items() if value > found.get(name, 0)}
 
     def _held(self) -> int:
-        """Return how much more of what was sent has not arrived than before; 0 if two readings differ by as much."""
+        """Return the increase in bytes sent but not received, or 0 if it is within the measurement error."""
         began = self._target.now()
         after = self._target.cluster.links.bytes()
         reading_s = self._reading_s + self._target.now() - began
@@ -137,5 +145,5 @@ class Traces:
                 received, sent = now.received - before.received, now.sent - before.sent
                 held += max(0, received - sent)
                 passed += max(0, sent)
-        share = READS * reading_s / max(began - self._read_at, 0.001)
+        share = SKEW_FACTOR * reading_s / max(began - self._read_at, 0.001)
         return held if held > max(HELD, (share if self._slowed else max(share, HELD_SHARE)) * (held + passed)) else 0

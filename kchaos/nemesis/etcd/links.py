@@ -1,4 +1,4 @@
-"""Faults of the peer connections: partitions in every shape, one-way loss, delay, narrow bandwidth, resets, slow close."""
+"""Network faults between peers: partitions, one-way loss, latency, limited bandwidth, resets and slow close."""
 
 from __future__ import annotations
 
@@ -8,41 +8,41 @@ from threading import Event
 from typing import Any
 
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.etcd.evidence import Traces
+from kchaos.nemesis.etcd.evidence import EvidenceCollector
 from kchaos.nemesis.etcd.target import Target
 from kchaos.nemesis.fault import Active, Evidence, Kind
 from kchaos.nemesis.shapes import Cuts, between, bridge, halves, isolate, one_way, ring
 from kchaos.real.cluster import Undo
 
-BREAKS_S = 0.3
-"""For how long a member's connections are reset, so that those end, too, that are dialled anew at once."""
-AGAIN_S = 0.02
+RESET_S = 0.3
+"""How long a member's connections are reset, so that connections redialled immediately are closed too."""
+POLL_S = 0.02
 Members = tuple[str, ...]
 Choose = Callable[[Members, str, Mapping[str, Any]], Cuts]
 """Called with all members, the target (or the leader, for a target ``cluster``), and the step's arguments."""
 
 
-class _Laid:
-    """Something that lies on links, and who looks on meanwhile."""
+class _LinkFault:
+    """A fault applied to links, with its evidence collector."""
 
-    _traces: Traces
+    _traces: EvidenceCollector
     _undo: Undo
 
     def undo(self) -> None:
-        """Let everything pass again, as before; what was seen until then is the evidence."""
+        """Stop collecting evidence and restore the links."""
         try:
             self._traces.close()
         finally:
             self._undo()
 
 
-class _Links(_Laid):
+class _Links(_LinkFault):
     """Links that are cut, or have a toxic."""
 
     def __init__(self, target: Target, pairs: Cuts, toxic: str = "", victims: Members = (), **attributes: int) -> None:
         self._target = target
         self._pairs = pairs
-        self._traces = Traces(target, pairs, toxic in ("latency", "bandwidth"), victims)
+        self._traces = EvidenceCollector(target, pairs, toxic in ("latency", "bandwidth"), victims)
         links = target.cluster.links
         self._undo = links.toxic(pairs, toxic, **attributes) if toxic else links.cut(pairs)
 
@@ -51,11 +51,11 @@ class _Links(_Laid):
         return self._traces.so_far()
 
 
-class _SlowClose(_Laid):
-    """Half-open connections: a member loses all that it has with its peers, and they hear of it late.
+class _SlowClose(_LinkFault):
+    """Half-open connections: a member loses all its peer connections, and the peers notice late.
 
-    Nobody closes a peer connection in time of peace. So the ends that the member holds are closed once, by resetting what its peers send to
-    it, while slow close is laid on what it sends to them.
+    A healthy cluster never closes peer connections. So this closes the member's ends once, by resetting its incoming
+    traffic, while the slow_close toxic is applied to its outgoing traffic.
     """
 
     def __init__(self, target: Target, member: str, delay_ms: int) -> None:
@@ -63,66 +63,65 @@ class _SlowClose(_Laid):
         peers = _others(target.cluster.members, member)
         self._pairs = one_way((member,), peers)
         self._held: frozenset[tuple[str, str]] = frozenset()
-        self._traces = Traces(
-            target, victims=target.cluster.members
-        )  # so that other faults know; of this one it proves nothing
+        # This only lets other faults detect the overlap. It is not evidence for this fault.
+        self._traces = EvidenceCollector(target, victims=target.cluster.members)
         self._undo = _nothing
         try:
             before = self._open()
             self._undo = self._links.toxic(self._pairs, "slow_close", delay=delay_ms)
-            mend = self._links.toxic(one_way(peers, (member,)), "reset_peer", timeout=0)
+            stop_resets = self._links.toxic(one_way(peers, (member,)), "reset_peer", timeout=0)
             try:
-                self._look(before, target.ended)
+                self._observe_closes(before, target.ended)
             finally:
-                mend()
+                stop_resets()
         except BaseException:
             self.undo()
             raise
 
-    def _look(self, before: Mapping[tuple[str, str], int], ended: Event) -> None:
-        """Note whose ends are held back: seen twice, since one that nobody holds back takes a moment as well."""
-        until = time.monotonic() + BREAKS_S
+    def _observe_closes(self, before: Mapping[tuple[str, str], int], ended: Event) -> None:
+        """Record the links whose close is delayed. That takes two readings, as a normal close also takes a moment."""
+        until = time.monotonic() + RESET_S
         earlier: frozenset[tuple[str, str]] = frozenset()
         while time.monotonic() < until and not ended.is_set():
             late = frozenset(pair for pair, count in self._open().items() if count > before.get(pair, 0))
             self._held |= late & earlier
             earlier = late
-            ended.wait(AGAIN_S)
+            ended.wait(POLL_S)
 
     def _open(self) -> dict[tuple[str, str], int]:
-        """Return the bytes of connections that the member has ended and its peer still takes for open."""
+        """Return the bytes of connections that the member has closed but its peer still considers open."""
         ended = self._links.ended()
         return {pair: ended[pair].received - ended[pair].sent for pair in self._pairs if pair in ended}
 
     def evidence(self) -> Evidence:
-        """Return how many peers took a connection for open that the member had lost."""
+        """Return how many peers kept a connection open after the member had lost it."""
         return {"ends_held": len(self._held)}
 
 
 def _nothing() -> None:
-    """Undo what has not been done."""
+    """Do nothing: the undo action until a toxic is applied."""
 
 
 def _others(members: Members, name: str) -> Members:
     return tuple(one for one in members if one != name)
 
 
-def _from(members: Members, name: str) -> Members:
-    """Return the members, turned so that ``name`` is the first (nobody: as they are)."""
+def _rotated(members: Members, name: str) -> Members:
+    """Return the members rotated so that ``name`` is first, or unchanged if it is not a member."""
     at = members.index(name) if name in members else 0
     return members[at:] + members[:at]
 
 
 def _halves(members: Members, leader: str, args: Mapping[str, Any]) -> Cuts:
-    """Cut a majority from a minority; the leader is in the one that ``leader_in`` says."""
-    order = _from(members, leader)
+    """Separate a majority from a minority, with the leader on the side that ``leader_in`` names."""
+    order = _rotated(members, leader)
     larger, smaller = halves(order if args["leader_in"] == "majority" else (*_others(order, order[0]), order[0]))
     return between(larger, smaller)
 
 
 def _bridge(members: Members, leader: str, _args: Mapping[str, Any]) -> Cuts:
-    """Cut two groups from each other; a member that does not lead reaches both, so that the leader sees a part only."""
-    order = _from(members, leader)
+    """Separate two groups. One follower reaches both, so the leader reaches only part of the cluster."""
+    order = _rotated(members, leader)
     half = len(order) // 2
     return bridge(order[:half], order[half], order[half + 1 :])
 
@@ -131,7 +130,7 @@ def _pairs_of(members: Members, name: str, _args: Mapping[str, Any]) -> Cuts:
     return isolate(name, members)
 
 
-def _cutting(
+def _partition_kind(
     name: str, summary: str, choose: Choose, target: str, *arguments: Argument, level1: bool = True
 ) -> Kind[Target]:
     def inject(what: Target, args: dict[str, Any]) -> Active:
@@ -146,12 +145,15 @@ def _cutting(
         arguments=arguments,
         level1=level1,
         inject=inject,
-        evidence="applied index that stands still, terms, leaders, failed peer connections, bytes held",
+        evidence="stalled applied index, terms, leaders, failed peer connections, bytes held",
     )
 
 
-def _poisoned(name: str, summary: str, toxic: str, evidence: str, *arguments: Argument) -> Kind[Target]:
-    """Return a kind that lays a toxic on all connections of a member, both ways; the arguments are the toxic's attributes."""
+def _toxic_kind(name: str, summary: str, toxic: str, evidence: str, *arguments: Argument) -> Kind[Target]:
+    """Return a fault kind that applies a toxic to all of a member's connections, in both directions.
+
+    The fault's arguments become the toxic's attributes.
+    """
 
     def inject(what: Target, args: dict[str, Any]) -> Active:
         attributes = {one.name.partition("_")[0]: int(args[one.name]) for one in arguments}
@@ -170,54 +172,56 @@ def _poisoned(name: str, summary: str, toxic: str, evidence: str, *arguments: Ar
 
 _SIDE = Argument("leader_in", "minority", choices=("minority", "majority"))
 KINDS: tuple[Kind[Target], ...] = (
-    _cutting("isolate", "a member is cut off from all others", _pairs_of, "member"),
-    _cutting(
-        "partition-halves", "a majority and a minority of the members don't reach each other", _halves, "cluster", _SIDE
+    _partition_kind("isolate", "a member is cut off from all others", _pairs_of, "member"),
+    _partition_kind(
+        "partition-halves", "a majority and a minority of the members can't reach each other", _halves, "cluster", _SIDE
     ),
-    _cutting("partition-bridge", "two groups don't reach each other, one member reaches both", _bridge, "cluster"),
-    _cutting(
+    _partition_kind(
+        "partition-bridge", "two groups can't reach each other, one member reaches both", _bridge, "cluster"
+    ),
+    _partition_kind(
         "partition-ring",
-        "every member reaches a majority, no two the same one (five members)",
-        lambda members, leader, _: ring(_from(members, leader)),
+        "every member reaches a different majority (five members)",
+        lambda members, leader, _: ring(_rotated(members, leader)),
         "cluster",
     ),
-    _cutting(
+    _partition_kind(
         "one-way-from",
         "what a member sends to its peers is lost; what they send arrives",
         lambda members, name, _: one_way((name,), _others(members, name)),
         "member",
     ),
-    _cutting(
+    _partition_kind(
         "one-way-to",
         "what a member's peers send to it is lost; what it sends arrives",
         lambda members, name, _: one_way(_others(members, name), (name,)),
         "member",
     ),
-    _poisoned(
+    _toxic_kind(
         "latency",
-        "all that passes between a member and its peers is late",
+        "all traffic between a member and its peers is delayed",
         "latency",
         "bytes held, terms, leaders",
         Argument("latency_ms", 100, 1, 10_000, whole=True, usual=(20, 400)),
         Argument("jitter_ms", 50, 0, 10_000, whole=True, usual=(0, 200)),
     ),
-    _poisoned(
+    _toxic_kind(
         "bandwidth",
-        "a member's peer connections are narrow",
+        "a member's peer connections have limited bandwidth",
         "bandwidth",
-        "bytes held, applied index that stands still",
+        "bytes held, stalled applied index",
         Argument("rate_kb_s", 20, 1, 100_000, whole=True, usual=(2, 20)),
     ),
-    _poisoned(
+    _toxic_kind(
         "reset",
-        "a member's peer connections are reset, again and again",
+        "a member's peer connections are reset repeatedly",
         "reset_peer",
         "failed peer connections",
         Argument("timeout_ms", 200, 0, 60_000, whole=True, usual=(0, 500)),
     ),
     Kind(
         name="slow-close",
-        summary="a member's peer connections break, and its peers hear of it late",
+        summary="a member's peer connections break, and its peers notice late",
         klass="network",
         target="member",
         arguments=(Argument("delay_ms", 1000, 1, 60_000, whole=True, usual=(100, 2000)),),

@@ -1,4 +1,4 @@
-"""Faults of the members' processes: SIGKILL and restart, SIGSTOP and SIGCONT, rolling restarts, a power loss of all."""
+"""Process faults: SIGKILL and restart, SIGSTOP and SIGCONT, rolling restarts, and killing all members at once."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from typing import Any
 
 from kchaos.errors import HarnessError
 from kchaos.nemesis.arguments import Argument
-from kchaos.nemesis.etcd.evidence import Traces
+from kchaos.nemesis.etcd.evidence import EvidenceCollector
 from kchaos.nemesis.etcd.target import Target
 from kchaos.nemesis.fault import Active, Evidence, Kind, Once
 from kchaos.real.cluster import MemberExited
 from kchaos.real.logs import disturbed
 
 
-# Faults may overlap on a member: what is down already is not killed again, and only what is down is started.
+# Faults may overlap on a member, so a member is killed only if it is up, and started only if it is down.
 def _kill(target: Target, member: str) -> bool:
     if target.cluster.state(member) == "exited":
-        if member not in target.down:  # nobody has killed it
-            if told := disturbed(target.cluster, member):
-                raise HarnessError(told)
+        if member not in target.down:  # no fault killed it
+            if reason := disturbed(target.cluster, member):
+                raise HarnessError(reason)
             target.mark("member", member=member, event="exited")
             target.down.add(member)
         return False
@@ -35,7 +35,7 @@ def _restart(target: Target, member: str) -> None:
         return
     try:
         target.cluster.restart(member)
-    except MemberExited:  # what it did wrong is in its log, which is judged; it stays down
+    except MemberExited:  # it stays down; the cause is in its log, which is checked later
         target.mark("member", member=member, event="exited")
         return
     target.down.discard(member)
@@ -43,18 +43,18 @@ def _restart(target: Target, member: str) -> None:
 
 
 class _Killed:
-    """Members that are killed now, and started again when that is undone."""
+    """Kills members, and restarts them on undo."""
 
     def __init__(self, target: Target, members: Sequence[str]) -> None:
         self._target = target
-        self._traces = Traces(target, victims=members)
+        self._traces = EvidenceCollector(target, victims=members)
         self._began = time.monotonic()
         self._down_s = 0.0
         self._up = False
         self._members = [member for member in members if _kill(target, member)]
 
     def undo(self) -> None:
-        """Start them again. Nobody waits until they serve: another fault may keep them from it, and is undone only after this one."""
+        """Restart the members without waiting for them: a fault that is undone later may keep them from serving."""
         if self._up:
             return
         self._up = True
@@ -64,7 +64,7 @@ class _Killed:
         self._traces.close()
 
     def evidence(self) -> Evidence:
-        """Return how many were killed, and for how long they were away."""
+        """Return how many members were killed and how long they were down."""
         down_s = self._down_s if self._up else time.monotonic() - self._began
         return {
             "kills": len(self._members),
@@ -74,12 +74,12 @@ class _Killed:
 
 
 class _Paused:
-    """A member that is stopped and goes on where it was: to its peers it is silent, and it does not know."""
+    """Pauses a member and resumes it on undo. Its peers get no response, and it does not notice the pause."""
 
     def __init__(self, target: Target, member: str) -> None:
         self._target = target
         self._member = member
-        self._traces = Traces(target, victims=(member,))
+        self._traces = EvidenceCollector(target, victims=(member,))
         self._began = time.monotonic()
         self._paused_s = 0.0
         self._silent = target.cluster.state(member) == "running"
@@ -88,7 +88,7 @@ class _Paused:
             target.mark("member", member=member, event="paused")
 
     def undo(self) -> None:
-        """Let it go on."""
+        """Resume the member."""
         if self._paused_s:
             return
         if self._silent and self._target.cluster.state(self._member) == "paused":
@@ -98,7 +98,7 @@ class _Paused:
         self._traces.close()
 
     def evidence(self) -> Evidence:
-        """Return for how long it was silent."""
+        """Return how long the member was paused."""
         paused_s = (self._paused_s or time.monotonic() - self._began) if self._silent else 0.0
         return {"paused_s": round(paused_s, 2), **self._traces.so_far()}
 
@@ -112,34 +112,34 @@ def _kill_all(target: Target, _args: dict[str, Any]) -> Active:
 
 
 def _rolling(target: Target, _args: dict[str, Any]) -> Active:
-    """Restart one after the other; the next is killed when the one before serves again, as an upgrade does."""
-    return _again_and_again(target, target.cluster.members, 0.0)
+    """Restart the members one at a time, waiting for each to serve again, as an upgrade does."""
+    return _restart_in_turn(target, target.cluster.members, 0.0)
 
 
 def _loop(target: Target, args: dict[str, Any]) -> Active:
-    """Kill one member again and again, each time as soon as it has served for a moment."""
-    return _again_and_again(target, (args["target"],) * args["times"], args["serving_ms"] / 1000)
+    """Kill one member repeatedly, each time shortly after it serves again."""
+    return _restart_in_turn(target, (args["target"],) * args["times"], args["serving_ms"] / 1000)
 
 
-def _again_and_again(target: Target, members: Sequence[str], serving_s: float) -> Active:
-    """Kill and start members in this order, each when the one before serves; end early if one does not come to serve."""
-    traces = Traces(target)
-    kills, away_s = 0, 0.0
+def _restart_in_turn(target: Target, members: Sequence[str], serving_s: float) -> Active:
+    """Kill and restart members in this order, waiting for each to serve. Stop early if one does not."""
+    traces = EvidenceCollector(target)
+    kills, down_s = 0, 0.0
     for member in members:
         kills += _kill(target, member)
         _restart(target, member)
         took_s = target.await_serving(member)
         if took_s is None or target.ended.wait(serving_s):
             break
-        away_s += took_s
-    return Once({"kills": kills, "down_s": round(away_s, 2), **traces.close()})
+        down_s += took_s
+    return Once({"kills": kills, "down_s": round(down_s, 2), **traces.close()})
 
 
-_EVIDENCE = "kills, seconds away, terms, leaders"
+_EVIDENCE = "kills, seconds down, terms, leaders"
 KINDS: tuple[Kind[Target], ...] = (
     Kind(
         name="kill",
-        summary="a member is killed (SIGKILL), and started again with its data",
+        summary="a member is killed (SIGKILL) and restarted with its data",
         klass="process",
         target="member",
         inject=_kill_one,
@@ -147,7 +147,7 @@ KINDS: tuple[Kind[Target], ...] = (
     ),
     Kind(
         name="kill-all",
-        summary="all members are killed at once, as by a loss of power that spares the disks' caches, and started again",
+        summary="all members are killed at once and restarted, like a power loss that spares the disk caches",
         klass="process",
         target="cluster",
         inject=_kill_all,
@@ -155,7 +155,7 @@ KINDS: tuple[Kind[Target], ...] = (
     ),
     Kind(
         name="rolling-restart",
-        summary="all members are killed and started again, one after the other",
+        summary="all members are killed and restarted, one after the other",
         klass="process",
         target="cluster",
         inject=_rolling,
@@ -163,7 +163,7 @@ KINDS: tuple[Kind[Target], ...] = (
     ),
     Kind(
         name="kill-loop",
-        summary="a member is killed again and again, as soon as it serves",
+        summary="a member is killed repeatedly, each time as soon as it serves requests",
         klass="process",
         target="member",
         arguments=(
@@ -175,10 +175,10 @@ KINDS: tuple[Kind[Target], ...] = (
     ),
     Kind(
         name="pause",
-        summary="a member is stopped (SIGSTOP), and goes on later where it was (SIGCONT)",
+        summary="a member is paused (SIGSTOP) and later resumed (SIGCONT)",
         klass="process",
         target="member",
         inject=lambda target, args: _Paused(target, args["target"]),
-        evidence="seconds of silence, terms, leaders",
+        evidence="seconds paused, terms, leaders",
     ),
 )

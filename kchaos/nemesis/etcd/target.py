@@ -1,4 +1,4 @@
-"""What the faults of a run of real etcd act on: the cluster, and what its members last said of themselves."""
+"""The target of etcd faults: the cluster and the latest status of each member."""
 
 from __future__ import annotations
 
@@ -12,26 +12,28 @@ from kchaos.nemesis.targets import Call, Resolved
 from kchaos.real.cluster import Cluster
 from kchaos.real.probe import peer_trouble, serves
 
-AGAIN_S = 0.02
+RETRY_S = 0.02
 SERVES_WITHIN_S = 15.0
-"""How long a fault that restarts members waits for one to serve again: recovery of its log, and an election or two."""
+"""How long a fault waits for a restarted member to serve: enough for log recovery and an election or two."""
 CALM_S = 1.0
-"""How long term, leader and connections must have been as they are for a cluster to be calm. An election takes 1 to 2 s from the last heartbeat,
-but once peers hear each other again a heartbeat comes every 100 ms, and none begins any more.
+"""How long the term, leader and connections must stay unchanged for the cluster to count as calm.
+
+An election takes 1 to 2 s from the last heartbeat. But once peers are connected again, a heartbeat arrives every 100 ms
+and no new election starts.
 """
 CALM_WITHIN_S = 5.0
-"""How long a fault waits for that: what comes of the one before is over in 3 s as a rule."""
+"""How long a fault waits for a calm cluster. The effects of the previous fault usually end within 3 s."""
 FRESH_S = 1.0
-"""How old an answer of a member may be; four a second are asked for."""
-LATE_S = 0.75
-"""A member of a calm cluster has applied what any had applied so long ago."""
-LOOK_S = 0.2
-SYMBOLS = {"leader()": "who leads now", "follower()": "the first member that does not lead now"}
+"""The maximum age of a member's status. Members are polled four times a second."""
+MAX_LAG_S = 0.75
+"""The maximum time by which a member of a calm cluster may lag in applying entries."""
+POLL_S = 0.2
+SYMBOLS = {"leader()": "the current leader", "follower()": "the first member that is not the leader"}
 """Symbolic targets for a member, resolved when the fault fires."""
 
 
 class Status(NamedTuple):
-    """A member's answer to Maintenance.Status; ``leader`` is the name of whom it follows, empty if of nobody."""
+    """A member's response to Maintenance.Status. ``leader`` is the name of its leader, or empty if it has none."""
 
     t: float
     revision: int
@@ -40,19 +42,19 @@ class Status(NamedTuple):
     leader: str
 
 
-class Watching(Protocol):
-    """What looks on while a fault lasts."""
+class FaultObserver(Protocol):
+    """Observes the cluster while a fault is active."""
 
     @property
     def touched(self) -> frozenset[str]:
         """Return the members that its fault disturbs."""
 
     def overlap(self, members: frozenset[str]) -> None:
-        """Hear, before it happens, that another fault is going to disturb these."""
+        """Take note that another fault is about to affect these members."""
 
 
 class Target:
-    """A cluster under faults. ``mark`` records; ``status`` marks are shown to it by :meth:`observe`; ``now`` is the clock of their times."""
+    """A cluster under faults. ``mark`` records marks, :meth:`observe` receives statuses, and ``now`` is their clock."""
 
     def __init__(self, cluster: Cluster, mark: Callable[..., None], now: Callable[[], float] = time.monotonic) -> None:
         self.cluster = cluster
@@ -61,25 +63,25 @@ class Target:
         self.statuses: dict[str, Status] = {}
         self.listeners: list[Callable[[str, Status], None]] = []
         self.down: set[str] = set()
-        """Whom a fault has killed and not started again, and whose own end is recorded already."""
-        self.watched: tuple[Watching, ...] = ()
-        """Those that look on at faults now."""
+        """Members that a fault has killed and not restarted, or whose exit is already recorded."""
+        self.watched: tuple[FaultObserver, ...] = ()
+        """The observers of the active faults."""
         self.unsettled: frozenset[str] = frozenset()
-        """Whom faults have disturbed that have ended since the cluster was last known to be calm."""
+        """Members affected by faults that ended since the cluster was last known to be calm."""
         self._healed_at = float("-inf")
-        """When a fault has last ended."""
+        """When the last fault ended."""
         self._view: tuple[int, str] | None = None
         self._since = 0.0
-        """Since when all members tell of one term and one leader: ``_view``, None if they don't."""
+        """Since when all members have reported the term and leader in ``_view``, which is None if they disagree."""
         self._fronts: tuple[tuple[float, int], ...] = ()
-        """How far the first had applied at some times, of late. Replaced, never changed: another thread reads it."""
+        """Recent (time, highest applied index) pairs. Replaced rather than mutated, because another thread reads it."""
         self._troubles: dict[str, float] | None = None
         self._quiet_since = 0.0
         self.ended = threading.Event()
-        """Set when the run is broken off: a fault that takes its time gives up then."""
+        """Set when the run is aborted, so that long-running faults stop."""
 
     def observe(self, t: float, data: Mapping[str, Any]) -> None:
-        """Take a ``status`` mark; one of a member that did not answer only says that the cluster is not whole."""
+        """Process a ``status`` mark. A failed status request only shows that the cluster is not calm."""
         if "error" in data:
             self._view = None
             return
@@ -87,9 +89,8 @@ class Target:
         self.statuses[data["member"]] = status
         views = {(one.term, one.leader) for one in self.statuses.values()}
         view = views.pop() if len(views) == 1 and len(self.statuses) == len(self.cluster.members) else None
-        if (
-            view is not None and view[1] not in self.cluster.members
-        ):  # nobody leads, or somebody whose name is not known yet
+        if view is not None and view[1] not in self.cluster.members:
+            # There is no leader, or its name is not known yet.
             view = None
         if view is None or view != self._view:
             self._since = t
@@ -99,22 +100,22 @@ class Target:
             listener(data["member"], status)
 
     def calm(self) -> bool:
-        """Tell whether all members answer, and have followed one leader in one term for a while, none lagging, no connection breaking.
+        """Return whether all members respond and agree on leader and term, with no lag and no connections breaking.
 
-        That while begins at the end of the last fault at the earliest.
+        This must have lasted for :data:`CALM_S`, counted from the end of the last fault at the earliest.
         """
         now = self.now()
         newest = tuple(self.statuses.values())
         since = max(self._since, self._quiet_since, self._healed_at)
         if self._view is None or any(one.t < now - FRESH_S for one in newest) or now - since < CALM_S:
             return False
-        known = max((front for t, front in self._fronts if t <= now - LATE_S), default=0)
+        known = max((front for t, front in self._fronts if t <= now - MAX_LAG_S), default=0)
         return all(one.applied >= known for one in newest)
 
-    def watch(self, one: Watching) -> bool:
-        """Note who looks on at a fault that is about to begin; those who look on at others hear of it before.
+    def watch(self, one: FaultObserver) -> bool:
+        """Register the observer of a fault that is about to start, and notify the observers of the active faults.
 
-        Return whether it is alone, and meets a calm cluster.
+        Return whether it is the only fault and the cluster is calm.
         """
         alone = not self.watched and self.calm()
         if alone:
@@ -124,57 +125,58 @@ class Target:
         self.watched = (*self.watched, one)
         return alone
 
-    def unwatch(self, one: Watching) -> None:
-        """Note that it has ended."""
+    def unwatch(self, one: FaultObserver) -> None:
+        """Unregister the observer of a fault that has ended."""
         self.watched = tuple(other for other in self.watched if other is not one)
         self.unsettled |= one.touched
         self._healed_at = self.now()
 
     def await_calm(self, within_s: float = CALM_WITHIN_S) -> bool:
-        """Wait until the cluster is calm, so that what is seen from now on is not the aftermath of what has been; tell whether it came to be so."""
+        """Wait until the effects of earlier faults are over. Return whether the cluster became calm in time."""
         until = self.now() + within_s
         while True:
             self.trouble()
             if self.calm():
                 self.unsettled = frozenset()
                 return True
-            if self.now() >= until or self.ended.wait(LOOK_S):
+            if self.now() >= until or self.ended.wait(POLL_S):
                 return False
 
     @property
     def term(self) -> int:
-        """Return the highest term that any member has told of."""
+        """Return the highest term that any member has reported."""
         return max((one.term for one in self.statuses.values()), default=0)
 
     @property
     def leader(self) -> str:
-        """Return whom the members of the highest term follow; empty if nobody is known."""
+        """Return the leader of the highest term, or an empty string if none is known."""
         return next((one.leader for one in self.statuses.values() if one.term == self.term and one.leader), "")
 
     def trouble(self) -> dict[str, float]:
-        """Return how often each member's connections to its peers broke, of those that answer."""
+        """Return the number of broken peer connections for each member that responds."""
         running = [name for name in self.cluster.members if self.cluster.state(name) == "running"]
         found = {name: peer_trouble(self.cluster.endpoint(name)) for name in running}
-        told = {name: one for name, one in found.items() if one is not None}
-        if told != self._troubles:
-            self._troubles, self._quiet_since = told, self.now()
-        return told
+        reported = {name: one for name, one in found.items() if one is not None}
+        if reported != self._troubles:
+            self._troubles, self._quiet_since = reported, self.now()
+        return reported
 
     def await_serving(self, member: str) -> float | None:
-        """Wait until a member serves; return the seconds it took, None if it took longer than :data:`SERVES_WITHIN_S` or the run is over.
+        """Wait until a member serves, and return the seconds that took.
 
-        That is no error here: whether all members serve once everything is healed is what KC410 judges.
+        Return None after :data:`SERVES_WITHIN_S`, or if the run is over. That is not an error here: KC410 checks that
+        all members serve once every fault is healed.
         """
         began = time.monotonic()
         while not serves(self.cluster.endpoint(member)):
-            if time.monotonic() - began > SERVES_WITHIN_S or self.ended.wait(AGAIN_S):
+            if time.monotonic() - began > SERVES_WITHIN_S or self.ended.wait(RETRY_S):
                 return None
         return time.monotonic() - began
 
 
-def resolve(target: Target, kind: Kind[Target], sort: str, text: str, _of: str) -> Resolved:
-    """Return what a step's target stands for now: a member by name, ``leader()`` or ``follower()``; ``cluster``."""
-    if sort == "cluster":
+def resolve(target: Target, kind: Kind[Target], target_type: str, text: str, _of: str) -> Resolved:
+    """Resolve a step's target: a member's name, ``leader()``, ``follower()`` or ``cluster``."""
+    if target_type == "cluster":
         return Resolved(("cluster",))
     call = Call.of(text)
     if call is None:

@@ -1,4 +1,4 @@
-"""How `kchaos etcd` ends: what could not be cleaned up changes neither the verdict nor what went wrong; --keep holds for every end."""
+"""How `kchaos etcd` exits: a failed cleanup hides no verdict or error, and --keep always applies."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def _failed() -> None:
 
 
 @pytest.mark.parametrize(
-    ("end", "code", "said", "kept"),
+    ("end", "code", "message", "kept"),
     [
         (lambda: run_of(1), 0, "", False),
         (lambda: run_of(1, lost=True), 1, "", True),
@@ -52,7 +52,7 @@ def _failed() -> None:
 def test_a_cluster_that_cannot_be_removed_is_a_warning(
     end: Any,
     code: int,
-    said: str,
+    message: str,
     kept: bool,
     keep: bool,
     tmp_path: Path,
@@ -79,8 +79,8 @@ def test_a_cluster_that_cannot_be_removed_is_a_warning(
     )
     errors = capfd.readouterr().err
     assert (
-        "warning: not all of the cluster could be removed: the Docker daemon no longer answers; the next run tries again"
-        in errors
+        "warning: the cluster could not be removed completely: the Docker daemon no longer answers; "
+        "the next run tries again" in errors
     )
-    assert said in errors and "Traceback" not in errors
+    assert message in errors and "Traceback" not in errors
     assert (tmp_path / "out" / "logs" / "m1.log").is_file() == (keep or kept)

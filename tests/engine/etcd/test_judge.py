@@ -1,4 +1,4 @@
-"""What a run of real etcd comes to beside its properties: faults that were asked for by name and never bit, and how many elections were seen."""
+"""The result of an etcd run beyond its properties: named faults without effect, aborted runs and election counts."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from kchaos.engine.etcd.status_poller import Poller
 from kchaos.history.record import Header, Mark, Run
 from kchaos.history.recorder import Recorder
 from kchaos.reports.etcd.facts import facts
-from tests.properties.etcd_story import EVENTS, Story
+from tests.properties.etcd.story import EVENTS, Story
 
 
 def fault(step: int, name: str, status: str, why: str = "") -> list[tuple[float, str, dict[str, Any]]]:
-    """Return what is recorded of a fault."""
+    """Return the marks of one fault."""
     action = "unresolved" if why else "injected"
     began = (1.0 + step / 10, "fault", {"step": step, "name": name, "action": action, "args": {"target": "m1"}})
     evidence = {"kills": 1} if status == "bit" else {}
@@ -42,7 +42,7 @@ def fault(step: int, name: str, status: str, why: str = "") -> list[tuple[float,
 
 
 def judged(kinds: tuple[str, ...], named: bool, *faults: list[tuple[float, str, dict[str, Any]]]) -> EtcdResult:
-    """Judge a healthy run with these faults, asked for by name or because all were."""
+    """Return the result of a healthy run with these faults. ``named`` says whether the user named them."""
     story = Story()
     story.more += [mark for one in faults for mark in one]
     run = story.run()
@@ -53,33 +53,33 @@ def judged(kinds: tuple[str, ...], named: bool, *faults: list[tuple[float, str, 
 @pytest.mark.parametrize(
     ("faults", "says"),
     [
-        ([], "pause (never came)"),
+        ([], "pause (never injected)"),
         ([fault(0, "pause", "inert")], "pause (once without effect)"),
         ([fault(0, "pause", "inert"), fault(1, "pause", "inert")], "pause (2 times without effect)"),
         ([fault(0, "pause", "inert", "nobody leads")], "pause (nobody leads)"),
         ([fault(0, "pause", "inert", "nobody leads"), fault(1, "pause", "inert")], "pause (once without effect)"),
     ],
 )
-def test_a_named_fault_that_never_bit_leaves_the_verdict_open(faults: list[Any], says: str) -> None:
-    """Whoever asks what becomes of a pause has no answer: one sentence names it, and says what to do; another that bit does not help."""
+def test_a_named_fault_without_effect_makes_the_verdict_unknown(faults: list[Any], says: str) -> None:
+    """One reason names the fault and says what to do. It does not help that another fault had an effect."""
     result = judged(("kill", "pause"), True, fault(9, "kill", "bit"), *faults)
     assert (result.verdict, result.exit_code) == (Verdict.UNKNOWN, 3)
     (reason,) = result.reasons
     assert (
-        reason.startswith(f"{says} never bit, though --faults asks for it")
+        reason.startswith(f"{says} never had an effect, although --faults names it")
         and "; a longer --budget or another --seed" in reason
     )
 
 
-def test_one_bite_is_enough() -> None:
+def test_one_injection_with_effect_is_enough() -> None:
     result = judged(
         ("kill", "pause"), True, fault(0, "pause", "inert"), fault(1, "kill", "bit"), fault(2, "pause", "bit")
     )
     assert (result.verdict, result.reasons) == (Verdict.PASS, ())
 
 
-def test_of_all_faults_some_may_never_bite() -> None:
-    """Nobody asked for that one; the result tells of it all the same."""
+def test_unnamed_faults_may_have_no_effect() -> None:
+    """The user did not name the fault, but the result still lists it."""
     result = judged(("kill", "pause"), False, fault(0, "kill", "inert"))
     assert result.verdict == Verdict.PASS
     assert result.coverage.faults_inert == ("kill",) and result.coverage.faults_never == ("pause",)
@@ -87,11 +87,11 @@ def test_of_all_faults_some_may_never_bite() -> None:
 
 def test_slow_close_says_what_it_needs() -> None:
     (reason,) = judged(("slow-close",), True, fault(0, "slow-close", "inert")).reasons
-    assert "slow-close (once without effect)" in reason and "held back for less than some 50 ms is not seen" in reason
+    assert "slow-close (once without effect)" in reason and "delayed by less than about 50 ms is not detected" in reason
 
 
-def test_what_is_broken_stays_broken() -> None:
-    """A violation needs no fault that bit."""
+def test_a_violation_fails_without_an_effective_fault() -> None:
+    """A violation counts even if no fault had an effect."""
     story = Story()
     story.change("txn d", revision=4)
     run = story.run()
@@ -105,11 +105,11 @@ def test_what_is_broken_stays_broken() -> None:
         ((), "m1 was never killed"),
         ((0.5,), "m1 was killed 1 time, last at 0.500 s"),
         ((1.124,), "m1 was killed 0.020 s later"),
-        ((0.5, 1.124, 1.5), "m1 was killed 0.020 s later (3 times in all)"),
+        ((0.5, 1.124, 1.5), "m1 was killed 0.020 s later (3 times in total)"),
     ],
 )
 def test_a_lost_write_names_the_kill_after_it(kills: tuple[float, ...], says: str) -> None:
-    """What was acknowledged just before a kill is what it can lose: the last of a hundred says nothing."""
+    """A kill can lose what was acknowledged just before it, so the next kill matters and not the last one."""
     story = Story()
     story.logs["m1"] = (EVENTS[0], *EVENTS[2:])
     story.more += [(t, "member", {"member": "m1", "event": "killed"}) for t in kills]
@@ -121,39 +121,37 @@ def test_a_lost_write_names_the_kill_after_it(kills: tuple[float, ...], says: st
 
 
 @pytest.mark.parametrize(
-    ("found", "verdict", "said"),
+    ("found", "verdict", "outcome"),
     [
         ([], Verdict.UNKNOWN, "unknown"),
         ([(1.5, "panic", {"member": "m2", "line": "panic: tocommit is out of range"})], Verdict.FAIL, "violated"),
         ([(1.5, "member", {"member": "m2", "event": "exited"})], Verdict.FAIL, "violated"),
     ],
 )
-def test_a_run_that_was_broken_off_keeps_what_a_member_did_by_itself(
-    found: list[Any], verdict: Verdict, said: str
-) -> None:
-    """Who crashed before crashed; that nobody did is not known to the end, nor whether the cluster would have recovered."""
+def test_an_aborted_run_still_reports_crashes(found: list[Any], verdict: Verdict, outcome: str) -> None:
+    """A crash before the abort is a violation. Without one, KC409 is unknown, and so is recovery."""
     story = Story()
     story.finals["m3"] = {"reachable": False, "leader": "", "raft_term": 0, "revision": 0}
     story.more += [*found, (2.4, "broken-off", {"reason": "interrupted"})]
     result = result_of(story.run(), command="", saved="")
     assert result.verdict == verdict and {one.id for one in result.findings} == ({"KC409"} if found else set())
-    assert (result.coverage.properties["KC409"], result.coverage.properties["KC410"]) == (said, "unknown")
-    assert "the run was broken off: interrupted" in result.reasons or found
+    assert (result.coverage.properties["KC409"], result.coverage.properties["KC410"]) == (outcome, "unknown")
+    assert "the run was aborted: interrupted" in result.reasons or found
 
 
-# -- elections ------------------------------------------------------------------------------------------------------------------------
+# Elections
 
 
 def test_an_election_is_a_term_higher_than_any_seen_before() -> None:
-    """Whoever tells of it; a member that lags behind tells of an old one."""
+    """Any member may report it, and a lagging member reports old terms."""
     found = Elections()
     for term in (3, 3, 4, 3, 4, 9, 8, 9):
         found.see(term)
     assert found.seen == 2
 
 
-class _Told:
-    """A client whose statuses are given."""
+class _ScriptedClient:
+    """A client that returns the given terms in its statuses."""
 
     def __init__(self, member_id: int, terms: list[int]) -> None:
         self._id = member_id
@@ -174,7 +172,7 @@ class _Told:
 
 def test_display_result_and_report_count_the_same_elections() -> None:
     """Terms without a leader, skipped ones, and a member that lags behind: one number everywhere."""
-    clients: Any = {"m1": _Told(1, [2, 3, 6, 7, 7]), "m2": _Told(2, [2, 2, 2, 6, 8])}
+    clients: Any = {"m1": _ScriptedClient(1, [2, 3, 6, 7, 7]), "m2": _ScriptedClient(2, [2, 2, 2, 6, 8])}
     now = iter(n / 100 for n in range(1000))
     recorder = Recorder(Header(scenario={"system": "etcd"}), lambda: next(now))
     poller = Poller(clients, recorder)

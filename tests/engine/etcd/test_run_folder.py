@@ -1,4 +1,4 @@
-"""The folder of a run of real etcd: what others wrote stays as it is, and no proof of a violation goes unasked."""
+"""The output folder of etcd runs: other files are untouched, and the proof of a violation is never deleted."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from kchaos.engine.etcd.judge import result_of
 from kchaos.engine.etcd.run_folder import refuse_foreign, save
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Header, Run, digest_of, load
-from tests.properties.etcd_story import EVENTS, Story
+from tests.properties.etcd.story import EVENTS, Story
 
 
 def run_of(seed: int, lost: bool = False) -> Run:
-    """Return a run that tells its seed; ``lost``: with a violation."""
+    """Return a run identified by its seed. With ``lost``, it has a lost write."""
     story = Story()
     if lost:
         story.logs["m1"] = (EVENTS[0], *EVENTS[2:])
@@ -30,8 +30,8 @@ def run_of(seed: int, lost: bool = False) -> Run:
     return Run(header, entries, digest_of(header, entries))
 
 
-def lay(folder: Path, run: Run, logs: tuple[str, ...] = ("m1", "front", "toxiproxy-m1")) -> Verdict:
-    """Lay down a run with all that belongs to it."""
+def write_run(folder: Path, run: Run, logs: tuple[str, ...] = ("m1", "front", "toxiproxy-m1")) -> Verdict:
+    """Write a run with its report, result and logs, and return its verdict."""
     save(run, folder)
     assert run_cli(["etcd", "check", str(folder / "etcd.run.jsonl"), "-q"]) in (0, 1, 3)
     (folder / "logs").mkdir(exist_ok=True)
@@ -40,7 +40,7 @@ def lay(folder: Path, run: Run, logs: tuple[str, ...] = ("m1", "front", "toxipro
     return result_of(run, command="", saved="").verdict
 
 
-def seen(folder: Path) -> dict[str, bytes]:
+def contents(folder: Path) -> dict[str, bytes]:
     return {str(one.relative_to(folder)): one.read_bytes() for one in folder.rglob("*") if one.is_file()}
 
 
@@ -48,8 +48,8 @@ def seed_in(file: Path) -> int:
     return int(load(file).header.scenario["seed"])
 
 
-def test_a_run_in_which_nothing_is_broken_makes_room_and_nothing_else_goes(tmp_path: Path) -> None:
-    assert lay(tmp_path, run_of(1)) == Verdict.PASS
+def test_a_passing_run_is_replaced_and_other_files_stay(tmp_path: Path) -> None:
+    assert write_run(tmp_path, run_of(1)) == Verdict.PASS
     others = {
         "logs/app.log": b"mine",
         "logs/m1.log.gz": b"mine",
@@ -62,19 +62,21 @@ def test_a_run_in_which_nothing_is_broken_makes_room_and_nothing_else_goes(tmp_p
     where, moved, problems = save(run_of(2), tmp_path)
     assert (where, moved, problems) == (tmp_path / "etcd.run.jsonl", None, [])
     assert seed_in(where) == 2
-    there = seen(tmp_path)
+    there = contents(tmp_path)
     assert there.pop("etcd.run.jsonl") and there == others
 
 
-def test_a_run_that_found_a_violation_is_moved_whole_and_each_into_a_folder_of_its_own(tmp_path: Path) -> None:
-    assert lay(tmp_path, run_of(1, lost=True)) == Verdict.FAIL
-    first = seen(tmp_path)
+def test_each_failing_run_is_moved_to_its_own_folder(tmp_path: Path) -> None:
+    assert write_run(tmp_path, run_of(1, lost=True)) == Verdict.FAIL
+    first = contents(tmp_path)
     assert save(run_of(2), tmp_path)[1] == tmp_path / "earlier-1"
-    assert seen(tmp_path / "earlier-1") == first and sorted(one.name for one in tmp_path.iterdir()) == [
+    assert contents(tmp_path / "earlier-1") == first and sorted(one.name for one in tmp_path.iterdir()) == [
         "earlier-1",
         "etcd.run.jsonl",
     ]
-    assert lay(tmp_path, run_of(3, lost=True)) == Verdict.FAIL  # the second was not judged: it is moved, too
+    assert (
+        write_run(tmp_path, run_of(3, lost=True)) == Verdict.FAIL
+    )  # the second run was not checked, so it is moved too
     assert save(run_of(4), tmp_path)[1] == tmp_path / "earlier-3"
     assert [seed_in(tmp_path / f"earlier-{n}" / "etcd.run.jsonl") for n in (1, 2, 3)] == [1, 2, 3]
     assert seed_in(tmp_path / "etcd.run.jsonl") == 4
@@ -89,17 +91,17 @@ def test_a_run_that_found_a_violation_is_moved_whole_and_each_into_a_folder_of_i
         lambda folder: (folder / "etcd.run.jsonl").write_bytes((folder / "etcd.run.jsonl").read_bytes()[:-20]),
     ],
 )
-def test_what_no_result_speaks_of_may_hold_a_violation(spoil: Callable[[Path], object], tmp_path: Path) -> None:
-    """Not judged, judged before another took its place, or cut."""
-    lay(tmp_path, run_of(1))
+def test_a_run_without_a_matching_result_is_kept(spoil: Callable[[Path], object], tmp_path: Path) -> None:
+    """The run has no result, has the result of another run, or is truncated."""
+    write_run(tmp_path, run_of(1))
     spoil(tmp_path)
     assert save(run_of(2), tmp_path)[1] == tmp_path / "earlier-1"
 
 
 def test_an_earlier_run_outlives_one_that_cannot_be_saved(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A full disk, told by a run of which half is written: nothing of the old one goes, the new one is in a temporary folder."""
-    lay(tmp_path / "out", run_of(1, lost=True))
-    before, new, write = seen(tmp_path / "out"), run_of(2), Run.save
+    """The disk fills up halfway through. The old run is intact, and the new one goes to a temporary folder."""
+    write_run(tmp_path / "out", run_of(1, lost=True))
+    before, new, write = contents(tmp_path / "out"), run_of(2), Run.save
     (tmp_path / "tmp").mkdir()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "tmp"))
 
@@ -113,7 +115,8 @@ def test_an_earlier_run_outlives_one_that_cannot_be_saved(tmp_path: Path, monkey
     where, moved, problems = save(new, tmp_path / "out")
     assert where.is_relative_to(tmp_path / "tmp") and seed_in(where) == 2 and moved is None
     assert (
-        problems == [f"can't write to {tmp_path / 'out'}: No space left on device"] and seen(tmp_path / "out") == before
+        problems == [f"can't write to {tmp_path / 'out'}: No space left on device"]
+        and contents(tmp_path / "out") == before
     )
 
 
@@ -124,15 +127,14 @@ def test_a_file_of_someone_else_is_refused_before_anything_starts(
 ) -> None:
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text(content, encoding="utf-8")
-    monkeypatch.setattr(
-        "kchaos.real.backends.cluster_of", lambda *_args, **_options: None
-    )  # nothing that could be started
+    # Make sure that no cluster can be started.
+    monkeypatch.setattr("kchaos.real.backends.cluster_of", lambda *_args, **_options: None)
     assert run_cli(["etcd", "--faults", "none", "--budget", "1s", "--out", str(tmp_path)]) == 2
     assert (
-        f"{tmp_path / name} was not written by `kchaos etcd`, and would be overwritten (name another folder by --out"
-        in capfd.readouterr().err
+        f"{tmp_path / name} was not written by `kchaos etcd`, and would be overwritten (choose another folder with "
+        f"--out" in capfd.readouterr().err
     )
-    assert seen(tmp_path) == {name: content.encode()}
+    assert contents(tmp_path) == {name: content.encode()}
 
 
 def test_logs_of_others_are_refused_only_where_a_run_would_write(tmp_path: Path) -> None:
@@ -144,10 +146,8 @@ def test_logs_of_others_are_refused_only_where_a_run_would_write(tmp_path: Path)
         refuse_foreign(tmp_path)
 
 
-def test_a_run_that_is_judged_again_writes_both_report_and_result(
-    tmp_path: Path, capfd: pytest.CaptureFixture[str]
-) -> None:
-    """Beside it, in place of what an earlier kchaos made of it, or where it is told to; of others' files it overwrites none."""
+def test_check_writes_both_report_and_result(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """They replace earlier ones next to the run, or go to --out. Other programs' files are never overwritten."""
     run_of(1, lost=True).save(tmp_path / "rare.jsonl")
     assert run_cli(["etcd", "check", str(tmp_path / "rare.jsonl"), "--json"]) == 1
     printed = capfd.readouterr().out
@@ -164,7 +164,7 @@ def test_a_run_that_is_judged_again_writes_both_report_and_result(
 
 
 @pytest.mark.parametrize("option", ["-q", "--json"])
-def test_who_closes_standard_output_gets_the_exit_code_and_the_files(option: str, tmp_path: Path) -> None:
+def test_closed_stdout_keeps_the_exit_code_and_the_files(option: str, tmp_path: Path) -> None:
     run_of(1, lost=True).save(tmp_path / "rare.jsonl")
     command = shlex.join([sys.executable, "-m", "kchaos.cli", "etcd", "check", str(tmp_path / "rare.jsonl"), option])
     done = subprocess.run(

@@ -1,4 +1,4 @@
-"""What the workload records of a real etcd is what etcd did: judged here by replaying the members' own history, without kchaos' checkers."""
+"""The workload records what a real etcd did. This replays the members' history, without using kchaos' checkers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from kchaos.engine.etcd.requests import Mix
 from kchaos.engine.etcd.status_poller import Poller
 from kchaos.engine.etcd.watchers import Watchers
 from kchaos.engine.etcd.workload import Workload
-from kchaos.history.etcd.operations import Operation, Outcome, Seen, operation_of
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome, operation_of
 from kchaos.history.record import Header, Run, load
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client
@@ -51,7 +51,7 @@ async def _run(cluster: ProcessCluster, meanwhile: Callable[[Workload], Coroutin
         return loop.time() - began
 
     recorder = Recorder(Header(), now)
-    asked, polled = asyncio.Event(), asyncio.Event()
+    stop_workload, stop_polling = asyncio.Event(), asyncio.Event()
     keys = Mix().names()
     async with AsyncExitStack() as stack:
         clients = {
@@ -60,16 +60,16 @@ async def _run(cluster: ProcessCluster, meanwhile: Callable[[Workload], Coroutin
         workload = Workload(clients, recorder, now, seed=5, **load)
         poller, watchers = Poller(clients, recorder), Watchers(clients, recorder, seed=5, keys=keys)
         async with watchers, asyncio.TaskGroup() as group:
-            group.create_task(poller.run(polled))
-            group.create_task(watchers.wander(asked))
-            asking = group.create_task(workload.run(asked))
+            group.create_task(poller.run(stop_polling))
+            group.create_task(watchers.watch_from_past(stop_workload))
+            asking = group.create_task(workload.run(stop_workload))
             await meanwhile(workload)
-            asked.set()
+            stop_workload.set()
             await asking
             held = await final_reads(clients, recorder, workload, poller, keys=keys, within_s=3.0)
             late = await watchers.caught_up(held, within_s=3.0)
-            polled.set()
-    assert [name for name, _ in late if name != "key-m3" or "m3" in held] == [], "a watcher was not told of all"
+            stop_polling.set()
+    assert [name for name, _ in late if name != "key-m3" or "m3" in held] == [], "a watcher did not catch up"
     assert workload.counters.operations == sum(1 for _ in recorder.so_far().marks("op"))
     return recorder.finish()
 
@@ -94,18 +94,18 @@ def history(run: Run, member: str) -> dict[int, list[list[Any]]]:
 
 
 def replay(run: Run) -> Counter[str]:
-    """Compare each operation with the history; return how many of each sort were compared."""
+    """Compare each operation with the history, and return how many of each kind were compared."""
     log = history(run, "m1")
     newest = max(log)
     assert sorted(log) == list(range(2, newest + 1)), "the history has a hole"
-    states: dict[int, dict[str, Seen]] = {1: {}}
+    states: dict[int, dict[str, KeyState]] = {1: {}}
     for revision in range(2, newest + 1):
         state = dict(states[revision - 1])
         for key, value, mod, create, version in log[revision]:
             old = state.pop(key, None)
             if value is None:
                 continue
-            state[key] = Seen(key, value, mod, version, create)
+            state[key] = KeyState(key, value, mod, version, create)
             assert (version, create) == ((old.version + 1, old.create_revision) if old else (1, revision))
         states[revision] = state
     values = {event[1] for events in log.values() for event in events}
@@ -125,14 +125,14 @@ def replay(run: Run) -> Counter[str]:
             assert one.deleted == sum(value is None for _, value in wanted)
         else:
             before = states[one.revision]
-        assert one.seen == tuple(before.get(key, Seen(key, None)) for key in one.reads)
-        held = all(before.get(key, Seen(key, None)).mod_revision == revision for key, revision in one.compares)
+        assert one.seen == tuple(before.get(key, KeyState(key, None)) for key in one.reads)
+        held = all(before.get(key, KeyState(key, None)).mod_revision == revision for key, revision in one.compares)
         assert one.succeeded == held
     return compared
 
 
 def watched(run: Run) -> dict[str, list[list[Any]]]:
-    """All events that each watcher was told, over all its streams."""
+    """Return the events that each watcher received, over all its streams."""
     found: dict[str, list[list[Any]]] = defaultdict(list)
     for mark in run.marks("watched"):
         found[mark.data["watcher"]] += [list(event) for event in mark.data["events"]]
@@ -140,7 +140,7 @@ def watched(run: Run) -> dict[str, list[list[Any]]]:
 
 
 def complete(run: Run) -> None:
-    """Each watcher was told exactly what its keys' history holds, from where it began to the last that it was told."""
+    """Assert that each watcher received exactly the history of its keys, from its start to its last event."""
     log = history(run, "m1")
     began: dict[str, tuple[str, int]] = {}
     for mark in run.marks("watch"):
@@ -160,7 +160,7 @@ def complete(run: Run) -> None:
 
 
 @pytest.mark.parametrize("server", SERVERS)
-def test_all_that_is_recorded_of_a_healthy_cluster_is_what_its_history_says(server: str, tmp_path: Path) -> None:
+def test_the_record_of_a_healthy_cluster_matches_its_history(server: str, tmp_path: Path) -> None:
     async def busy(workload: Workload) -> None:
         await until(workload, 1500)
 
@@ -189,13 +189,14 @@ def test_all_that_is_recorded_of_a_healthy_cluster_is_what_its_history_says(serv
 
 
 @pytest.mark.needs("etcd", "toxiproxy")
-def test_a_member_that_was_killed_leaves_failed_and_unknown_calls_new_processes_and_watches_without_a_hole(
+def test_kills_cause_failed_and_unknown_calls_but_no_watch_gaps(
     three: ProcessCluster,
 ) -> None:
     async def kills(workload: Workload) -> None:
         for member in ("m1", "m2", "m1", "m2", "m1", "m2"):
             await until(workload, workload.counters.operations + 500)
-            # frozen first, so that calls are under way when it dies; were they all reads, whose failures are plain, it takes another round
+            # Pause first, so that calls are in flight at the kill. If they are all reads, none gets an unknown outcome
+            # and another round is needed.
             await asyncio.to_thread(three.pause, member)
             await asyncio.sleep(0.2)
             await asyncio.to_thread(three.kill, member)
@@ -266,7 +267,7 @@ def test_a_rate_is_kept_and_keys_of_others_are_in_the_history() -> None:
 
 
 async def _two(a: ProcessCluster, b: ProcessCluster) -> tuple[Run, dict[str, int], list[tuple[str, int]]]:
-    """Read two clusters as if they were two members of one, the second of which has lost what came last."""
+    """Read two clusters as if they were members of one, where the second has lost its last writes."""
     recorder = Recorder(Header(), asyncio.get_running_loop().time)
     async with Client(a.endpoint("m1")) as first, Client(b.endpoint("m1")) as second:
         clients = {"m1": first, "m2": second}
@@ -286,14 +287,14 @@ def recorder_clock() -> float:
 
 
 @pytest.mark.needs("etcd", "toxiproxy")
-def test_a_member_that_has_lost_its_last_writes_is_read_as_far_as_it_goes_and_nobody_waits_for_them() -> None:
+def test_a_member_that_lost_writes_is_read_without_waiting() -> None:
     with cluster_of(1) as a, cluster_of(1) as b:
         run, held, late = asyncio.run(_two(a, b))
     assert held == {"m1": 21, "m2": 16}
     assert late == []
     reads = [operation_of(mark) for mark in run.marks("op")]
     assert Counter((one.member, one.revision) for one in reads) == {("m1", 21): 1, ("m2", 16): 2}, (
-        "who is behind is asked again"
+        "a lagging member is read again"
     )
     assert {(mark.data["member"], mark.data["revision"]) for mark in run.marks("hash")} == {
         ("m1", 21),
@@ -316,18 +317,18 @@ class _Failing:
 
 
 @pytest.mark.parametrize(
-    ("error", "told"),
+    ("error", "recorded"),
     [
         (RuntimeError("the channel is closed"), "RuntimeError: the channel is closed"),
         (asyncio.CancelledError(), "CANCELLED: by kchaos"),
     ],
 )
-def test_a_write_is_on_record_however_its_call_ends(error: BaseException, told: str) -> None:
-    """It may have been sent: without it, what it wrote would be told of as if nobody had written it."""
+def test_a_write_is_on_record_however_its_call_ends(error: BaseException, recorded: str) -> None:
+    """The call may have been sent. If it were not recorded, its value would seem to have no writer."""
     recorder = Recorder(Header(), lambda: 1.0)
     clients: Any = {"m1": _Failing(error)}
     workload = Workload(clients, recorder, lambda: 1.0, seed=0)
     with pytest.raises(type(error)):
         asyncio.run(workload.do(0, "m1", Call("put", (), (("k", "v"),), ())))
     (operation,) = map(operation_of, recorder.finish().marks("op"))
-    assert (operation.outcome, operation.writes, operation.error) == (Outcome.UNKNOWN, (("k", "v"),), told)
+    assert (operation.outcome, operation.writes, operation.error) == (Outcome.UNKNOWN, (("k", "v"),), recorded)

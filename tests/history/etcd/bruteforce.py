@@ -1,6 +1,6 @@
-"""Linearizability by search over all orders, after Wing & Gong (1993) with Lowe's memory of configurations (2017): slow and plain.
+"""A slow, simple linearizability check over all orders: Wing & Gong (1993) with Lowe's memoization (2017).
 
-Shares nothing with what it is the judge of: no order by revision, no placement; only the meaning of one operation on a store.
+It shares no logic with the checker under test. It uses no revision order, only the effect of one operation on a store.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ EMPTY: Store = (1, ())
 
 
 def apply(store: Store, one: Operation) -> tuple[Store, tuple[int, bool, tuple[tuple[object, ...], ...], int]]:
-    """Return the store after an operation, and its answer: revision, succeeded, seen, deleted."""
+    """Return the store after an operation, and the response: revision, succeeded, seen, deleted."""
     revision, kv = store[0], dict(store[1])
     succeeded = all((kv[key][1] if key in kv else 0) == mod for key, mod in one.compares)
     seen = tuple(
@@ -42,7 +42,7 @@ def apply(store: Store, one: Operation) -> tuple[Store, tuple[int, bool, tuple[t
 
 
 def changes(before: Store, after: Store) -> tuple[Event, ...]:
-    """Return what a member's log holds of the step from one store to the next, in order of key."""
+    """Return the log events for the step from one store to the next, sorted by key."""
     old, new = dict(before[1]), dict(after[1])
     return tuple(
         Event(key, None, after[0]) if key not in new else Event(key, new[key][0], new[key][1], new[key][3], new[key][2])
@@ -52,9 +52,10 @@ def changes(before: Store, after: Store) -> tuple[Event, ...]:
 
 
 def linearizable(operations: Sequence[Operation], log: Log | None = None) -> bool:
-    """Tell whether some order of all acknowledged operations and some of the unknown ones explains every answer, in keeping with real time.
+    """Return whether some real-time order of all acknowledged and some unknown operations explains every response.
 
-    With ``log`` each step to a revision that it covers must change exactly what it holds there, and its last revision must be reached.
+    With ``log``, each step to a revision it covers must make exactly the logged changes, and its last revision must be
+    reached.
     """
     ops = [
         one

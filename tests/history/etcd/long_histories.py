@@ -1,4 +1,4 @@
-"""Long histories, as a linearizable etcd would have answered them: for the figures, and for planting a single bug in many operations."""
+"""Long linearizable histories, for benchmarks and for planting a single bug among many operations."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from kchaos.history.etcd.events import Event
-from kchaos.history.etcd.operations import Operation, Outcome, Seen, mark_data
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
 from kchaos.history.record import Header, Mark, Run
 
 MEMBERS = ("m1", "m2", "m3")
@@ -24,13 +24,14 @@ def long_history(
     unknown_every: int = 500,
     events: list[Event] | None = None,
 ) -> list[Operation]:
-    """Return ``count`` operations of several processes at about 1,000 a second, in the order in which they returned or were given up.
+    """Return ``count`` operations by several processes, about 1,000 a second, sorted by return time.
 
-    One of ``unknown_every`` operations is a write without an answer; half of those took effect, some long after. What happened is added to ``events``.
+    One in ``unknown_every`` is an unanswered write. Half of those take effect, some much later. The actual changes are
+    appended to ``events``.
     """
     random = Random(seed)
     names = [f"k{i}" for i in range(keys)]
-    state: dict[str, Seen] = {}
+    state: dict[str, KeyState] = {}
     revision, t = 1, 0.0
     free = [0.0] * processes
     out: list[Operation] = []
@@ -39,7 +40,7 @@ def long_history(
 
     def put(key: str, value: str) -> None:
         old = state.get(key)
-        now = state[key] = Seen(
+        now = state[key] = KeyState(
             key, value, revision, old.version + 1 if old else 1, old.create_revision if old else revision
         )
         if events is not None:
@@ -54,7 +55,7 @@ def long_history(
         free[process] = end + 0.0001
         key, member, dice = names[random.randrange(keys)], MEMBERS[process % 3], random.random()
         here = state.get(key)
-        seen = (here if here is not None else Seen(key, None),)
+        seen = (here if here is not None else KeyState(key, None),)
         if dice < 0.45:
             kind = "get" if dice < 0.35 else "serializable-get"
             out.append(Operation(process, member, kind, call, end, ok, reads=(key,), revision=revision, seen=seen))
@@ -72,7 +73,7 @@ def long_history(
             revision += 1
             put(*pending.pop())
             here = state.get(key)
-            seen = (here if here is not None else Seen(key, None),)
+            seen = (here if here is not None else KeyState(key, None),)
         if dice < 0.8:
             revision += 1
             put(key, value)
@@ -133,11 +134,11 @@ def long_history(
 
 
 def long_run(count: int, faults: int = 30, seed: int = 1) -> Run:
-    """Return a run of three members with ``count`` operations, three watchers that resume at each fault, and everything that is read at the end."""
+    """Return a three-member run with ``count`` operations, three watchers that resume, and the final reads."""
     events: list[Event] = []
     operations = long_history(count, seed, events=events)
     end_s = operations[-1].return_s
-    told = [list(event) for event in events]
+    rows = [list(event) for event in events]
     marks: list[tuple[float, str, dict[str, Any]]] = [(one.return_s, "op", mark_data(one)) for one in operations]
     marks += [(0.0, "phase", {"name": "chaos"}), (end_s + 1, "phase", {"name": "final"})]
     at = {one.revision: one.return_s for one in operations if one.revision}
@@ -170,7 +171,7 @@ def long_run(count: int, faults: int = 30, seed: int = 1) -> Run:
                 },
             )
         )
-        log = {"same_as": "m1"} if number else {"from_revision": 1, "revision": events[-1].mod_revision, "events": told}
+        log = {"same_as": "m1"} if number else {"from_revision": 1, "revision": events[-1].mod_revision, "events": rows}
         marks.append((end_s + 2, "log", {"member": member, **log}))
         marks += _watching(f"w{number}", member, events, at, len(events) // faults)
     for step in range(faults):
@@ -195,7 +196,7 @@ def long_run(count: int, faults: int = 30, seed: int = 1) -> Run:
 def _watching(
     watcher: str, member: str, events: list[Event], at: dict[int, float], resumes: int
 ) -> list[tuple[float, str, dict[str, Any]]]:
-    """Return what one watcher is told: one response for each revision, a resumption now and then."""
+    """Return the marks of one watcher: one response per revision, and an occasional resume."""
     marks: list[tuple[float, str, dict[str, Any]]] = []
     t, last, batch = 0.0, 0, list[Event]()
 

@@ -1,4 +1,4 @@
-"""Random histories: what a linearizable store would have answered to a few processes, and ways to spoil them."""
+"""Random linearizable histories of a few processes, and functions that corrupt them."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from random import Random
 
 from kchaos.history.etcd.events import Event, Log, log_of
-from kchaos.history.etcd.operations import Operation, Outcome, Seen
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from tests.history.etcd.bruteforce import EMPTY, Store, apply, changes
 
 KEYS = ("a", "b", "c")
 
 
-def _asked(random: Random, store: Store, number: int, keys: Sequence[str], values: int) -> dict[str, object]:
-    """Draw what is asked for: the few values make equal ones likely."""
+def _random_request(random: Random, store: Store, number: int, keys: Sequence[str], values: int) -> dict[str, object]:
+    """Generate a request. With few values, duplicates are likely."""
     held = dict(store[1])
     key = random.choice(keys)
     value = f"v{random.randrange(values)}" if values else f"v{number}"
@@ -47,9 +47,9 @@ def _asked(random: Random, store: Store, number: int, keys: Sequence[str], value
 
 
 def history(random: Random, most: int = 8, processes: int = 4, events: list[Event] | None = None) -> list[Operation]:
-    """Return up to ``most`` operations as a linearizable store answered them; some answers were lost, with or without effect.
+    """Return a linearizable history of up to ``most`` operations. Some responses are lost, with or without effect.
 
-    What happened in the store is added to ``events``, whoever was told of it.
+    The actual changes are appended to ``events``, whether or not a client saw them.
     """
     keys = KEYS[: random.randint(1, 3)]
     values = random.choice((0, 0, 1, 2))
@@ -62,7 +62,7 @@ def history(random: Random, most: int = 8, processes: int = 4, events: list[Even
     t = 0.0
 
     def take(one: Operation) -> tuple[int, bool, tuple[tuple[object, ...], ...], int]:
-        """Let it take effect; return its answer."""
+        """Apply an operation and return its response."""
         nonlocal store
         after, answer = apply(store, one)
         if events is not None and after[0] != store[0]:
@@ -77,8 +77,8 @@ def history(random: Random, most: int = 8, processes: int = 4, events: list[Even
         t = max(t, call)
         end = t + random.choice((0.0, 0.5, 1.0, 3.0))
         busy[process] = end + random.choice((0.0, 0.5))
-        asked = _asked(random, store, number, keys, values)
-        one = Operation(process, random.choice(("m1", "m2")), call_s=call, return_s=end, outcome=Outcome.OK, **asked)  # type: ignore[arg-type]
+        request = _random_request(random, store, number, keys, values)
+        one = Operation(process, random.choice(("m1", "m2")), call_s=call, return_s=end, outcome=Outcome.OK, **request)  # type: ignore[arg-type]
         unknown = random.random() < lost
         if unknown:
             one = one._replace(outcome=Outcome.UNKNOWN, error="timeout")
@@ -89,7 +89,7 @@ def history(random: Random, most: int = 8, processes: int = 4, events: list[Even
         else:
             revision, succeeded, seen, deleted = take(one)
             one = one._replace(
-                revision=revision, succeeded=succeeded, seen=tuple(Seen(*s) for s in seen), deleted=deleted
+                revision=revision, succeeded=succeeded, seen=tuple(KeyState(*s) for s in seen), deleted=deleted
             )  # type: ignore[misc]
         out.append(one)
         if late and random.random() < 0.3:
@@ -99,12 +99,12 @@ def history(random: Random, most: int = 8, processes: int = 4, events: list[Even
 
 
 def log_for(events: Sequence[Event]) -> Log:
-    """Return the whole log of a member that holds what happened."""
+    """Return the complete log of these events."""
     return log_of("m1", events, 1, max((event.mod_revision for event in events), default=1))
 
 
 def shortened(random: Random, log: Log) -> Log:
-    """Return a log that tells of fewer revisions, and says so: its beginning is compacted away, or its member is behind. All that it says is true."""
+    """Return a correct log that covers fewer revisions, as after compaction or on a lagging member."""
     first, last = log.first, log.last
     if random.random() < 0.6:
         first = random.randint(1, log.last)
@@ -118,15 +118,15 @@ def shortened(random: Random, log: Log) -> Log:
     )
 
 
-def spoiled_log(random: Random, log: Log) -> Log:
-    """Return a log that is wrong in one place, or, by chance, true all the same."""
+def corrupted_log(random: Random, log: Log) -> Log:
+    """Return a log with one corruption. By chance it may still be correct."""
     revisions = dict(log.revisions)
     last = log.last
     what = random.randrange(7) if revisions else 6
     at = random.choice(sorted(revisions)) if revisions else 0
-    if what == 0:  # a revision that it does not hold
+    if what == 0:  # drop a revision
         del revisions[at]
-    elif what == 1:  # a revision that it does not hold, and what came after it is one too early
+    elif what == 1:  # drop a revision and renumber the later ones
         last -= 1
         moved = {
             one - (one > at): [event._replace(mod_revision=event.mod_revision - (one > at)) for event in events]
@@ -134,7 +134,7 @@ def spoiled_log(random: Random, log: Log) -> Log:
             if one != at
         }
         revisions = {one: tuple(events) for one, events in moved.items()}
-    elif what == 2:  # two revisions with each other's contents
+    elif what == 2:  # swap the contents of two revisions
         other = random.choice(sorted(revisions))
         revisions[at], revisions[other] = (
             tuple(event._replace(mod_revision=to) for event in revisions[of]) for to, of in ((at, other), (other, at))
@@ -146,7 +146,7 @@ def spoiled_log(random: Random, log: Log) -> Log:
             revisions[at] = events[1:]
         else:
             revisions[at] = tuple(sorted((*events, Event(random.choice(absent), "v0", at, at, 1))))
-    elif what in (4, 5):  # another content
+    elif what in (4, 5):  # change an event's content
         events = revisions[at]
         which = random.randrange(len(events))
         one = events[which]
@@ -158,8 +158,8 @@ def spoiled_log(random: Random, log: Log) -> Log:
             change = random.choice(
                 (other, gone, {"version": one.version + 1}, {"create_revision": max(1, one.create_revision - 1)})
             )
-        revisions[at] = (*events[:which], one._replace(**change), *events[which + 1 :])  # type: ignore[arg-type]  # fields of an event
-    else:  # a write at the end that nobody was told of: one that had no answer may have made it
+        revisions[at] = (*events[:which], one._replace(**change), *events[which + 1 :])  # type: ignore[arg-type]
+    else:  # append a change that no client saw, which an unanswered write may explain
         last += 1
         revisions[last] = (
             Event(
@@ -172,8 +172,8 @@ def spoiled_log(random: Random, log: Log) -> Log:
     return Log(log.member, log.first, last, revisions)
 
 
-def spoiled(random: Random, operations: Sequence[Operation]) -> list[Operation]:
-    """Return the history with one to two of its answers changed in one place; it may be linearizable all the same."""
+def corrupted(random: Random, operations: Sequence[Operation]) -> list[Operation]:
+    """Return the history with one or two corrupted operations. It may still be linearizable."""
     out = list(operations)
     for _ in range(random.choice((1, 1, 2))):
         at = random.randrange(len(out))
@@ -187,7 +187,7 @@ def spoiled(random: Random, operations: Sequence[Operation]) -> list[Operation]:
             seen = one.seen[which]
             change = random.randrange(5)
             if change == 0:
-                seen = Seen(seen.key, None)
+                seen = KeyState(seen.key, None)
             elif change == 1:
                 seen = seen._replace(value=random.choice((None, "v0", "v1", "vx")))
             elif change == 2:

@@ -1,4 +1,4 @@
-"""The checker of linearizability says of every small history what a search over all orders says; and of long ones it finds the one thing wrong."""
+"""The linearizability checker agrees with brute force on small histories, and finds a single bug in long ones."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from kchaos.history.etcd.durability import durable
 from kchaos.history.etcd.events import Event, Log, log_of
 from kchaos.history.etcd.linearize import linearizable
-from kchaos.history.etcd.operations import Operation, Outcome, Seen
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from kchaos.history.etcd.placement import place
 from tests.history.etcd import bruteforce
 from tests.history.etcd.long_histories import long_history
-from tests.history.etcd.random_histories import history, log_for, shortened, spoiled, spoiled_log
+from tests.history.etcd.random_histories import corrupted, corrupted_log, history, log_for, shortened
 from tests.history.etcd.witness_count import enough_witnesses
 
 SAMPLE = 4_000
@@ -25,7 +25,7 @@ WHOLE = 100_000
 
 
 def _agree(operations: list[Operation], log: Log | None = None) -> str:
-    """Return what both say of a history."""
+    """Assert that both checkers agree on a history, and return their verdict."""
     want = "ok" if bruteforce.linearizable(operations, log) else "violation"
     found = linearizable(operations, log)
     assert found.verdict == want, (want, found, operations, log)
@@ -35,39 +35,39 @@ def _agree(operations: list[Operation], log: Log | None = None) -> str:
     return want
 
 
-def _drawn(seeds: range) -> Counter[tuple[bool, str]]:
-    """Return how often (spoiled, verdict) came of histories drawn from seeds, every second of them spoiled; each is judged by both."""
+def _check_random(seeds: range) -> Counter[tuple[bool, str]]:
+    """Check one random history per seed, corrupting every second one. Return counts by (corrupted, verdict)."""
     counts: Counter[tuple[bool, str]] = Counter()
     for seed in seeds:
         random = Random(seed)
         operations = history(random, *random.choice(((8, 4), (8, 4), (12, 6))))
         bad = bool(seed % 2)
         if bad:
-            operations = spoiled(random, operations)
+            operations = corrupted(random, operations)
         counts[bad, _agree(operations)] += 1
     return counts
 
 
 def test_a_sample_of_small_histories_agrees_with_a_search_over_all_orders() -> None:
-    """Half are spoiled, and of those more than half are then wrong: neither answer is the rule."""
-    counts = _drawn(range(SAMPLE))
+    """Half of the histories are corrupted, and both verdicts are common among those."""
+    counts = _check_random(range(SAMPLE))
     assert counts[False, "ok"] == SAMPLE // 2, "what a linearizable store answers is linearizable"
     assert min(counts[True, "ok"], counts[True, "violation"]) > SAMPLE // 10, counts
 
 
 @pytest.mark.soak
 def test_many_small_histories_agree_with_a_search_over_all_orders() -> None:
-    counts = _drawn(range(WHOLE))
+    counts = _check_random(range(WHOLE))
     assert (
         sum(counts.values()) == WHOLE and counts[False, "ok"] == WHOLE // 2 and counts[True, "violation"] > WHOLE // 10
     ), counts
 
 
-# -- with the log of a member ------------------------------------------------------------------------------------------
+# Small histories with a member's log
 
 
-def _drawn_with_log(seeds: range) -> Counter[tuple[str, str]]:
-    """Return how often (what was done to it, verdict) came of histories with a member's log: half are wrong in something, a third of the logs is short."""
+def _check_random_with_log(seeds: range) -> Counter[tuple[str, str]]:
+    """Return counts by (corruption, verdict) for histories with a log. Half are corrupted, a third have short logs."""
     counts: Counter[tuple[str, str]] = Counter()
     for seed in seeds:
         random = Random(seed)
@@ -76,9 +76,9 @@ def _drawn_with_log(seeds: range) -> Counter[tuple[str, str]]:
         log = whole = log_for(events)
         what = ("true", "answers", "true", "log", "true", "log", "true", "both")[seed % 8]
         if what in ("answers", "both"):
-            operations = spoiled(random, operations)
+            operations = corrupted(random, operations)
         if what in ("log", "both"):
-            log = spoiled_log(random, log)
+            log = corrupted_log(random, log)
         if random.random() < 1 / 3:
             log = shortened(random, log)
         counts[what, _agree(operations, log)] += 1
@@ -88,22 +88,22 @@ def _drawn_with_log(seeds: range) -> Counter[tuple[str, str]]:
 
 
 def _balanced(counts: Counter[tuple[str, str]], of: int) -> None:
-    """Neither answer is the rule, but for what is true."""
+    """Assert that correct histories pass, and that corrupted ones get both verdicts."""
     assert counts["true", "ok"] == of // 2 and counts["true", "violation"] == 0, counts
     for what in ("answers", "log", "both"):
         assert counts[what, "violation"] > of // 40 and counts[what, "ok"] > of // 200, counts
 
 
-def test_a_sample_of_small_histories_with_a_log_agrees_with_a_search_over_all_orders_that_make_that_log() -> None:
-    _balanced(_drawn_with_log(range(SAMPLE)), SAMPLE)
+def test_sample_of_small_histories_with_a_log_agrees_with_brute_force() -> None:
+    _balanced(_check_random_with_log(range(SAMPLE)), SAMPLE)
 
 
 @pytest.mark.soak
-def test_many_small_histories_with_a_log_agree_with_a_search_over_all_orders_that_make_that_log() -> None:
-    _balanced(_drawn_with_log(range(WHOLE)), WHOLE)
+def test_many_small_histories_with_a_log_agree_with_brute_force() -> None:
+    _balanced(_check_random_with_log(range(WHOLE)), WHOLE)
 
 
-# -- anything at all ---------------------------------------------------------------------------------------------------
+# Arbitrary histories
 
 _keys = st.sampled_from(("a", "b"))
 _numbers = st.integers(0, 5)
@@ -112,16 +112,16 @@ _values = st.sampled_from((None, "x", "y"))
 
 @st.composite
 def _operation(draw: st.DrawFn) -> Operation:
-    """An operation with an answer of its own making: it fits the others by chance only."""
+    """Generate an operation with an arbitrary response, which fits the others only by chance."""
     call = draw(st.integers(0, 6))
     outcome = draw(st.sampled_from((Outcome.OK, Outcome.OK, Outcome.OK, Outcome.UNKNOWN, Outcome.FAILED)))
     reads = draw(st.lists(_keys, unique=True, max_size=2))
     writes = draw(st.lists(st.tuples(_keys, _values), unique_by=lambda one: one[0], max_size=2))
     answered = outcome is Outcome.OK
     seen = tuple(
-        Seen(key, value, draw(st.integers(1, 5)), draw(st.integers(1, 3)), draw(st.integers(1, 5)))
+        KeyState(key, value, draw(st.integers(1, 5)), draw(st.integers(1, 3)), draw(st.integers(1, 5)))
         if value is not None
-        else Seen(key, None)
+        else KeyState(key, None)
         for key, value in ((key, draw(_values)) for key in reads)
     )
     return Operation(
@@ -143,14 +143,14 @@ def _operation(draw: st.DrawFn) -> Operation:
 
 @settings(max_examples=15 * settings.default.max_examples)
 @given(st.lists(_operation(), max_size=6))
-def test_arbitrary_answers_are_judged_alike(operations: list[Operation]) -> None:
+def test_arbitrary_responses_agree_with_brute_force(operations: list[Operation]) -> None:
     _agree(operations)
 
 
 @settings(max_examples=5 * settings.default.max_examples)
 @given(st.integers(0, 2**32), st.integers(1, 3))
-def test_what_a_store_answered_with_one_answer_exchanged_is_judged_alike(seed: int, swaps: int) -> None:
-    """Answers of the right form at the wrong place."""
+def test_swapped_responses_agree_with_brute_force(seed: int, swaps: int) -> None:
+    """The responses are well formed but belong to other operations."""
     random = Random(seed)
     operations = history(random)
     for _ in range(swaps):
@@ -164,7 +164,7 @@ def test_what_a_store_answered_with_one_answer_exchanged_is_judged_alike(seed: i
     _agree(operations)
 
 
-# -- long histories with one thing wrong -------------------------------------------------------------------------------
+# Long histories with one bug
 
 LONG = 20_000
 
@@ -180,7 +180,7 @@ def _read(one: Operation) -> bool:
 
 
 def _stale(operations: list[Operation]) -> int:
-    """A read that goes to a member that was left behind long ago."""
+    """Make a read return a very old state."""
     early = next(one for one in operations if _read(one))
     at = _first(operations, lambda one: _read(one) and one.reads == early.reads)
     operations[at] = operations[at]._replace(revision=early.revision, seen=early.seen)
@@ -188,7 +188,7 @@ def _stale(operations: list[Operation]) -> int:
 
 
 def _lost(operations: list[Operation]) -> int:
-    """A read as of the right revision, without what was last written to its key."""
+    """Make a read at the right revision miss the last write to its key."""
     at = _first(operations, lambda one: _read(one) and one.seen[0].version > 1)
     seen = operations[at].seen[0]
     before = max(
@@ -211,7 +211,7 @@ def _nowhere(operations: list[Operation]) -> int:
 
 
 def _version(operations: list[Operation]) -> int:
-    """What says that one write more or less took effect."""
+    """Make a read's version imply one write too many."""
     at = _first(operations, _read)
     seen = operations[at].seen[0]
     operations[at] = operations[at]._replace(seen=(seen._replace(version=seen.version + 1),))
@@ -219,7 +219,7 @@ def _version(operations: list[Operation]) -> int:
 
 
 def _twice(operations: list[Operation]) -> int:
-    """Two members give the same revision away."""
+    """Give two writes the same revision."""
     at = _first(operations, lambda one: one.kind == "put")
     before = max(one.revision for one in operations if one.kind == "put" and one.revision < operations[at].revision)
     operations[at] = operations[at]._replace(revision=before)
@@ -227,7 +227,7 @@ def _twice(operations: list[Operation]) -> int:
 
 
 def _forgotten(operations: list[Operation]) -> int:
-    """An acknowledged delete of a key that is still there."""
+    """Make a delete of an existing key report that it deleted nothing."""
     at = _first(operations, lambda one: one.kind == "delete" and one.deleted == 1)
     operations[at] = operations[at]._replace(deleted=0, revision=operations[at].revision - 1)
     return at
@@ -245,8 +245,8 @@ PLANTED = {
 
 @pytest.mark.parametrize("unknown_every", [10**9, 200])
 @pytest.mark.parametrize("plant", PLANTED, ids=lambda one: one.__name__.strip("_"))
-def test_one_thing_wrong_is_found_among_many(plant: Callable[[list[Operation]], int], unknown_every: int) -> None:
-    """With and without unanswered writes that could have been to blame; the one that is wrong is among the witnesses."""
+def test_one_bug_is_found_in_a_long_history(plant: Callable[[list[Operation]], int], unknown_every: int) -> None:
+    """With or without unanswered writes that could explain it, the wrong operation is among the witnesses."""
     operations = long_history(LONG, unknown_every=unknown_every)
     assert linearizable(operations).verdict == "ok"
     at = plant(operations)
@@ -256,7 +256,7 @@ def test_one_thing_wrong_is_found_among_many(plant: Callable[[list[Operation]], 
     assert at in {witness.number for one in found.anomalies for witness in one.witnesses}, found.anomalies
 
 
-# -- with the log of the store -----------------------------------------------------------------------------------------
+# How the log is used
 
 
 def _put(revision: int, value: str, t: float, outcome: Outcome = Outcome.OK) -> Operation:
@@ -266,7 +266,7 @@ def _put(revision: int, value: str, t: float, outcome: Outcome = Outcome.OK) -> 
 
 
 def test_the_log_says_what_unanswered_writes_did() -> None:
-    """Nobody read it, so that without the log anything may have been."""
+    """No client read the value, so only the log can show that it is wrong."""
     operations = [_put(2, "x", 1.0), _put(0, "y", 2.0, Outcome.UNKNOWN), _put(4, "z", 3.0)]
     wrote = [Event("a", "x", 2, 2, 1), Event("a", "y", 3, 2, 2), Event("a", "z", 4, 2, 3)]
     assert linearizable(operations).verdict == "ok"
@@ -275,7 +275,7 @@ def test_the_log_says_what_unanswered_writes_did() -> None:
     assert linearizable(operations, log_of("m1", wrote, 1, 4)).verdict == "violation"
 
 
-def test_what_the_log_holds_past_the_last_answer_is_explained_too() -> None:
+def test_log_events_after_the_last_response_are_checked() -> None:
     operations = [_put(2, "x", 1.0), _put(0, "y", 2.0, Outcome.UNKNOWN)]
     late = [Event("a", "x", 2, 2, 1), Event("a", "y", 3, 2, 2)]
     assert linearizable(operations, log_of("m1", late, 1, 3)).verdict == "ok"
@@ -295,7 +295,7 @@ def test_an_acknowledged_change_is_in_the_log_as_it_was() -> None:
         assert [one.rule for one in found.anomalies] == ["not-in-the-log"], wrong
 
 
-def test_what_the_log_does_not_cover_is_not_asked_of_it() -> None:
+def test_revisions_outside_the_log_are_not_compared_with_it() -> None:
     """It may have been compacted, or end earlier."""
     operations = [_put(2, "x", 1.0), _put(3, "y", 2.0)]
     assert linearizable(operations, log_of("m1", [Event("a", "y", 3, 2, 2)], 3, 3)).verdict == "ok"
@@ -312,11 +312,11 @@ def test_a_long_history_with_its_log_is_explained() -> None:
     assert linearizable(operations, log_of("m1", events, 1, events[-1].mod_revision)).verdict == "violation"
 
 
-def test_a_search_that_was_given_up_says_so() -> None:
-    """Never "ok": that is only said of an order that was replayed to its end."""
+def test_an_abandoned_search_is_unknown() -> None:
+    """The verdict "ok" requires an order that was replayed to its end."""
     operations = long_history(2_000, unknown_every=10)
     found = linearizable(operations, effort=-1_900)
-    assert (found.verdict, found.anomalies) == ("unknown", ()) and "given up" in found.reason
+    assert (found.verdict, found.anomalies) == ("unknown", ()) and "the search stopped" in found.reason
     assert linearizable(operations).verdict == "ok"
 
 

@@ -1,8 +1,8 @@
-"""Serializable reads without a history: what an answer does not tell is held against nobody."""
+"""Without a log, a serializable read is not blamed when it is unclear which keys a transaction deleted."""
 
 from __future__ import annotations
 
-from kchaos.history.etcd.operations import Operation, Outcome, Seen
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from kchaos.history.etcd.serializable import past_reads
 
 BEFORE = (
@@ -12,7 +12,7 @@ BEFORE = (
 
 
 def read(value: str | None, mod_revision: int) -> Operation:
-    seen = Seen("a", value, mod_revision, mod_revision and 1, mod_revision)
+    seen = KeyState("a", value, mod_revision, mod_revision and 1, mod_revision)
     return Operation(1, "m2", "serializable-get", 0.4, 0.5, Outcome.OK, reads=("a",), revision=3, seen=(seen,))
 
 

@@ -1,13 +1,13 @@
-"""The rule of all checkers: two to four witnesses for each anomaly, and where there is but one it is said that there is no other."""
+"""The rule for all checkers: an anomaly has two to four witnesses, or says that there is only one."""
 
 from __future__ import annotations
 
-from kchaos.history.etcd.anomaly import ALONE, Anomaly
+from kchaos.history.etcd.anomaly import SINGLE_WITNESS_NOTE, Anomaly
 
 
 def enough_witnesses(one: Anomaly) -> bool:
-    """Tell whether an anomaly has two to four, all different. Raises AssertionError for one that has none, too many, or one without saying so."""
+    """Return whether an anomaly has two to four distinct witnesses. Fail unless it does, or says it has only one."""
     assert 1 <= len(one.witnesses) <= 4, one
     assert len(set(one.witnesses)) == len(one.witnesses), one
-    assert (len(one.witnesses) == 1) == (ALONE in one.words), one
+    assert (len(one.witnesses) == 1) == (SINGLE_WITNESS_NOTE in one.message), one
     return len(one.witnesses) > 1

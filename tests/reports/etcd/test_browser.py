@@ -1,4 +1,4 @@
-"""The page of a run of real etcd in a real browser: everybody can read it, it asks for nothing, and time can be stretched."""
+"""The etcd report in a real browser: it is accessible, loads nothing, and its timeline can be zoomed."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ def hostile(tmp_path: Path) -> Path:
 
 @pytest.mark.needs("browser", "axe-core")
 @pytest.mark.parametrize("look", [{}, {"dark": True}, {"width": 400}], ids=["light", "dark", "narrow"])
-def test_everybody_can_read_it(etcd_page: Path, tmp_path: Path, look: dict[str, Any]) -> None:
-    """axe-core finds nothing, whatever the verdict, by day, by night and on a phone."""
+def test_the_page_is_accessible(etcd_page: Path, tmp_path: Path, look: dict[str, Any]) -> None:
+    """axe-core finds no violations for any verdict, in light mode, dark mode or at phone width."""
     assert violations(etcd_page, tmp_path, **look) == []
 
 
 @pytest.mark.needs("browser", "axe-core")
-def test_everybody_can_read_it_on_paper_and_without_scripts(etcd_page: Path, tmp_path: Path) -> None:
+def test_the_page_is_accessible_in_print_and_without_scripts(etcd_page: Path, tmp_path: Path) -> None:
     text = etcd_page.read_text(encoding="utf-8")
     paper, still = tmp_path / "paper.html", tmp_path / "still.html"
     paper.write_text(text.replace("@media print", "@media all"), encoding="utf-8")
@@ -51,13 +51,13 @@ def test_everybody_can_read_it_on_paper_and_without_scripts(etcd_page: Path, tmp
 
 @pytest.mark.needs("browser", "axe-core")
 def test_hostile_keys_do_not_run(hostile: Path, tmp_path: Path) -> None:
-    """Neither do they break what axe-core looks for."""
+    """They also cause no accessibility violations."""
     assert violations(hostile, tmp_path, "window.alert = () => { throw new Error('a key has run'); };", dark=True) == []
 
 
 @pytest.mark.needs("browser")
 def test_it_loads_nothing(hostile: Path, etcd_page: Path, tmp_path: Path) -> None:
-    """Even without the policy the browser asks for nothing beside the page, with all of it open."""
+    """Even without the Content-Security-Policy, and with all sections open, the browser requests nothing else."""
     script = "told.textContent = JSON.stringify(performance.getEntriesByType('resource').map((one) => one.name));"
     for page in (hostile, etcd_page):
         assert told(Browser(tmp_path).document(page, f"{ALL_OPEN}{TOLD}{script}")) == []
@@ -65,26 +65,32 @@ def test_it_loads_nothing(hostile: Path, etcd_page: Path, tmp_path: Path) -> Non
 
 @pytest.mark.needs("browser")
 @pytest.mark.parametrize("width", [400, 1200])
-def test_nothing_sticks_out(hostile: Path, tmp_path: Path, width: int) -> None:
-    """The page does not scroll sideways: what is wide scrolls by itself."""
-    script = "told.textContent = JSON.stringify([document.documentElement.scrollWidth, document.documentElement.clientWidth]);"
+def test_the_page_has_no_horizontal_overflow(hostile: Path, tmp_path: Path, width: int) -> None:
+    """The page does not scroll sideways. Wide elements have their own scrollbars."""
+    script = (
+        "told.textContent = JSON.stringify([document.documentElement.scrollWidth, "
+        "document.documentElement.clientWidth]);"
+    )
     wide, have = told(Browser(tmp_path).document(hostile, f"{ALL_OPEN}{TOLD}{script}", width=width))
     assert wide <= have
 
 
 @pytest.mark.needs("browser")
-def test_time_can_be_stretched(etcd_page: Path, tmp_path: Path) -> None:
-    """Twice as long: bars and curves move, the marks of terms keep their width; and all is as it was after "all"."""
+def test_the_timeline_can_be_zoomed(etcd_page: Path, tmp_path: Path) -> None:
+    """Zooming doubles the width of bars but not of term marks, and "all" restores the original view."""
     script = """
     const one = diagrams[0];
     const state = () => [...one.svg.querySelectorAll('rect.running, rect.term, path.curve')]
-      .map((each) => each.getAttribute('d')?.replaceAll(/\\.0(?!\\d)/g, '') ?? Number(each.getAttribute('width')).toFixed(3));
+      .map((each) => each.getAttribute('d')?.replaceAll(/\\.0(?!\\d)/g, '')
+        ?? Number(each.getAttribute('width')).toFixed(3));
     const before = state(), bar = one.svg.querySelector('rect.running'), was = Number(bar.getAttribute('width'));
     const [, more, all] = one.tools.querySelectorAll('button');
     more.click();
-    const now = Number(bar.getAttribute('width')), term = Number(one.svg.querySelector('rect.term').getAttribute('width'));
+    const now = Number(bar.getAttribute('width'));
+    const term = Number(one.svg.querySelector('rect.term').getAttribute('width'));
     all.click();
-    told.textContent = JSON.stringify({count: diagrams.length, was, now, term, same: JSON.stringify(before) === JSON.stringify(state())});
+    const same = JSON.stringify(before) === JSON.stringify(state());
+    told.textContent = JSON.stringify({count: diagrams.length, was, now, term, same});
     """
     found = told(Browser(tmp_path).document(etcd_page, f"{TOLD}{script}"))
     assert found["count"] == 1 and abs(found["now"] - 2 * found["was"]) < 0.5 and found["term"] == 1.2 and found["same"]

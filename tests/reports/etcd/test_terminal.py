@@ -1,4 +1,4 @@
-"""A run of real etcd in a terminal: the verdict first, the witnesses, what was not tested, and where everything is."""
+"""Terminal output for an etcd run: the verdict first, then witnesses, what was not tested, and file paths."""
 
 from __future__ import annotations
 
@@ -20,49 +20,49 @@ def shown(result: EtcdResult, width: int = 100, quiet: bool = False) -> str:
     return out.getvalue()
 
 
-def test_a_failure_is_told_with_its_witnesses() -> None:
+def test_a_failure_is_shown_with_its_witnesses() -> None:
     text = shown(etcd_result(Verdict.FAIL))
     lines = text.splitlines()
-    assert (
-        lines[0]
-        == "FAIL: acknowledged-writes-last does not hold: k7 = 42 was acknowledged at revision 815, and a read begun 3.3 s later saw revision 812"
+    assert lines[0] == (
+        "FAIL: acknowledged-writes-last does not hold: k7 = 42 was acknowledged at revision 815, "
+        "and a read begun 3.3 s later saw revision 812"
     )
-    for said in (
+    for expected in (
         "error   KC500 acknowledged-writes-last: k7 = 42 was",
         "  4. process 6 read k7",
         "seen 3 times",
         "faults around it: latency m3 at 7.5 s (inert); kill m1 at 10.5 s",
         "https://etcd.io/docs",
         "Report: out/report.html",
-        "Run:    out/etcd.run.jsonl  (kchaos etcd check judges it again)",
+        "Run:    out/etcd.run.jsonl  (check it again with kchaos etcd check)",
     ):
-        assert said in text, said
+        assert expected in text, expected
 
 
-def test_a_pass_says_what_bit_and_what_was_never_tried() -> None:
+def test_a_pass_lists_effective_and_unexercised_faults() -> None:
     text = shown(etcd_result(Verdict.PASS))
-    for said in (
-        "PASS: linearizable, durable, as far as it was asked: 3,000 operations, 6 faults bit",
+    for expected in (
+        "PASS: linearizable, durable, as far as tested: 3,000 operations, 6 faults had an effect",
         "2,910 ok, 30 failed, 60 unknown",
-        "Faults that bit: isolate, pause ×2, kill, partition-halves, one-way-from",
+        "Faults that had an effect: isolate, pause ×2, kill, partition-halves, one-way-from",
         "such as pause m2: terms 1, applied lag 20",
-        "Without effect, so nothing is claimed of them: latency, isolate",
+        "Without effect, so not covered by the verdict: latency, isolate",
         "Not injected: isolate (nobody leads now)",
-        "Never exercised: reset, slow-close (--faults NAME or a larger --budget does)",
+        "Never exercised: reset, slow-close (use --faults NAME or a larger --budget)",
         "remark: throughput was low",
-        "Not exercised, so nothing is claimed: watch-complete",
+        "Not exercised, so not covered by the verdict: watch-complete",
         "Not modelled: disk faults; leases",
         "etcd 3.5.1, toxiproxy 2.12.0",
         "seed 1",
     ):
-        assert said in text, said
+        assert expected in text, expected
 
 
 def test_unknown_says_why() -> None:
-    text = shown(etcd_result(Verdict.UNKNOWN, reasons=("few operations: 12", "no fault bit")))
+    text = shown(etcd_result(Verdict.UNKNOWN, reasons=("few operations: 12", "no fault had an effect")))
     assert (
         text.count("few operations: 12") == 1
-        and "  no fault bit" in text
+        and "  no fault had an effect" in text
         and text.startswith("UNKNOWN: few operations: 12; 3,000 operations")
     )
 

@@ -1,4 +1,4 @@
-"""From a run with a planted bug to its page: what the checkers say is wrong stands there, with its witnesses."""
+"""From a planted bug to the report: each of the checkers' findings appears with its witnesses."""
 
 from __future__ import annotations
 
@@ -13,24 +13,24 @@ from rich.console import Console
 from kchaos.engine.etcd.judge import result_of
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.errors import InvalidScenario
-from kchaos.history.etcd.operations import Seen
+from kchaos.history.etcd.operations import KeyState
 from kchaos.history.record import Header, Mark, Run
 from kchaos.reports.etcd.page import html
 from kchaos.reports.etcd.terminal import show
-from tests.properties.etcd_story import EVENTS, K7, K9, Story
+from tests.properties.etcd.story import EVENTS, K7, K9, Story
 from tests.reports.test_html import Page
 
 
 def stale_read(story: Story) -> None:
-    story.change("read d", revision=4, seen=(Seen(K7, "c", 4, 2, 2), Seen(K9, "b", 3, 1, 3)))
+    story.change("read d", revision=4, seen=(KeyState(K7, "c", 4, 2, 2), KeyState(K9, "b", 3, 1, 3)))
 
 
 def lost_write(story: Story) -> None:
-    story.change("read d", seen=(Seen(K7, "c", 4, 2, 2), Seen(K9, None)))
+    story.change("read d", seen=(KeyState(K7, "c", 4, 2, 2), KeyState(K9, None)))
 
 
 def missed_event(story: Story) -> None:
-    del story.watch[8]  # the progress after it says that all was told
+    del story.watch[8]  # the next progress notification covers this event
 
 
 def histories_differ(story: Story) -> None:
@@ -43,7 +43,7 @@ def another_write_in_the_log(story: Story) -> None:
 
 
 def nobody_answers(story: Story) -> None:
-    """All that is known of them is what they said before."""
+    """Only the members' earlier responses are known."""
     story.logs, story.hashes = {}, {}
     story.finals = {member: {"reachable": False} for member in story.finals}
 
@@ -69,8 +69,8 @@ PLANTS = [
 
 
 @pytest.mark.parametrize("plant", PLANTS)
-def test_a_planted_bug_is_told(plant: Callable[[Story], None]) -> None:
-    """Page and terminal name the property, what is wrong and each witness; operations have their row and their bar."""
+def test_a_planted_bug_is_reported(plant: Callable[[Story], None]) -> None:
+    """The page and terminal show the property, the summary and each witness. Operations get a row and a bar."""
     story = Story()
     plant(story)
     run = story.run()
@@ -82,7 +82,7 @@ def test_a_planted_bug_is_told(plant: Callable[[Story], None]) -> None:
     show(result, Console(file=out, width=400))
     for finding in result.findings:
         assert 2 <= len(finding.witness) <= 4 and all(
-            f"  {number}. {told}" in out.getvalue() for number, told in enumerate(finding.witness, start=1)
+            f"  {number}. {line}" in out.getvalue() for number, line in enumerate(finding.witness, start=1)
         )
         assert finding.property in words and finding.summary in words and finding.summary in out.getvalue()
         for one in finding.proof:
@@ -96,7 +96,7 @@ def test_a_planted_bug_is_told(plant: Callable[[Story], None]) -> None:
 
 
 def test_the_result_can_be_read_again() -> None:
-    """As JSON it holds the witnesses as they were, so that a page made of it is the same."""
+    """The witnesses survive a JSON round trip, so the page is the same."""
     story = Story()
     stale_read(story)
     run = story.run()
@@ -116,7 +116,7 @@ def test_a_healthy_run_names_what_held() -> None:
 @pytest.mark.parametrize("data", [{}, {"name": ["x"], "member": 3}, {"member": "m1", "event": "started", "t": 1}])
 @pytest.mark.parametrize("what", ["phase", "op", "status", "member", "watch", "watched", "panic", "watch-ended"])
 def test_a_run_that_was_edited_is_refused_or_shown(what: str, data: dict[str, object]) -> None:
-    """Never a traceback: either there is a page, or one sentence says what is wrong."""
+    """The outcome is a page or a one-sentence error, never a traceback."""
     run = Run(Header(), [Mark(1.0, what, data)], "")
     result = result_of(Run(Header(), [], ""), command="", saved="")
     try:

@@ -1,4 +1,4 @@
-"""A run of three members of etcd, told by hand: healthy as it stands, and open to every change."""
+"""A scripted run of three etcd members. It is healthy, and tests modify it to plant bugs."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from kchaos.history.etcd.operations import Operation, Outcome, Seen, mark_data
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
 from kchaos.history.record import Header, Mark, Run
 from kchaos.properties.etcd import ETCD, judge
 from tests.properties.planted import Found
@@ -33,19 +33,19 @@ def op(t: float, kind: str, revision: int, process: int = 1, member: str = "m1",
 
 
 class Story:
-    """A healthy run; a case changes what it names before :meth:`judged`."""
+    """A healthy run that a test modifies before it calls :meth:`judged`."""
 
     def __init__(self) -> None:
         self.operations = {
             "put a": op(1.0, "put", 2, writes=((K7, "a"),)),
             "put b": op(1.1, "put", 3, 2, "m2", writes=((K9, "b"),)),
-            "read a": op(1.2, "get", 3, 3, "m3", reads=(K7,), seen=(Seen(K7, "a", 2, 1, 2),)),
+            "read a": op(1.2, "get", 3, 3, "m3", reads=(K7,), seen=(KeyState(K7, "a", 2, 1, 2),)),
             "cas c": op(1.3, "cas", 4, compares=((K7, 2),), writes=((K7, "c"),)),
-            "old": op(1.4, "serializable-get", 3, 3, "m3", reads=(K7,), seen=(Seen(K7, "a", 2, 1, 2),)),
+            "old": op(1.4, "serializable-get", 3, 3, "m3", reads=(K7,), seen=(KeyState(K7, "a", 2, 1, 2),)),
             "txn d": op(1.5, "txn", 5, 2, "m2", writes=((K7, "d"), (K9, "d"))),
             "delete": op(1.6, "delete", 6, writes=((K9, None),), deleted=1),
-            "read d": op(1.7, "get", 6, 3, "m3", reads=(K7, K9), seen=(Seen(K7, "d", 5, 3, 2), Seen(K9, None))),
-            "late": op(1.8, "serializable-get", 6, 3, "m3", reads=(K9,), seen=(Seen(K9, None),)),
+            "read d": op(1.7, "get", 6, 3, "m3", reads=(K7, K9), seen=(KeyState(K7, "d", 5, 3, 2), KeyState(K9, None))),
+            "late": op(1.8, "serializable-get", 6, 3, "m3", reads=(K9,), seen=(KeyState(K9, None),)),
         }
         self.watch: list[tuple[float, str, dict[str, Any]]] = [
             (0.9, "watch", {"watcher": "w", "member": "m2", "prefix": "k", "from_revision": 2}),
@@ -98,11 +98,11 @@ class Story:
         return Run(Header(scenario={"system": "etcd"}), list(entries), "")
 
     def judged(self, *idents: str) -> Found:
-        """Return what is found by the properties that a case is about: one thing wrong is mostly a breach of several claims."""
+        """Return the violations of the given properties only, since one bug usually violates several."""
         return list(judge(self.run(), [ETCD[ident] for ident in idents]).found)
 
     def late_write(self, call_s: float = 1.62) -> None:
-        """Add a write without an answer, which took revision 7, if it took any."""
+        """Add an unanswered write. If it took effect, it took revision 7."""
         self.operations["late write"] = Operation(
             9, "m1", "put", call_s, call_s + 0.03, Outcome.UNKNOWN, writes=((K7, "e"),), error="timeout"
         )
@@ -110,7 +110,7 @@ class Story:
     def status(
         self, t: float, member: str, revision: int, term: int = 2, *, asked_s: float = 0.0, leader: str = "m1"
     ) -> None:
-        """Add a member's status, asked for right before it was told if nothing else is said."""
+        """Add a member's status. By default it was requested just before ``t``."""
         data = {
             "member": member,
             "revision": revision,

@@ -1,4 +1,4 @@
-"""Planted bugs of real etcd: a run of three members, told by hand, with one thing wrong; its twin differs by that alone."""
+"""Planted etcd bugs: each case is a scripted run with one bug, and its twin is the same run without it."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from collections.abc import Callable
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.history.etcd.anomaly import ALONE
-from kchaos.history.etcd.operations import Outcome, Seen
+from kchaos.history.etcd.anomaly import SINGLE_WITNESS_NOTE
+from kchaos.history.etcd.operations import KeyState, Outcome
 from kchaos.properties.etcd import ETCD, judge
 from kchaos.properties.user.declared import undecided
-from tests.properties.etcd_story import EVENTS, EVENTS_7, K7, K9, MEMBERS, Story, op
+from tests.properties.etcd.story import EVENTS, EVENTS_7, K7, K9, MEMBERS, Story, op
 from tests.properties.planted import Case, Cases, Found
 
 CASES = Cases()
@@ -38,7 +38,7 @@ def bug(ident: str, root: str, severity: Severity = Severity.ERROR) -> Callable[
 
 @bug("KC401", "stale-read")
 def a_read_misses_what_was_acknowledged_before_it(story: Story) -> None:
-    story.change("read d", revision=4, seen=(Seen(K7, "c", 4, 2, 2), Seen(K9, "b", 3, 1, 3)))
+    story.change("read d", revision=4, seen=(KeyState(K7, "c", 4, 2, 2), KeyState(K9, "b", 3, 1, 3)))
 
 
 @bug("KC401", "duplicate-revision")
@@ -48,7 +48,7 @@ def two_members_give_one_revision_twice(story: Story) -> None:
 
 @bug("KC401", "value-from-nowhere")
 def a_read_sees_what_nobody_wrote(story: Story) -> None:
-    story.change("read a", seen=(Seen(K7, "z", 1, 1, 1),))
+    story.change("read a", seen=(KeyState(K7, "z", 1, 1, 1),))
 
 
 @bug("KC401", "wrong-compare")
@@ -58,12 +58,12 @@ def a_comparison_holds_that_should_not(story: Story) -> None:
 
 @bug("KC401", "impossible-revision")
 def a_read_is_as_of_before_there_was_a_store(story: Story) -> None:
-    story.change("read a", call_s=0.8, return_s=0.9, revision=0, seen=(Seen(K7, None),))
+    story.change("read a", call_s=0.8, return_s=0.9, revision=0, seen=(KeyState(K7, None),))
 
 
 @bug("KC401", "wrong-answer")
-def a_read_is_told_of_less_than_it_asked_for(story: Story) -> None:
-    story.change("read d", seen=(Seen(K7, "d", 5, 3, 2),))
+def a_read_receives_less_than_it_requested(story: Story) -> None:
+    story.change("read d", seen=(KeyState(K7, "d", 5, 3, 2),))
 
 
 @bug("KC401", "wrong-delete-count")
@@ -78,7 +78,7 @@ def an_acknowledged_write_is_another_in_the_history(story: Story) -> None:
 
 @bug("KC401", "gap")
 def the_history_goes_on_where_nobody_wrote(story: Story) -> None:
-    """A call without an answer wrote something else."""
+    """The only unanswered call wrote something else."""
     del story.operations["late"], story.operations["read d"]
     story.change("delete", outcome=Outcome.UNKNOWN, revision=0, deleted=0)
     story.logs = dict.fromkeys(MEMBERS, (*EVENTS[:5], (K9, "y", 6, 3, 3)))
@@ -88,7 +88,7 @@ def the_history_goes_on_where_nobody_wrote(story: Story) -> None:
 def a_revision_that_nobody_took_is_seen_with_what_nobody_wrote(story: Story) -> None:
     story.logs = {}
     story.change("txn d", outcome=Outcome.UNKNOWN, revision=0)
-    story.change("read d", seen=(Seen(K7, "e", 5, 3, 2), Seen(K9, None)))
+    story.change("read d", seen=(KeyState(K7, "e", 5, 3, 2), KeyState(K9, None)))
 
 
 @bug("KC402", "otherwise")
@@ -104,24 +104,24 @@ def an_acknowledged_write_is_in_nobodys_history(story: Story) -> None:
 @bug("KC402", "lost")
 def without_logs_the_final_read_knows_nothing_of_a_write(story: Story) -> None:
     story.logs = {}
-    story.operations["final"] = op(2.05, "get", 6, 3, "m3", reads=(K7,), seen=(Seen(K7, "c", 4, 2, 2),))
+    story.operations["final"] = op(2.05, "get", 6, 3, "m3", reads=(K7,), seen=(KeyState(K7, "c", 4, 2, 2),))
 
 
 @bug("KC403", "not-a-past-state")
 def a_serializable_read_mixes_two_states(story: Story) -> None:
-    """As of revision 3 the key was not yet what it says."""
-    story.change("old", seen=(Seen(K7, "c", 4, 2, 2),))
+    """At revision 3 the key did not have that value yet."""
+    story.change("old", seen=(KeyState(K7, "c", 4, 2, 2),))
 
 
 @bug("KC403", "not-a-past-state")
 def a_serializable_read_sees_what_nobody_wrote(story: Story) -> None:
     story.logs = {}
-    story.change("old", reads=("k8",), seen=(Seen("k8", "z", 3, 1, 3),))
+    story.change("old", reads=("k8",), seen=(KeyState("k8", "z", 3, 1, 3),))
 
 
 @bug("KC403", "not-a-past-state")
 def a_serializable_read_sees_what_no_history_holds(story: Story) -> None:
-    story.change("old", reads=("k8",), seen=(Seen("k8", "z", 3, 1, 3),))
+    story.change("old", reads=("k8",), seen=(KeyState("k8", "z", 3, 1, 3),))
 
 
 @bug("KC403", "future")
@@ -131,17 +131,17 @@ def a_serializable_read_is_ahead_of_time(story: Story) -> None:
 
 @bug("KC403", "future")
 def a_serializable_read_sees_a_write_that_is_called_only_later(story: Story) -> None:
-    """It got no answer: the members' histories hold its value, so that it is known by that."""
+    """The write was not acknowledged, so it is identified by its value in the members' histories."""
     story.logs = dict.fromkeys(MEMBERS, EVENTS_7)
     story.late_write(1.9)
-    story.change("late", revision=7, reads=(K7,), seen=(Seen(K7, "e", 7, 4, 2),))
+    story.change("late", revision=7, reads=(K7,), seen=(KeyState(K7, "e", 7, 4, 2),))
 
 
 @bug("KC403", "future")
-def without_logs_a_read_is_held_against_who_can_have_written_what_it_shows(story: Story) -> None:
+def without_logs_a_read_is_compared_with_its_possible_writers(story: Story) -> None:
     story.logs = {}
     story.late_write(1.9)
-    story.change("late", revision=7, reads=(K7,), seen=(Seen(K7, "e", 7, 4, 2),))
+    story.change("late", revision=7, reads=(K7,), seen=(KeyState(K7, "e", 7, 4, 2),))
 
 
 @bug("KC404", "twice")
@@ -150,24 +150,24 @@ def a_whole_history_holds_an_event_twice(story: Story) -> None:
 
 
 @bug("KC404", "order")
-def a_whole_history_is_told_out_of_order(story: Story) -> None:
+def a_whole_history_is_delivered_out_of_order(story: Story) -> None:
     story.logs = dict.fromkeys(MEMBERS, (EVENTS[1], EVENTS[0], *EVENTS[2:]))
 
 
 @bug("KC404", "twice")
-def a_watcher_that_resumes_is_told_again(story: Story) -> None:
+def a_watcher_that_resumes_receives_an_event_again(story: Story) -> None:
     story.watch[5] = (1.4, "watch", {"watcher": "w", "member": "m3", "prefix": "k", "from_revision": 0})
     story.watch[6] = (1.41, "watch-created", {"watcher": "w", "revision": 3})
     story.watch[7] = (1.51, "watched", {"watcher": "w", "revision": 5, "events": [EVENTS[2], EVENTS[3], EVENTS[4]]})
 
 
 @bug("KC404", "too-early")
-def a_watcher_is_told_of_what_it_did_not_ask_for(story: Story) -> None:
+def a_watcher_receives_what_it_did_not_ask_for(story: Story) -> None:
     story.watch[7] = (1.51, "watched", {"watcher": "w", "revision": 5, "events": [EVENTS[2], EVENTS[3], EVENTS[4]]})
 
 
 def confirmed_late(story: Story, version: str, first: int = 2) -> None:
-    """The watch is from now on, and is confirmed when the store has gone on to revision 3; ``first``: of which event it is told first."""
+    """Make the watch start from now and be confirmed at revision 3. ``first`` is the revision of its first event."""
     story.more.append((0.0, "versions", {"etcd": version}))
     story.watch[0] = (0.9, "watch", {"watcher": "w", "member": "m2", "prefix": "k", "from_revision": 0})
     story.watch[1] = (1.2, "watch-created", {"watcher": "w", "revision": 3})
@@ -177,19 +177,19 @@ def confirmed_late(story: Story, version: str, first: int = 2) -> None:
 @pytest.mark.parametrize("version", ["3.4.38", "3.5.22", "3.6.2", "3.6.11", "3.7.0"])
 @pytest.mark.parametrize("first", [2, 3])
 def test_events_may_follow_a_confirmation_that_is_ahead_of_them(version: str, first: int) -> None:
-    """The watch began when it was asked for, before it was confirmed: it is told of all from its first event on."""
+    """The watch started before it was confirmed, and receives everything from its first event on."""
     story = Story()
     confirmed_late(story, version, first)
     assert story.judged(*ETCD) == Story().judged(*ETCD)
 
 
 @bug("KC404", "too-early")
-def an_older_version_tells_of_what_came_before_the_confirmation(story: Story) -> None:
+def an_older_version_delivers_what_came_before_the_confirmation(story: Story) -> None:
     confirmed_late(story, "3.6.1")
 
 
 @bug("KC404", "too-early")
-def a_watch_from_now_on_is_told_of_what_its_member_had_before(story: Story) -> None:
+def a_watch_from_now_on_receives_what_its_member_had_before(story: Story) -> None:
     confirmed_late(story, "3.6.2")
     story.more.append((0.5, "status", {"member": "m2", "revision": 2, "raft_term": 2, "leader": "m1"}))
 
@@ -206,7 +206,7 @@ def events_come_out_of_order(story: Story) -> None:
 
 
 @bug("KC404", "bookmark")
-def an_event_comes_after_the_notification_that_all_were_told(story: Story) -> None:
+def an_event_comes_after_the_notification_that_all_were_delivered(story: Story) -> None:
     story.watch[9] = (1.55, "progress", {"watcher": "w", "revision": 6})
 
 
@@ -217,19 +217,19 @@ def a_notification_overtakes_events(story: Story) -> None:
 
 
 @bug("KC405", "missing")
-def an_event_is_never_told(story: Story) -> None:
+def an_event_is_never_delivered(story: Story) -> None:
     del story.watch[3]
     story.watch[4] = (1.4, "watch", {"watcher": "w", "member": "m3", "prefix": "k", "from_revision": 4})
 
 
 @bug("KC405", "missing")
-def a_notification_says_that_all_were_told_although_one_was_not(story: Story) -> None:
+def a_notification_says_that_all_were_delivered_although_one_was_not(story: Story) -> None:
     del story.watch[8]
 
 
 @bug("KC405", "late", Severity.WARNING)
-def a_watcher_is_not_told_although_all_is_healed(story: Story) -> None:
-    """No later event shows that one was left out: that is no proof, but it is told."""
+def a_watcher_is_late_although_all_is_healed(story: Story) -> None:
+    """No later event proves that one was skipped, so this is only a warning."""
     del story.watch[8:]
     story.watch.append((2.4, "watch-late", {"watcher": "w", "revision": 6}))
 
@@ -240,12 +240,12 @@ def an_event_has_another_content(story: Story) -> None:
 
 
 @bug("KC405", "invented")
-def an_event_is_told_that_never_was(story: Story) -> None:
+def an_event_is_delivered_that_never_was(story: Story) -> None:
     story.watch[3] = (1.31, "watched", {"watcher": "w", "revision": 4, "events": [(K9, "y", 4, 3, 2), EVENTS[2]]})
 
 
 @bug("KC405", "invented")
-def an_event_that_was_told_is_gone_in_the_end(story: Story) -> None:
+def an_event_that_was_delivered_is_gone_in_the_end(story: Story) -> None:
     story.late_write()
     story.watch[9] = (1.85, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
 
@@ -256,12 +256,12 @@ def a_notification_names_a_revision_that_never_came(story: Story) -> None:
 
 
 @bug("KC405", "future")
-def an_event_is_told_before_its_change_is_asked_for(story: Story) -> None:
+def an_event_is_delivered_before_its_change_is_requested(story: Story) -> None:
     story.watch[8] = (1.55, *story.watch[8][1:])
 
 
 @bug("KC405", "future")
-def an_event_is_told_before_any_call_that_can_have_made_it(story: Story) -> None:
+def an_event_is_delivered_before_any_call_that_can_have_made_it(story: Story) -> None:
     story.logs = dict.fromkeys(MEMBERS, EVENTS_7)
     story.late_write(1.95)
     story.watch[9] = (1.9, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
@@ -289,7 +289,7 @@ def members_hold_different_histories(story: Story) -> None:
 
 @bug("KC408", "revision-went-back")
 def an_answer_is_as_of_before_another(story: Story) -> None:
-    """Among members: what one told is known to all who ask for the latest."""
+    """A linearizable read must see every revision that any member has reported."""
     story.change("late", call_s=1.61, return_s=1.62)
     story.change("read d", revision=5)
 
@@ -317,7 +317,7 @@ def a_serializable_read_knows_less_than_the_status_before_it(story: Story) -> No
 
 
 @bug("KC408", "revision-went-back")
-def a_read_misses_what_a_watcher_was_told_of(story: Story) -> None:
+def a_read_misses_what_a_watcher_received(story: Story) -> None:
     story.late_write()
     story.logs = dict.fromkeys(MEMBERS, EVENTS_7)
     story.watch[9] = (1.66, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
@@ -331,7 +331,7 @@ def a_read_misses_what_a_member_had_applied(story: Story) -> None:
 
 
 @bug("KC408", "revision-went-back")
-def a_change_takes_a_revision_that_was_there_before_it_was_asked_for(story: Story) -> None:
+def a_change_takes_a_revision_that_was_there_before_it_was_requested(story: Story) -> None:
     story.status(1.55, "m2", 6)
 
 
@@ -391,19 +391,19 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
     case.check(bad, monkeypatch)
 
 
-def test_the_healthy_story_puts_all_to_the_test() -> None:
+def test_the_healthy_story_exercises_all_properties() -> None:
     judged = judge(Story().run())
     assert judged.found == () and set(judged.exercised) == set(ETCD)
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)
 def test_witnesses_are_shown(case: Case, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A violation names who saw what: two to four of them, all different, in words that name processes or members."""
+    """A violation has two to four distinct witnesses, each naming a process, member, watcher or history."""
     for _, violation in case.plant(True, monkeypatch):
         if undecided(violation):
-            continue  # a sentence of its own, beside the finding that proves it
+            continue  # an undecided result has only a reason; the accompanying finding has the witnesses
         assert 2 <= len(set(violation.figures["witness"])) == len(violation.figures["witness"]) <= 4, violation
-        assert ALONE not in violation.summary
+        assert SINGLE_WITNESS_NOTE not in violation.summary
         assert all(
             any(name in words for name in ("process", *MEMBERS, "watcher", "history"))
             for words in violation.figures["witness"]

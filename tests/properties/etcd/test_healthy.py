@@ -1,4 +1,4 @@
-"""What a healthy etcd does that looks like a bug: a run of three members, told by hand, in which nothing is violated."""
+"""Behaviour of a healthy etcd that looks like a bug but must not be reported."""
 
 from __future__ import annotations
 
@@ -6,16 +6,16 @@ from collections.abc import Callable
 
 import pytest
 
-from kchaos.history.etcd.operations import Operation, Outcome, Seen
+from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from kchaos.properties.etcd import ETCD
-from tests.properties.etcd_story import EVENTS_7, K7, K9, MEMBERS, Story
+from tests.properties.etcd.story import EVENTS_7, K7, K9, MEMBERS, Story
 
 
 def test_a_restart_may_set_a_member_back() -> None:
-    """What was not yet on its disk, a member learns again: within one life of its process it never goes back."""
+    """A restarted member must relearn what was not on its disk, so revisions are compared only between restarts."""
     story = Story()
     story.change("late", revision=5)
-    story.change("late", seen=(Seen(K9, "d", 5, 2, 3),))
+    story.change("late", seen=(KeyState(K9, "d", 5, 2, 3),))
     story.more += [
         (1.71, "member", {"member": "m3", "event": "killed"}),
         (1.72, "member", {"member": "m3", "event": "restarted"}),
@@ -24,7 +24,7 @@ def test_a_restart_may_set_a_member_back() -> None:
 
 
 def _applied_7(story: Story) -> None:
-    """An unanswered write took effect after all was read: between the last operation and the final reads."""
+    """Add an unanswered write that took effect between the last operation and the final reads."""
     story.late_write()
     story.logs = dict.fromkeys(MEMBERS, EVENTS_7)
 
@@ -36,13 +36,13 @@ def a_write_surfaces_while_a_read_is_under_way(story: Story) -> None:
 
 
 def a_write_surfaces_after_the_histories_were_read(story: Story) -> None:
-    """They end where a read of before it ends."""
+    """The histories end at the revision of an earlier read."""
     story.late_write()
     story.watch.append((2.15, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]}))
     story.watch.append((2.16, "progress", {"watcher": "w", "revision": 7}))
 
 
-def a_member_lags_behind_what_others_tell(story: Story) -> None:
+def a_member_lags_behind_what_others_report(story: Story) -> None:
     """A status and a serializable read need no quorum."""
     _applied_7(story)
     story.watch[9] = (1.75, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
@@ -50,20 +50,20 @@ def a_member_lags_behind_what_others_tell(story: Story) -> None:
     story.status(1.79, "m3", 6, 1, leader="")
 
 
-def a_watcher_is_told_right_before_its_members_store_moves(story: Story) -> None:
-    """Etcd hands out an event, then moves the revision that a serializable read is as of: m3 told it, and m3 answers."""
+def a_watcher_is_notified_right_before_its_members_store_moves(story: Story) -> None:
+    """etcd sends an event before it advances the revision that serializable reads see. Here m3 does both."""
     _applied_7(story)
     story.watch[9] = (1.79, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
 
 
-def two_statuses_come_in_another_order_than_they_were_asked_for(story: Story) -> None:
+def two_statuses_come_in_another_order_than_they_were_requested(story: Story) -> None:
     _applied_7(story)
     story.status(1.9, "m2", 7, 3, asked_s=1.88)
     story.status(1.91, "m2", 6, 2, asked_s=1.87)
 
 
 def a_restart_sets_a_member_back(story: Story) -> None:
-    """To what was last committed to its disk; its term is that of what it has applied."""
+    """It restarts from its last commit to disk, and reports the term of its last applied entry."""
     story.status(1.7, "m2", 6, 3)
     story.more += [
         (1.71, "member", {"member": "m2", "event": "killed"}),
@@ -74,7 +74,7 @@ def a_restart_sets_a_member_back(story: Story) -> None:
 
 
 def a_new_leader_is_named_beside_the_old_term(story: Story) -> None:
-    """The term is that of the last applied entry, and the new leader's first one is not applied yet: seen in healthy runs."""
+    """A status has the term of the last applied entry, which is not yet the new leader's. Seen in healthy runs."""
     story.status(1.9, "m2", 6, 2, leader="m1")
     story.status(1.91, "m3", 6, 2, leader="m2")
     story.status(1.95, "m3", 6, 2, leader="m2")
@@ -86,11 +86,11 @@ def one_of_two_calls_without_an_answer_was_called_in_time(story: Story) -> None:
         10, "m2", "put", 1.95, 1.99, Outcome.UNKNOWN, writes=((K7, "e"),), error="timeout"
     )
     story.watch[9] = (1.9, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
-    story.change("late", revision=7, reads=(K7,), seen=(Seen(K7, "e", 7, 4, 2),))
+    story.change("late", revision=7, reads=(K7,), seen=(KeyState(K7, "e", 7, 4, 2),))
 
 
 def a_run_has_no_final_reads(story: Story) -> None:
-    """What was told last nobody has read again."""
+    """No read confirms the last event that was delivered."""
     story.late_write()
     story.logs, story.hashes = {}, {}
     story.watch[9] = (1.9, "watched", {"watcher": "w", "revision": 7, "events": [EVENTS_7[6]]})
@@ -99,9 +99,9 @@ def a_run_has_no_final_reads(story: Story) -> None:
 HEALTHY = (
     a_write_surfaces_while_a_read_is_under_way,
     a_write_surfaces_after_the_histories_were_read,
-    a_member_lags_behind_what_others_tell,
-    a_watcher_is_told_right_before_its_members_store_moves,
-    two_statuses_come_in_another_order_than_they_were_asked_for,
+    a_member_lags_behind_what_others_report,
+    a_watcher_is_notified_right_before_its_members_store_moves,
+    two_statuses_come_in_another_order_than_they_were_requested,
     a_restart_sets_a_member_back,
     a_new_leader_is_named_beside_the_old_term,
     one_of_two_calls_without_an_answer_was_called_in_time,
@@ -110,15 +110,15 @@ HEALTHY = (
 
 
 @pytest.mark.parametrize("change", HEALTHY)
-def test_what_a_healthy_etcd_does_is_no_violation(change: Callable[[Story], None]) -> None:
-    """Each looks like one of the planted bugs, and is none."""
+def test_healthy_behaviour_is_not_a_violation(change: Callable[[Story], None]) -> None:
+    """Each case resembles a planted bug but is correct."""
     story = Story()
     change(story)
     assert story.judged(*ETCD) == []
 
 
-def test_a_run_that_does_not_say_when_a_status_was_asked_for_is_judged_up_to_its_final_reads() -> None:
-    """Runs of before: a member was asked again only when it had answered, but for the end, where two ask."""
+def test_statuses_without_request_times_are_checked_until_the_final_reads() -> None:
+    """In older runs a member was polled only after its previous response, except during the final reads."""
     for t, found in ((1.9, ["member-went-back"]), (2.4, [])):
         story = Story()
         for after, revision in ((0.0, 6), (0.01, 5)):

@@ -1,0 +1,131 @@
+"""The marks that a run of real etcd records, declared for the reference page and the tests.
+
+A run of `kchaos etcd` has the same file format as any other run: a header, the marks in the order they were recorded,
+and the digest. `t` and every field that ends in `_s` are seconds since the start of the run, on one monotonic clock in
+the kchaos process. The scenario in the header has `system: etcd`. Its `inputs` list the faults that could be injected
+(`faults`), whether the user named them (`named`), the workload (`clients`, `rate`) and the command line (`command`).
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from kchaos.history.etcd.operations import OP, Operation
+
+
+class MarkFormat(NamedTuple):
+    """One kind of mark."""
+
+    what: str
+    """The kind's name: `e` in the run file."""
+    fields: tuple[str, ...]
+    """Every field that such a mark can have, besides `t` and `e`."""
+    meaning: str
+    """When it is recorded and what its fields mean, in Markdown."""
+
+
+MARKS: tuple[MarkFormat, ...] = (
+    MarkFormat("phase", ("name",), "A phase begins: `boot`, `chaos`, `heal`, `settle` or `final`."),
+    MarkFormat(
+        "versions",
+        ("kchaos", "etcd", "toxiproxy", "backend", "python", "docker", "image"),
+        "The software in use. Recorded once. `docker` and `image` are present only with containers, "
+        "and `toxiproxy` only if it is used.",
+    ),
+    MarkFormat(
+        OP,
+        Operation._fields,
+        "A client's call returned, or the client gave up. Fields that have their default value are omitted. "
+        "`kchaos/history/etcd/operations.py` describes the fields.",
+    ),
+    MarkFormat(
+        "watch",
+        ("watcher", "member", "prefix", "from_revision", "single"),
+        "A watch is requested. `from_revision` 0 means from now on. `single` is present, and true, "
+        "if `prefix` is the one key being watched.",
+    ),
+    MarkFormat("watch-created", ("watcher", "revision"), "etcd confirmed the watch."),
+    MarkFormat(
+        "watched",
+        ("watcher", "revision", "events"),
+        "One WatchResponse with events. `revision` is from its header. Each event is `[key, value, mod_revision, "
+        "create_revision, version]`; the value is null for a delete.",
+    ),
+    MarkFormat("progress", ("watcher", "revision"), "A progress notification arrived."),
+    MarkFormat(
+        "watch-ended",
+        ("watcher", "reason", "compact_revision"),
+        "The server or kchaos cancelled the watch, or its connection broke. "
+        "The same watcher may resume with a new `watch`.",
+    ),
+    MarkFormat(
+        "watch-late",
+        ("watcher", "revision"),
+        "After settling: the watcher did not catch up in time with its member, which holds events up to `revision`.",
+    ),
+    MarkFormat(
+        "status",
+        (
+            "member",
+            "revision",
+            "raft_term",
+            "raft_index",
+            "raft_applied_index",
+            "leader",
+            "db_size",
+            "asked_s",
+            "error",
+        ),
+        "A member's status, polled four times a second and recorded when the response arrives. "
+        "`raft_term` is the term of the last applied entry, and `asked_s` is when the request was sent. "
+        "A failed request has only `member`, `asked_s` and `error`. At the end of a run, "
+        "two requests to one member may be in flight at once.",
+    ),
+    MarkFormat(
+        "member",
+        ("member", "event"),
+        "A member's process changed state: `started`, `killed`, `restarted`, `paused`, `resumed` or `exited`.",
+    ),
+    MarkFormat(
+        "fault",
+        ("step", "name", "action", "args", "planned", "asked", "words", "why"),
+        "As in every run. `action` is `injected` (with `args` and `planned`), `healed`, "
+        "`unresolved` (there was no target; with `args` and `why`) or `disarmed` (it never fired). "
+        "For a symbolic target such as `leader()`, `asked` is that target and `words` describes it.",
+    ),
+    MarkFormat(
+        "evidence",
+        ("step", "name", "args", "status", "evidence", "targets", "why"),
+        "As in every run, one for each step. `status` is `bit` (the fault had an effect), `inert` or `disarmed`. "
+        "`targets` lists what a symbolic target resolved to, and `why` says why there was no target.",
+    ),
+    MarkFormat(
+        "hash",
+        ("member", "revision", "hash", "compact_revision"),
+        "After settling: each member's HashKV at the newest revision, "
+        "and at the last revision of any member that is behind.",
+    ),
+    MarkFormat(
+        "log",
+        ("member", "from_revision", "revision", "events", "same_as"),
+        "After settling: each member's whole history from revision 1, read with watches and recorded in parts. "
+        "`events` are as in `watched`. If another member has the same history, `same_as` names it instead.",
+    ),
+    MarkFormat(
+        "final",
+        ("member", "revision", "raft_term", "leader", "reachable"),
+        "After settling: the final state, once for each member.",
+    ),
+    MarkFormat(
+        "unread",
+        ("member", "unread", "error"),
+        "After settling: a read from a reachable member failed. `unread` is `hash` or `log`.",
+    ),
+    MarkFormat(
+        "broken-off",
+        ("reason",),
+        "The run ended early, because of Ctrl-C or a failure in the cluster's environment. "
+        "Only `evidence` marks follow it.",
+    ),
+    MarkFormat("panic", ("member", "line"), "A member's log contains a panic or a fatal error."),
+)
