@@ -111,7 +111,7 @@ def full_timeline(text: str) -> data.Timeline:
     """Return a timeline of the maximum size."""
     found = timeline(text, lanes_.LANES, lanes_.BARS, lanes_.STRETCHES // lanes_.LANES // lanes_.BARS)
     band = data.Band(label=f"{text} " * 3, start=0.0, end=9.0, lanes=tuple(lane.name for lane in found.lanes))
-    ticks = tuple(data.Tick(t=n / 2, text=(f"{text} " * 8)[: pictures.SAID]) for n in range(pictures.TICKS))
+    ticks = tuple(data.Tick(t=n / 2, text=(f"{text} " * 8)[: pictures.MAX_TEXT]) for n in range(pictures.TICKS))
     curve = data.Curve(
         of=text,
         label=pictures.ANSWERING,

@@ -22,7 +22,7 @@ from tests.support import GUESTBOOK, SITUATIONS, ask
 TAGS = ("wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice")
 """The axe-core rule sets: WCAG 2.2 AA and best practices."""
 ALL_OPEN = "for (const one of document.querySelectorAll('details')) one.open = true;"
-OUTPUT = "const output = document.createElement('pre'); output.id = 'output'; document.body.append(output);"
+TOLD = "const told = document.createElement('pre'); told.id = 'told'; document.body.append(told);"
 
 
 @pytest.fixture(scope="module")
@@ -35,9 +35,9 @@ def report(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return page
 
 
-def output(document: str) -> Any:
-    """Return the JSON that a script wrote into the :data:`OUTPUT` element."""
-    found = re.search(r'<pre id="output">(.*?)</pre>', document, re.DOTALL)
+def told(document: str) -> Any:
+    """Return the JSON that a script wrote into the :data:`TOLD` element."""
+    found = re.search(r'<pre id="told">(.*?)</pre>', document, re.DOTALL)
     assert found is not None, document[-2000:]
     return json.loads(text_.unescape(found[1]))
 
@@ -84,7 +84,7 @@ def test_the_report_of_a_session_opens(tmp_path: Path) -> None:
 def violations(page: Path, tmp_path: Path, before: str = "", **look: Any) -> list[str]:
     """Return what axe-core finds."""
     run = (
-        f"axe.run(document, {{runOnly: {json.dumps(TAGS)}}}).then((found) => {{ output.textContent = JSON.stringify({{"
+        f"axe.run(document, {{runOnly: {json.dumps(TAGS)}}}).then((found) => {{ told.textContent = JSON.stringify({{"
     )
     run += (
         "found: found.violations.map((one) => one.id + ': ' + one.nodes.slice(0, 3).map((node) => node.html.slice(0, "
@@ -92,8 +92,8 @@ def violations(page: Path, tmp_path: Path, before: str = "", **look: Any) -> lis
     )
     run += " + ' (' + (node.any[0]?.message ?? '') + ')').join(' | ')), passed: found.passes.length,"
     run += " dark: matchMedia('(prefers-color-scheme: dark)').matches}); });"
-    found = output(
-        Browser(tmp_path).document(page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{OUTPUT}{run}", **look)
+    found = told(
+        Browser(tmp_path).document(page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{TOLD}{run}", **look)
     )
     assert found["passed"] > 15 and found["dark"] == look.get("dark", False)
     problems: list[str] = found["found"]
@@ -139,9 +139,9 @@ def test_time_can_be_stretched(report: Path, tmp_path: Path) -> None:
     all.click();
     const again = Number(bar.getAttribute('width'));
     const off = less.disabled && !more.disabled;
-    output.textContent = JSON.stringify({was, now, again, wide, wider, high, higher, off});
+    told.textContent = JSON.stringify({was, now, again, wide, wider, high, higher, off});
     """
-    found = output(Browser(tmp_path).document(report, f"{OUTPUT}{script}"))
+    found = told(Browser(tmp_path).document(report, f"{TOLD}{script}"))
     assert (
         abs(found["now"] - 2 * found["was"]) < 0.5
         and found["wider"] > 1.8 * found["wide"]
