@@ -16,7 +16,8 @@ NO_PROPERTIES = {"__init__", "catalog", "common", "disruption", "rbac_oracle", "
 
 
 def _cases() -> list[Case]:
-    modules = [importlib.import_module(f"tests.properties.{path.stem}") for path in sorted(HERE.glob("test_*.py"))]
+    paths = [path.relative_to(HERE).with_suffix("") for path in sorted(HERE.rglob("test_*.py"))]
+    modules = [importlib.import_module(".".join(("tests.properties", *path.parts))) for path in paths]
     return [case for module in modules for case in getattr(module, "CASES", Cases())]
 
 
