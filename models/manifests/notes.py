@@ -68,7 +68,7 @@ RULES: tuple[Rule, ...] = (
         "The pods of every custom resource are known from these files.",
         DOCS + "concepts/extend-kubernetes/operator/",
     ),
-    Rule("KC312", "not-modelled", "Everything in the files that can change the verdict is modelled.", "docs/status.md"),
+    Rule("KC312", "not-modelled", "Everything in the files that can change the verdict is modelled.", "docs/limits.md"),
     Rule(
         "KC314",
         "class-exists",

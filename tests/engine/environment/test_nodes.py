@@ -242,7 +242,7 @@ def test_the_native_format(text: str, nodes: int, zones: int, masters: int, file
         ("nodes:\n- name: a\n  taints:\n  - key: x\n", 4, "a taint needs its key and effect", "NoSchedule"),
         ("nodes: [\n", 1, "a [ that is not closed", "]"),
         (ONE.replace('pods: "58"', "pods: 1k"), 18, "pods of a node must be a whole number", "110"),
-        (ONE.replace("cpu: 3920m", "cpu: abc"), 18, "cpu is 'abc', which is no quantity", "500m"),
+        (ONE.replace("cpu: 3920m", "cpu: abc"), 18, "cpu is 'abc', which is not a valid quantity", "500m"),
         (ONE.replace("cpu: 3920m", "cpu: 0"), 18, "cpu '0' is not a positive quantity", 'cpu: "8"'),
         (ONE.replace("key: gpu, ", ""), 14, "a taint needs its key and effect", "NoSchedule"),
         (ONE.replace("kind: Node", "kind: Nod"), 2, "v1 has no kind Nod", "did you mean Node?"),

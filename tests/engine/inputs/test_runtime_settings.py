@@ -65,7 +65,7 @@ def test_manual_start_waits_for_healing() -> None:
         node = next(iter(booted.image.store.tables["pods"].values()))["spec"]["nodeName"]
         outcome = run(system, booted, Scenario(steps=(step("drain", node),)))
         assert [
-            v.summary.partition("was away ")[2].startswith(words)
+            v.summary.partition("was down ")[2].startswith(words)
             for prop, v in outcome.violations
             if prop.id == "KC202"
         ] == [True]

@@ -337,14 +337,14 @@ def test_the_schema_refuses_it_too(text: str) -> None:
 
 
 def test_the_schema_is_valid_and_documented() -> None:
-    """Valid draft 2020-12, and it knows every assumption that the page about kchaos.yaml lists."""
+    """It is valid draft 2020-12, and has exactly the keys that the reference lists."""
     found = schema()
     jsonschema.Draft202012Validator.check_schema(found)
-    page = (ROOT / "docs" / "kchaos-yaml.md").read_text(encoding="utf-8")
-    listed = [name for row in page.splitlines() if row.startswith("| `") for name in row.split("|")[1].split("`")[1::2]]
+    page = (ROOT / "docs" / "reference" / "kchaos-yaml.md").read_text(encoding="utf-8")
+    listed = [row.split("`")[1] for row in page.splitlines() if row.startswith("- `")]
     assert sorted(listed) == sorted(
         name
-        for one in ("Assumptions", "ApiCall", "WebhookTable", "Written")
+        for one in ("Settings", "Accept", "Assumptions", "ApiCall", "WebhookTable", "Written")
         for name in found["$defs"][one]["properties"]
     )
 

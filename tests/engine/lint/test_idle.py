@@ -46,11 +46,11 @@ def test_an_export_of_another_cluster() -> None:
 @pytest.mark.parametrize(
     ("text", "space", "expected_text"),
     [
-        (APP + QUOTA % 0, "default", "0 of 1 pods are made, without any fault: exceeded quota: q"),
+        (APP + QUOTA % 0, "default", "0 of 1 pods are created, without any fault: exceeded quota: q"),
         (
             APP.replace("spec:", "spec:\n  replicas: 2", 1) + QUOTA % 1,
             "default",
-            "1 of 2 pods are made, without any fault: exceeded quota: q",
+            "1 of 2 pods are created, without any fault: exceeded quota: q",
         ),
         (APP.replace("{name: web}", "{name: web, namespace: shop}") + STRICT % "shop", "shop", "violates PodSecurity"),
         (APP + STRICT % "default", "default", "violates PodSecurity"),
@@ -79,5 +79,5 @@ def test_a_rollout_without_room_for_its_replica_set() -> None:
     result = result_of(APP + quota, "rollout", budget="2")
     assert [(f.id, f.severity.value) for f in result.findings if f.severity.value == "error"] == [("KC204", "error")]
     finding = result.findings[0]
-    assert "no ReplicaSet of the new template is made" in finding.summary and "exceeded quota: q" in finding.summary
+    assert "no ReplicaSet is created for the new template" in finding.summary and "exceeded quota: q" in finding.summary
     assert "revisionHistoryLimit" in finding.advice

@@ -118,7 +118,7 @@ def swapped(old: str, new: str) -> str:
             swapped("image: nginx", "image: nginx\n        resources: {limits: {cpu: 1 core}}"),
             13,
             "KC305",
-            "is '1 core', which is no",
+            "is '1 core', which is not a valid quantity",
             "128Mi",
         ),
         (
