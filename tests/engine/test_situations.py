@@ -11,14 +11,14 @@ from tests.support import SITUATIONS, ask, one, step, system_of
 
 EXPECTED = {
     "budget-blocks-drain": ("KC203", "error", "never ends"),
-    "packed-on-one-node": ("KC202", "error", "no pod of 3 served"),
-    "zonal-volume": ("KC201", "warning", "can't be placed"),
+    "packed-on-one-node": ("KC202", "error", "none of its 3 pods served"),
+    "zonal-volume": ("KC201", "warning", "can't be scheduled"),
     "dead-node-keeps-pod": ("KC202", "warning", "until the fault is healed"),
     "endpoint-race": ("KC205", "warning", "requests lost"),
     "stuck-after-bad-template": ("KC204", "info", "stuck"),
-    "one-replica": ("KC202", "warning", "its only pod was away"),
+    "one-replica": ("KC202", "warning", "its only pod was down"),
     "quota-blocks-surge": ("KC204", "error", "exceeded quota"),
-    "webhook-deadlock": ("KC208", "error", "can be made any more"),
+    "webhook-deadlock": ("KC208", "error", "can be created any more"),
 }
 
 

@@ -93,7 +93,7 @@ def test_a_failure_in_a_worker_is_reported() -> None:
 
 
 def test_a_worker_that_dies_is_reported() -> None:
-    with pytest.raises(HarnessError, match=r"ended by itself \(exit code 9\)"):
+    with pytest.raises(HarnessError, match=r"process died \(exit code 9\)"):
         answers(dying, 3, iter(range(6)))
 
 

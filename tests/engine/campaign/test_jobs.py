@@ -46,7 +46,11 @@ def test_a_job_that_completes(text: str) -> None:
     result = result_of(text, "drain,pod-kill")
     assert (result.verdict, result.exit_code, [f.id for f in result.findings]) == ("pass", 0, [])
     recreated = "generateName" not in text
-    ending = "; made anew, faults met their pods" if recreated else "; faults are injected only into what keeps running"
+    ending = (
+        "; recreated to inject faults into their pods"
+        if recreated
+        else "; faults are injected only into workloads that keep running"
+    )
     assert [n.message.endswith(" completed" + ending) for n in result.notes] == [True]
     assert result.examples.level1 == (4 if recreated else 1)
 
@@ -54,7 +58,9 @@ def test_a_job_that_completes(text: str) -> None:
 def test_jobs_next_to_a_deployment() -> None:
     """One note covers all the Jobs."""
     result = result_of(APP + "---\n" + JOB + "---\n" + JOB.replace("migrate", "seed"), "pod-kill")
-    assert [n.message for n in result.notes] == ["Jobs migrate, seed completed; made anew, faults met their pods"]
+    assert [n.message for n in result.notes] == [
+        "Jobs migrate, seed completed; recreated to inject faults into their pods"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -73,7 +79,7 @@ def test_jobs_next_to_a_deployment() -> None:
             "Insufficient cpu",
         ),
         (JOB.replace("backoffLimit: 1", "activeDeadlineSeconds: 2"), Settings(), "KC321", "DeadlineExceeded"),
-        (JOB + QUOTA, Settings(), "KC321", "no pod of it is left"),
+        (JOB + QUOTA, Settings(), "KC321", "has no pods left"),
     ],
 )
 def test_a_job_that_does_not_complete(text: str, settings: Settings, ident: str, says: str) -> None:
@@ -91,7 +97,7 @@ def test_a_job_that_does_not_complete(text: str, settings: Settings, ident: str,
             CRON.replace("schedule:", "suspend: true, schedule:").replace(
                 "spec:\n  suspend: true, schedule", "spec:\n  suspend: true\n  schedule"
             ),
-            "CronJob nightly makes pods by its schedule only",
+            "CronJob nightly creates pods only on its schedule",
         ),
         (JOB.replace("backoffLimit: 1", "suspend: true"), "Job migrate is suspended"),
     ],
@@ -155,7 +161,7 @@ def test_a_job_may_take_as_long_as_it_needs() -> None:
     )
     assert (result.verdict, [f.id for f in result.findings if f.severity != "info"]) == ("pass", [])
     assert [n.message for n in result.notes] == [
-        "Job migrate runs for 7200 s: faults meet it at work, and its end is not waited for"
+        "Job migrate runs for 7200 s: faults are injected while it runs, and kchaos does not wait for its end"
     ]
 
 
@@ -164,7 +170,7 @@ def test_a_job_may_take_as_long_as_it_needs() -> None:
     [
         (7200, "", ""),
         (600, "activeDeadlineSeconds: 120, ", "it may take 120 s (activeDeadlineSeconds), and its pod runs for 600 s"),
-        (7200, "activeDeadlineSeconds: 3600, ", "it needs 7200 s, and activeDeadlineSeconds gives it 3600 s"),
+        (7200, "activeDeadlineSeconds: 3600, ", "it needs 7200 s, but activeDeadlineSeconds allows 3600 s"),
         (7200, "activeDeadlineSeconds: 36000, ", ""),
     ],
 )

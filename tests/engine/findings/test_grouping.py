@@ -46,7 +46,7 @@ def found() -> Result:
 def test_the_longest_outage_represents_all(found: Result) -> None:
     """Outages under pairs of faults do not get a separate finding either."""
     (one,) = found.findings
-    assert one.summary.startswith("its only pod was away for 3") and "during node-" in one.summary
+    assert one.summary.startswith("its only pod was down for 3") and "during node-" in one.summary
     assert "; also during drain (" in one.summary and "pod-kill (" in one.summary
 
 

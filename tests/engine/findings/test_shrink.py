@@ -150,8 +150,8 @@ def test_the_smaller_system_fails_for_the_same_reason() -> None:
     inputs = inputs_of(objects, [], Settings(), "1.34")
     scenario = Scenario(steps=drains, topology=msgspec.to_builtins(system.topology), inputs=inputs)
     prop, violation = next((p, v) for p, v in run(system, boot(system), scenario).violations if p.id == "KC203")
-    assert "allows 1 of 3 pods to be away" in violation.advice
+    assert "at its limit of 1 of 3 pods unavailable" in violation.advice
     found = shrink_scenario(scenario, Wanted.of(prop, violation)).scenario
     again = Wanted.of(prop, violation).best(run(*Systems().of(found), found).violations)
-    assert again is not None and "allows 1 of 3 pods to be away" in again.advice
+    assert again is not None and "at its limit of 1 of 3 pods unavailable" in again.advice
     assert [obj["spec"].get("replicas") for obj in found.inputs["objects"] if obj["kind"] == "StatefulSet"] == [3]

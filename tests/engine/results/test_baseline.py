@@ -23,7 +23,7 @@ def finding(
         id="KC202",
         property="served",
         severity=severity,
-        summary="was away",
+        summary="was down",
         object=f"Deployment/d/{number}",
         fault=fault,
         fingerprint=f"{number:016x}",
@@ -100,7 +100,7 @@ def test_reports_show_known_and_fixed_findings() -> None:
     """The headline and Markdown count them, and known findings are not failures in JUnit."""
     before = result(finding(1), finding(2))
     found = against(result(finding(1)), before, "before.json")
-    assert headline(found).startswith("PASS: no new finding (1 known, 1 fixed) in 9 examples")
+    assert headline(found).startswith("PASS: no new finding (1 known, 1 fixed) in the manifests")
     assert "1 known (in the baseline)" in (page := markdown(found)) and "1 fixed" in page
     assert b"<failure" not in junit(found) and b'message="known: in the baseline">error: Deployment/d/1' in junit(found)
     assert headline(against(result(finding(1), finding(3)), before, "")).startswith(

@@ -27,13 +27,13 @@ def test_findings() -> None:
     elsewhere = msgspec.structs.replace(
         finding("d", 4), fault="zone-power-loss of zone-a"
     )  # the new run does not have this fault
-    worse = msgspec.structs.replace(finding("b", 2), summary="b was away for longer")
+    worse = msgspec.structs.replace(finding("b", 2), summary="b was down for longer")
     found = compared(
         of(findings=(finding("a", 1), worse)), of(findings=(finding("b", 2), finding("c", 3), elsewhere)), "old.json"
     ).comparison
     assert found is not None
     assert found.new == ("0000000000000001",)
-    assert [(one.fingerprint, one.summary) for one in found.still] == [("0000000000000002", "b was away")]
+    assert [(one.fingerprint, one.summary) for one in found.still] == [("0000000000000002", "b was down")]
     assert [one.fingerprint for one in found.mended] == ["0000000000000003"]
     assert [one.fingerprint for one in found.untried] == ["0000000000000004"]
     assert found.words() == "1 new, 1 fixed, 1 still there, 1 not tried again"

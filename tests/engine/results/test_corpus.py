@@ -100,7 +100,7 @@ def test_a_scenario_is_shrunk_by_command(folder: Path, capfd: pytest.CaptureFixt
     assert "2 steps to 1" in output and "kchaos replay small.scenario.json" in output
     assert run_cli(["replay", "small.scenario.json"]) == 1
     assert run_cli(["shrink", str(saved), "--rule", "KC204"]) == 2
-    assert "violates nothing of KC204" in capfd.readouterr().err
+    assert "does not violate KC204" in capfd.readouterr().err
 
 
 def test_output_path_is_checked_first(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
@@ -108,6 +108,6 @@ def test_output_path_is_checked_first(folder: Path, capfd: pytest.CaptureFixture
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")
     run_cli(["run", "shop.yaml", "--faults", "drain", "--corpus", "none", "--quiet", "--budget", "9"])
     saved = next((folder / ".kchaos" / "shop").glob("KC203-*.scenario.json"))
-    for where, says in (("nodir/small.json", "in no folder that exists"), (".kchaos", "is a folder")):
+    for where, says in (("nodir/small.json", "in a folder that does not exist"), (".kchaos", "is a folder")):
         assert run_cli(["shrink", str(saved), "-o", where]) == 2
         assert says in capfd.readouterr().err

@@ -194,7 +194,7 @@ def test_undecided_fails_a_state_machine(here: Path) -> None:
         examples = 1
         corpus = str(here / "corpus")
 
-    with pytest.raises(Failed, match=r"A: .* can't be told at 0.0 s: there is no nope"):
+    with pytest.raises(Failed, match=r"A: .* can't be decided at 0.0 s: there is no nope"):
         explore(Guestbook)
 
 
@@ -240,8 +240,8 @@ def test_what_is_not_in_the_input(
 @pytest.mark.parametrize(
     ("old", "new", "says"),
     [
-        ("PY-1", "KC001", "checks.py:3: KC001: ids that begin with KC are kchaos' own"),
-        ('title="three serve"', 'severity="bad"', "checks.py:3: severity: 'bad' is none of them"),
+        ("PY-1", "KC001", "checks.py:3: KC001: ids that begin with KC are reserved"),
+        ('title="three serve"', 'severity="bad"', "checks.py:3: severity: 'bad' is not a valid choice"),
         (
             'title="three serve"',
             'except_during=["drian"]',
@@ -251,16 +251,16 @@ def test_what_is_not_in_the_input(
         (
             'title="three serve"',
             'except_during="drain"',
-            'checks.py:3: except_during is a list of faults (write except_during=["drain"])',
+            'checks.py:3: except_during must be a list of faults (write except_during=["drain"])',
         ),
         ('title="three serve"', 'for_s="x"', "checks.py:3: for_s must be a number of seconds, not 'x'"),
-        ("def three(cluster)", "async def three(cluster)", "checks.py:3: a property is asked and answers at once"),
+        ("def three(cluster)", "async def three(cluster)", "checks.py:3: a property must return its result at once"),
         ("def three(cluster)", "def three()", "checks.py:3: a property takes the cluster, and nothing else"),
         ("return", "retrun", "checks.py:5: it can't be run: SyntaxError"),
         ("from kchaos", "import sys; sys.exit(0)\nfrom kchaos", "checks.py:1: it can't be run: SystemExit: 0"),
         ("from kchaos", "from kchaso", "checks.py:1: it can't be run: ModuleNotFoundError"),
         ('@always(id="PY-1", title="three serve")', "", "checks.py: the file declares no property"),
-        ("PY-1", "SHOP-2", "checks.py:3: the id SHOP-2 is that of kchaos.yaml:6"),
+        ("PY-1", "SHOP-2", "checks.py:3: the id SHOP-2 is already used at kchaos.yaml:6"),
     ],
 )
 def test_python_files_that_cannot_be_used(
@@ -380,7 +380,7 @@ class _Compared:
         fresh.need(SOURCES)
         fresh.phase = self.state.phase
         fresh.tables["faults"] = self.state.tables["faults"]
-        fresh._takes.get(getattr(entry, "resource", ""), lambda key, obj: None)(
+        fresh._handlers.get(getattr(entry, "resource", ""), lambda key, obj: None)(
             getattr(entry, "key", ""), None if getattr(entry, "type", "") == "DELETED" else getattr(entry, "obj", None)
         )
         for source, watch in zip(EXPRESSIONS, self.watches, strict=True):

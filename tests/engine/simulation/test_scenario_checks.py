@@ -92,7 +92,7 @@ BAD: dict[str, tuple[Callable[[Document], None], str]] = {
     ),
     "a symbolic target of another type": (
         step(do="drain", args={"target": "leader(kube-scheduler)"}),
-        "leader(…) is no node",
+        "leader(…) is not a valid node",
     ),
     "no phase": (step(do="request-refused", args={"target": "*", "phase": "x"}), "phase must be before or after"),
     "objects that are text": (lambda d: d["inputs"].update(objects="abc"), "inputs.objects must be a list"),
