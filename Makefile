@@ -1,4 +1,4 @@
-# Everything runs in .venv; `make` alone says what there is. Without make: see README, "Without make".
+# Everything runs in .venv; `make` alone says what there is. Without make: see CONTRIBUTING.md.
 PYTHON ?= python3
 BIN := .venv/bin
 LIBRARIES := .venv/.libraries
@@ -6,25 +6,30 @@ RUNS := .venv/.runs
 STAMP := .venv/.installed
 # Python compiles what it loads: all of the libraries takes pip seconds more.
 PIP = PIP_COMPILE=0 $(BIN)/python -m pip install --disable-pip-version-check --progress-bar off -c constraints.txt
-# Neighbours share what a file prepares, so a process gets a long piece, and takes from the other when it has done that.
+# Without cached bytecode every process would compile all libraries again.
+unexport PYTHONDONTWRITEBYTECODE
+# CI sets KCHAOS_REQUIRE=all, and so runs the slow tests too.
+SELECTED := not soak$(if $(filter all,$(KCHAOS_REQUIRE)),, and not slow)
+# Tests of one file share fixtures, so each worker gets a long run of them, and steals work when it is done.
 SHARED := -n auto --dist worksteal
 WHICH := import sys; print(sys.version, sys.base_prefix)
 NEEDED := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"])
 
-.PHONY: help screenshots venv demo test lint unit bench soak mutants docs tools wheel released clean
+.PHONY: help screenshots venv demo test lint unit bench soak mutants docs tools wheel released reference clean
 
 help:
-	@echo "make demo    install what a run needs, and run a real sample application (30 s)"
-	@echo "make test    lint and all tests that need nothing but Python"
-	@echo "make lint    ruff, mypy --strict, import-linter"
-	@echo "make bench   measure, print and save the figures; fails if one falls short"
-	@echo "make soak    the long tests, and a free search by all property tests"
-	@echo "make wheel   dist/kchaos-*.whl, to install kchaos elsewhere with pip"
-	@echo "make docs    the documentation as a site, in site/: open site/index.html"
-	@echo "make released  list the models' files as they are shipped, after a change in models/"
-	@echo "make mutants hunt all mutants of the models, and write docs/mutants.md"
-	@echo "make screenshots  take the pictures of docs/pictures anew (Chromium)"
-	@echo "make tools   install what some tests need besides Python (Debian: browser, kubectl, helm, etcd, Toxiproxy, Docker)"
+	@echo "make demo        install what a run needs, and run a sample application"
+	@echo "make test        lint and the fast tests; with KCHAOS_REQUIRE=all the slow ones too"
+	@echo "make lint        ruff, mypy --strict, import-linter"
+	@echo "make bench       measure against the targets; with BASE=REV against that commit"
+	@echo "make soak        the long tests, and a free search by all property tests"
+	@echo "make wheel       build dist/kchaos-*.whl"
+	@echo "make docs        build the manual as site/index.html"
+	@echo "make reference   rewrite docs/reference from the declarations in the code"
+	@echo "make released    record the shipped models, after a change in models/"
+	@echo "make mutants     run all mutation tests, and write docs/mutants.md"
+	@echo "make screenshots retake docs/pictures (needs Chromium)"
+	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian)"
 
 venv: $(STAMP)
 
@@ -60,12 +65,12 @@ lint: venv
 	$(BIN)/lint-imports
 
 unit: venv
-	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "not soak"
+	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "$(SELECTED)"
 
 test: lint unit
 
 bench: venv
-	$(BIN)/python -m tests.bench
+	$(BIN)/python -m tests.bench $(if $(BASE),--base "$(BASE)") $(if $(ROUNDS),--rounds $(ROUNDS)) $(ONLY)
 
 soak: venv
 	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "soak or drawn" --hypothesis-profile=free
@@ -79,6 +84,9 @@ docs: venv
 
 released: venv
 	$(BIN)/python -m kchaos.properties.released
+
+reference: venv
+	$(BIN)/python -m tools.reference
 
 mutants: venv
 	$(BIN)/python -X warn_default_encoding -m tests.mutants

@@ -1,6 +1,8 @@
-"""What the checkers of etcd take of one core, in a process of their own, so that its memory is theirs: prints one JSON object.
+"""What the checkers of etcd take of one core, in a process of their own, so that its memory is theirs: prints one JSON
+object.
 
-What is judged is built first: the time of that does not count, its memory does. CPU time, since they run on one core and wait for nothing.
+What is judged is built first: the time of that does not count, its memory does. CPU time, since they run on one core
+and wait for nothing.
 """
 
 from __future__ import annotations
