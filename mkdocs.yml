@@ -1,4 +1,4 @@
-# The documentation as a site: `make docs` writes it to site/, where its pages open without a server and without the network (the search field needs a server).
+# `make docs` writes the manual to site/. Its pages open offline; only the search needs a server.
 site_name: kchaos
 site_description: Chaos and property testing for Kubernetes manifests, controllers and etcd
 docs_dir: docs
@@ -12,7 +12,6 @@ theme:
     - {media: "(prefers-color-scheme: light)", scheme: default, toggle: {icon: material/weather-night, name: dark}}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, toggle: {icon: material/weather-sunny, name: light}}
 plugins: [search]
-hooks: [tools/docs_hook.py]
 markdown_extensions:
   - tables
   - admonition
@@ -23,39 +22,43 @@ validation: {links: {not_found: warn, anchors: warn, unrecognized_links: warn}}
 nav:
   - README.md
   - Start:
+      - install.md
       - tutorial.md
-      - pytest.md
-      - machine.md
-      - etcd.md
-      - ci/README.md
-  - Answers:
-      - fix.md
+      - concepts.md
+      - commands.md
+  - Input:
       - files.md
-      - questions.md
       - kchaos-yaml.md
+      - property.md
+  - What runs:
+      - campaign.md
+      - fault.md
+      - network.md
+      - etcd.md
+  - Output:
       - report.md
       - result.md
-      - network.md
-      - campaign.md
-  - Nouns:
       - scenario.md
-      - runtime.md
-      - etcd-run.md
-      - step.md
-      - fault.md
-      - run.md
-      - property.md
-      - verdict.md
-      - finding.md
+      - fix.md
+      - questions.md
+  - Automation:
+      - pytest.md
+      - machine.md
+      - ci/README.md
   - Reference:
-      - reference/properties.md
       - reference/faults.md
+      - reference/properties.md
+      - reference/kchaos-yaml.md
+      - reference/result.md
+      - reference/run.md
+      - reference/etcd-run.md
   - Trust:
-      - neighbours.md
+      - limits.md
       - conform.md
       - mutants.md
       - healthy.md
-      - status.md
+      - speed.md
+      - neighbours.md
       - Decisions:
           - adr/0001-boot-once.md
           - adr/0002-one-fault-at-a-time.md

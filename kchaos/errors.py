@@ -1,4 +1,4 @@
-"""The four ways a run can end badly, one tree, and the exit code of each.
+"""The errors that kchaos raises, and the exit code of each.
 
 ::
 
@@ -30,14 +30,14 @@ _PRECEDENCE = (ExitCode.HARNESS, ExitCode.INVALID, ExitCode.VIOLATION, ExitCode.
 
 
 def worst(codes: Iterable[ExitCode]) -> ExitCode:
-    """Return the code that wins: 4 over 2 over 1 over 3 over 0; PASS of nothing."""
+    """Return the exit code that takes precedence (4, 2, 1, 3, 0), or PASS if there are none."""
     present = set(codes)
     return next((code for code in _PRECEDENCE if code in present), ExitCode.PASS)
 
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """Where in the user's input something stands: a file's name and a 1-based line (0 = the whole file)."""
+    """A place in the user's input: a file name and a 1-based line (0 for the whole file)."""
 
     file: str
     line: int = 0
@@ -67,7 +67,7 @@ class Unknown(KchaosError):
 class InvalidScenario(KchaosError):
     """The user's input is wrong.
 
-    ``message`` says what is wrong, ``hint`` what to write instead, ``location`` where it stands.
+    ``message`` says what is wrong, ``hint`` what to write instead, ``location`` where it is.
     """
 
     exit_code = ExitCode.INVALID

@@ -1,9 +1,11 @@
 """What a component may touch: time, tasks, network, disk, randomness and the wall clock; nothing else.
 
-A component is written once against :class:`Runtime` and runs unchanged in the simulated world (``kchaos.sim``: virtual time,
-deterministic) and on stock asyncio (``kchaos.real``). ``tests/kchaos/test_runtime_conformance.py`` holds both to one contract:
+A component is written once against :class:`Runtime` and runs unchanged in the simulated world (``kchaos.sim``: virtual
+time, deterministic) and on stock asyncio (``kchaos.real``). ``tests/conformance/test_runtime.py`` holds both to one
+contract:
 
-- ``now`` never goes back; a timer never fires early; timers of one process due at the same instant fire in the order they were set.
+- ``now`` never goes back; a timer never fires early; timers of one process due at the same instant fire in the order
+  they were set.
 - messages between two processes arrive in the order they were sent unless a fault says otherwise, or not at all.
 - a message to a process that does not listen comes back to the sender's handler as :class:`Refused`.
 - a task that raises is reported as a failure of the whole run, never dropped.
@@ -24,17 +26,17 @@ class Timer(Protocol):
     """A callback that has yet to fire."""
 
     def cancel(self) -> None:
-        """Never fire; without effect when it has fired."""
+        """Cancel the timer, unless it has already fired."""
 
 
 class Task(Protocol):
-    """A coroutine under way."""
+    """A running coroutine."""
 
     def cancel(self) -> object:
         """Raise ``CancelledError`` inside the coroutine at its next wait."""
 
     def done(self) -> bool:
-        """Tell whether the coroutine has ended."""
+        """Return whether the coroutine has ended."""
 
 
 class Gate(Protocol):
@@ -59,7 +61,7 @@ class Refused:
 
 @dataclass(frozen=True, slots=True)
 class Disconnected:
-    """Told to a listener when its connections to ``host`` are given up: nothing came through for the health-check time."""
+    """Sent to a listener when its connections to ``host`` are dropped after a failed health check."""
 
     host: str
 
@@ -67,7 +69,8 @@ class Disconnected:
 class Disk(Protocol):
     """Files of one host. Paths are plain strings with ``/``; contents are bytes.
 
-    What survives a crash is what the last ``sync`` of that path made durable; see ``kchaos.sim.disk`` for the crash model.
+    What survives a crash is what the last ``sync`` of that path made durable; see ``kchaos.sim.disk`` for the crash
+    model.
     """
 
     def read(self, path: str) -> bytes:
@@ -99,11 +102,11 @@ class Disk(Protocol):
 
 
 class Runtime(Protocol):
-    """All that one process may touch."""
+    """Everything that one process may use."""
 
     @property
     def host(self) -> str:
-        """Return the name of the machine this process runs on."""
+        """Return the name of the host that this process runs on."""
 
     @property
     def address(self) -> str:
@@ -146,6 +149,6 @@ class Runtime(Protocol):
     def send(self, address: str, payload: Any, stream: int | None = None) -> None:
         """Send an immutable, JSON-like ``payload`` to ``address``; it arrives later, or never.
 
-        Messages with the same ``stream`` to one address arrive in the order in which they were sent, as the frames of one HTTP/2
-        stream do; others may overtake each other.
+        Messages with the same ``stream`` to one address arrive in the order in which they were sent, as the frames of
+        one HTTP/2 stream do; others may overtake each other.
         """

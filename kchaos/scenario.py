@@ -1,6 +1,6 @@
-"""A scenario: everything a run follows from, as one frozen, versioned JSON document that replays anywhere.
+"""A scenario: everything that determines a run, as one versioned JSON document that replays anywhere.
 
-``system`` names the backend that understands ``topology``, ``inputs`` and the faults in ``steps``; nothing here knows Kubernetes.
+``system`` names the backend that understands ``topology``, ``inputs`` and ``steps``.
 """
 
 from __future__ import annotations
@@ -38,41 +38,52 @@ Trigger = At | Nth
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One thing done to the cluster: an operation of a user or a fault; ``do`` names it, ``args`` are its own fields.
-
-    ``for_s``: undo it after that long; None: at healing.
-    """
+    """One fault or user operation."""
 
     do: str
+    """The name of the fault or operation."""
     args: dict[str, Any] = {}
+    """Its ``target`` and other arguments."""
     when: Trigger = At(0.0)
+    """When it fires."""
     for_s: Seconds | None = None
+    """Seconds until it is undone. With null it lasts until healing, which first disarms pending triggers."""
 
 
 class Budget(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """What may break at once while liveness is still claimed, and how long a run may take in virtual seconds.
-
-    Chaos ends when nothing more will come of the steps, after ``chaos_s`` at the latest and not before ``chaos_at_least_s``.
-    """
+    """How long a run may take, in virtual seconds. Chaos ends once the steps have no further effect."""
 
     chaos_s: Seconds = 1000.0
+    """The longest that chaos may last."""
     chaos_at_least_s: Seconds = 0.0
+    """The shortest that chaos may last."""
     settle_s: Seconds = 1200.0
+    """The longest wait for the cluster to settle after healing."""
 
 
 class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Topology + steps + schedule noise + budget."""
+    """Everything that determines a run."""
 
     format: str = FORMAT
+    """Always ``kchaos-scenario``."""
     version: int = VERSION
+    """The version of the format."""
     name: str = ""
+    """A label; not part of the run's digest."""
     system: str = "kubernetes"
+    """``kubernetes`` or ``etcd``."""
     seed: int = 0
+    """The seed of all random streams."""
     topology: dict[str, Any] = {}
+    """The nodes and masters."""
     inputs: dict[str, Any] = {}
+    """The objects, assumptions and Kubernetes version."""
     steps: tuple[Step, ...] = ()
+    """The faults and operations."""
     noise: dict[str, Any] = msgspec.field(default_factory=lambda: {"type": "quiet"})
+    """Delays of messages, by ``type``: ``quiet``, ``seeded`` or ``deviations``."""
     budget: Budget = Budget()
+    """Limits on virtual time."""
 
     def digest(self) -> str:
         """Return the digest of the whole document."""
@@ -113,17 +124,17 @@ def load(path: Path) -> Scenario:
 
 
 def wrong(error: msgspec.ValidationError, base: str = "") -> str:
-    """Return where a document is wrong and how, in words: ``steps[0].when.s must be 0 or more``."""
-    said, _, path = str(error).partition(" - at `$")
+    """Describe a validation error for the user: ``steps[0].when.s must be 0 or more``."""
+    message, _, path = str(error).partition(" - at `$")
     path = base + path.rstrip("`")
     path = path.removeprefix(".")
-    unknown = re.fullmatch(r"Object contains unknown field `(.*)`", said)
+    unknown = re.fullmatch(r"Object contains unknown field `(.*)`", message)
     if unknown is not None:
         return f"{path}.{unknown[1]} is not known".removeprefix(".")
-    least = re.fullmatch(r"Expected `(?:float|int)` >= ([\d.]+)", said)
+    least = re.fullmatch(r"Expected `(?:float|int)` >= ([\d.]+)", message)
     if least is not None:
         return f"{path} must be {float(least[1]):g} or more"
-    most = re.fullmatch(r"Expected `(?:float|int)` <= ([\d.]+)", said)
+    most = re.fullmatch(r"Expected `(?:float|int)` <= ([\d.]+)", message)
     if most is not None:
         return f"{path} must be {float(most[1]):g} or less"
-    return f"{path}: {said[:1].lower()}{said[1:]}".replace("`", "").removeprefix(": ")
+    return f"{path}: {message[:1].lower()}{message[1:]}".replace("`", "").removeprefix(": ")

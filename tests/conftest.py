@@ -1,9 +1,10 @@
-"""Shared by all tests: what a test needs besides Python is said by ``@pytest.mark.needs("helm")``; what is missing is counted at the end.
+"""Marks shared by all tests: ``needs("helm")`` skips a test if the tool is missing, and ``slow`` ones wait for CI.
 
-With ``KCHAOS_REQUIRE=all`` in the environment a missing tool fails the test instead.
+With ``KCHAOS_REQUIRE=all`` a missing tool fails the test, and `make test` runs the slow tests too.
 """
 
 from __future__ import annotations
+from kchaos.engine.support.workers import seldom_collect
 
 import os
 import shutil
@@ -34,7 +35,7 @@ SETUPTOOLS = 77
 """As [build-system] in pyproject.toml says."""
 PREFIX = "not run: needs "
 
-# Property tests draw the same each time, so that a change that is sound passes; `make soak` searches (--hypothesis-profile=free).
+# Property tests are seeded, so that a correct change always passes. `make soak` searches freely.
 hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None, max_examples=100)
 hypothesis.settings.register_profile("free", derandomize=False, deadline=None, max_examples=1000)
 hypothesis.settings.load_profile("seeded")
@@ -92,6 +93,7 @@ def _docker(*command: str) -> str | None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    seldom_collect()  # as the command line does; with thousands of tests in memory, each collection is slow
     if (
         signal.getsignal(signal.SIGINT) is signal.SIG_IGN
     ):  # a job in a shell's background; programs that are started would ignore Ctrl-C too
@@ -105,7 +107,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(trylast=True)  # pytest-xdist ends its workers before
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Fail the run of the tests if it has left anything of a real cluster: no process, container, network or folder."""
+    """Fail the session if it left a process, container, network or folder of a real cluster behind."""
     began = session.config.stash.get(_BEGAN, None)
     if began is not None and (found := leftovers(os.environ[SESSION], began)):
         session.config.stash[_LEFT] = found

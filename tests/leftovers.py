@@ -1,4 +1,4 @@
-"""What a whole run of the tests has left: processes, containers, networks and folders of clusters whose owner is dead. There must be none."""
+"""Find processes, containers, networks and folders that a test session left behind."""
 
 from __future__ import annotations
 
@@ -16,16 +16,16 @@ from kchaos.real import leases
 from kchaos.real.daemon import OWNER, RUN
 
 SESSION = "KCHAOS_TESTS"
-"""In the environment of all that a run of the tests starts: which run."""
+"""Environment variable that identifies the test session in every process that it starts."""
 
 
 def leftovers(session: str, since: float) -> list[str]:
-    """Return in words what is left of a run of the tests; ``since``: when it began, seconds since the epoch."""
+    """Describe what a session left behind. ``since`` is its start, in seconds since the epoch."""
     return [*_processes(session), *_folders(since), *_docker(since)]
 
 
 def _alive(lease: str) -> bool:
-    """Tell whether a lease's owner lives: a cluster beside the tests, which is none of their business."""
+    """Return whether a lease's owner is alive: such a cluster does not belong to the tests."""
     path = leases.home() / f"{lease}.lease"
     try:
         with path.open("rb") as file:

@@ -1,4 +1,4 @@
-"""Drawn scenarios: faults at drawn times and events, with schedule noise. No pytest here: other Pythons run it too."""
+"""Random scenarios for determinism tests. Does not import pytest, because other Pythons run it too."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """A random walk over users, groups, roles, bindings, aggregation and revocation, judged by an oracle of its own.
 
-The oracle (kchaos.properties.rbac_oracle) reads the stored objects as they are and knows nothing of kchaos.models.security.
+The oracle (kchaos.properties.rbac_oracle) reads the stored objects as they are and knows nothing of
+kchaos.models.security.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ ADMIN = Identity("root", ("system:masters", "system:authenticated"), "root")
 AGGREGATION = service_account("clusterrole-aggregation-controller")
 
 
-# -- the walk --------------------------------------------------------------------------------------------------------------
+# -- the walk --
 
 
 class Walk:
@@ -185,7 +186,7 @@ class Walk:
             return error
         return None
 
-    def told(self, what: str, error: ApiError | None, expected: bool, *about: object) -> None:
+    def compare(self, what: str, error: ApiError | None, expected: bool, *about: object) -> None:
         """Compare an answer with the oracle's."""
         refused = error is not None and error.reason == "Forbidden"
         self.counts[f"{what} {'refused' if refused else 'allowed'}"] = (
@@ -193,7 +194,7 @@ class Walk:
         )
         assert refused is not expected, (what, "refused" if refused else "allowed", error and error.message, *about)
 
-    # -- steps -----------------------------------------------------------------------------------------------------------
+    # -- steps --
 
     def join(self) -> None:
         """Somebody joins a group or leaves it."""
@@ -226,7 +227,7 @@ class Walk:
             return
         if old is not None and "roleRef" in obj and old["roleRef"] != obj["roleRef"]:
             assert error is not None, "roleRef was changed"
-        self.told(f"{verb} {plural}", error, allowed, who, obj)
+        self.compare(f"{verb} {plural}", error, allowed, who, obj)
         self.aggregate()
 
     def delete(self) -> None:
@@ -239,7 +240,7 @@ class Walk:
         space, _, name = rng.choice(mine).rpartition("/")
         who = ADMIN if rng.random() < 0.25 else self.who()
         expected = self.oracle.may(who.user, who.groups, "delete", RBAC, plural, space, name)
-        self.told(f"delete {plural}", self.ask(who, "delete", plural, space, name), expected, who, name)
+        self.compare(f"delete {plural}", self.ask(who, "delete", plural, space, name), expected, who, name)
         self.aggregate()
 
     def read(self) -> None:
@@ -256,7 +257,7 @@ class Walk:
             options["field_selector"] = f"metadata.name={asked}"
         group = RBAC if plural not in ("configmaps", "secrets") else ""
         expected = self.oracle.may(who.user, who.groups, verb, group, plural, space, asked)
-        self.told(
+        self.compare(
             f"{verb} {plural}", self.ask(who, verb, plural, space, name, options=options), expected, who, space, asked
         )
 
@@ -295,7 +296,7 @@ class Walk:
         may = may and all(self.oracle.may(who.user, who.groups, "impersonate", "", "groups", "", one) for one in groups)
         expected = may and self.oracle.may(other.user, other.groups, "list", "", "configmaps", space, "")
         error = self.ask(who, "list", "configmaps", space, impersonate=Impersonation(user, groups))
-        self.told("impersonated list", error, expected, who, other)
+        self.compare("impersonated list", error, expected, who, other)
 
     def aggregate(self) -> None:
         """Do what the controller of aggregated roles does, with its own rights."""
@@ -321,7 +322,7 @@ class Walk:
                 return
 
     def run(self, steps: int) -> None:
-        """Go ``steps`` steps. Raises AssertionError where the server and the oracle part."""
+        """Take ``steps`` steps. Raises AssertionError where the server and the oracle disagree."""
         kinds = (self.join, self.write, self.delete, self.read, self.review, self.impersonate)
         weights = (1, 6, 2, 9, 6, 3)
         try:

@@ -1,4 +1,4 @@
-"""Helpers of tests: a system from YAML text, one example of it, the command line in this process."""
+"""Test helpers: build a system from YAML text, and run one example or a whole campaign on it."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def system_of(text: str, nodes: int = 6, zones: int = 3, settings: Settings | No
 
 
 def step(do: str, target: str, **args: Any) -> Step:
-    """Return a step at the begin of chaos."""
+    """Return a step that fires when chaos begins."""
     return Step(do=do, args={"target": target, **args})
 
 
@@ -46,7 +46,7 @@ def one(system: System, *steps: Step, booted: Boot | None = None, seed: int = 0)
 
 
 def ask(paths: Sequence[Path], **options: Any) -> Answer:
-    """Ask `kchaos run`'s question of files; what the corpus would keep is not made smaller, unless asked for."""
+    """Run a campaign on files, like `kchaos run`. Scenarios for the corpus are not shrunk by default."""
     options.setdefault("smaller", False)
     files = [file for path in paths for file in (sorted(path.glob("*.yaml")) if path.is_dir() else [path])]
     texts = [Text(file.name, file.read_bytes()) for file in files]

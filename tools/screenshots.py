@@ -1,6 +1,9 @@
-"""Take the pictures of docs/pictures with Chromium: what the report looks like, by day and by night. `make screenshots` runs it.
+"""Take the pictures of docs/pictures with Chromium: what the report looks like, by day and by night.
 
-Each picture is that of a real run of an application in fixtures/, so a changed report changes them: commit them when it looks different.
+`make screenshots` runs it.
+
+Each picture is that of a real run of an application in fixtures/, so a changed report changes them: commit them when it
+looks different.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""The simulated world: virtual time, network, disk and clocks, deterministic."""
+"""The deterministic simulated world: virtual time, network, disks and clocks. May import `kchaos.runtime` and below."""

@@ -1,7 +1,7 @@
 """A disk with a crash model: what was not synced may be lost, torn or kept, as the fault says; what was synced stays.
 
-State per file: the content processes see, and the content that is durable. Names (creation, rename, removal) are durable only
-after ``sync_dir`` (see "All File Systems Are Not Created Equal", OSDI 2014).
+State per file: the content processes see, and the content that is durable. Names (creation, rename, removal) are
+durable only after ``sync_dir`` (see "All File Systems Are Not Created Equal", OSDI 2014).
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ class SimDisk:
         self._names: dict[str, str] = {}
         self.capacity_bytes = capacity_bytes
         self.taken_share = 0.0
-        """Part of the disk that something else has taken: at 1 nothing can be written, whatever the capacity."""
+        """Share of the disk that faults have filled. At 1 nothing can be written, whatever the capacity."""
         self.fillers: list[Callable[[], None]] = []
-        """Who keeps it full: each takes what another gives back."""
+        """Callbacks of the active faults that keep the disk full: each refills the space that another one releases."""
         self.failing: str | None = None
         self.lost_bytes = 0
         self.errors = 0
@@ -49,9 +49,9 @@ class SimDisk:
         return sum(map(len, self._live.values()))
 
     def free_share(self) -> float:
-        """Return which part of the disk is free, 0 to 1; one without a capacity is as large as nothing else takes."""
-        own = self._used() / self.capacity_bytes if self.capacity_bytes else 0.0
-        return max(0.0, round(1.0 - own - self.taken_share, 9))
+        """Return the free share of the disk, from 0 to 1. Without a capacity, only ``taken_share`` counts."""
+        used = self._used() / self.capacity_bytes if self.capacity_bytes else 0.0
+        return max(0.0, round(1.0 - used - self.taken_share, 9))
 
     def read(self, path: str) -> bytes:
         """Return the content; see :class:`kchaos.runtime.Disk`."""
@@ -73,7 +73,7 @@ class SimDisk:
         self._live[path] = data
 
     def sync(self, path: str) -> None:
-        """Make the content durable; on most file systems this also makes a new file's own name durable, which we do not grant."""
+        """Make the content durable. Unlike on most file systems, a new file's name also needs ``sync_dir``."""
         self._check()
         if path not in self._live:
             raise FileNotFoundError(errno.ENOENT, "no such file", path)
@@ -112,7 +112,8 @@ class SimDisk:
     def crash(self, model: CrashModel, rng: random.Random) -> int:
         """Lose power; return the number of bytes that were lost.
 
-        ``keep-synced`` keeps what is durable only; ``torn`` keeps a random prefix of each un-synced tail; ``keep-all`` loses nothing.
+        ``keep-synced`` keeps what is durable only; ``torn`` keeps a random prefix of each un-synced tail; ``keep-all``
+        loses nothing.
         """
         before = sum(map(len, self._live.values()))
         if model == "torn":

@@ -1,8 +1,9 @@
 """A deterministic asyncio event loop that owns virtual time and the order of everything.
 
-Order is total: ready callbacks first in, first out; then the earliest timer, ties by the order in which timers were set. Each
-callback belongs to an *owner* (a process, or None for the world itself); a crashed owner's callbacks are never run again, a paused
-owner's are held until it resumes. Methods of asyncio that are not needed raise: a free fence around what models may use.
+Order is total: ready callbacks first in, first out; then the earliest timer, ties by the order in which timers were
+set. Each callback belongs to an *owner* (a process, or None for the world itself); a crashed owner's callbacks are
+never run again, a paused owner's are held until it resumes. Methods of asyncio that are not needed raise: a free fence
+around what models may use.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from kchaos.errors import HarnessError
 
 
 class Owner:
-    """Whoever a callback belongs to; the unit that crashes and pauses."""
+    """The process that a callback belongs to: the unit that crashes and pauses."""
 
     __slots__ = ("context", "crashed", "held", "name", "paused", "tasks")
 
@@ -61,12 +62,12 @@ class Handle:
         self.background = background
 
     def cancel(self) -> None:
-        """Never run; what it refers to is let go."""
+        """Cancel the callback and release its arguments."""
         self.callback = None
         self.args = ()
 
     def cancelled(self) -> bool:
-        """Tell whether it was cancelled or has run."""
+        """Return whether it was cancelled or has run."""
         return self.callback is None
 
     def when(self) -> float:
@@ -75,7 +76,9 @@ class Handle:
 
 
 class SimTask(asyncio.Task[Any]):
-    """A task whose hash is its sequence number, so that sets of tasks (asyncio.TaskGroup) iterate in one order everywhere."""
+    """A task whose hash is its sequence number, so that sets of tasks (asyncio.TaskGroup) iterate in one order
+    everywhere.
+    """
 
     def __init__(self, coroutine: Coroutine[Any, Any, Any], *, loop: SimLoop, **kwargs: Any) -> None:
         self._kchaos_number = loop.next_number()
@@ -101,7 +104,7 @@ class SimLoop(asyncio.AbstractEventLoop):
         self.deliveries = 0
         self.failure: BaseException | None = None
 
-    # -- what tasks and futures ask of their loop -------------------------------------------------------------------
+    # -- what tasks and futures ask of their loop --
 
     def time(self) -> float:
         """Return virtual seconds."""
@@ -151,7 +154,7 @@ class SimLoop(asyncio.AbstractEventLoop):
         if self.failure is None:
             self.failure = error
 
-    # -- our own, cheaper entry points ---------------------------------------------------------------------------------
+    # -- our own, cheaper entry points --
 
     def next_number(self) -> int:
         """Return the next sequence number."""
@@ -196,7 +199,7 @@ class SimLoop(asyncio.AbstractEventLoop):
             self._owner = before
 
     def foreground_after(self, when_s: float) -> bool:
-        """Tell whether a living owner has a foreground timer due after ``when_s``: something is still going to happen. O(timers)."""
+        """Return whether a live owner has a foreground timer due after ``when_s``. Linear in the number of timers."""
         return any(
             when > when_s
             and not handle.background
@@ -267,7 +270,10 @@ class SimLoop(asyncio.AbstractEventLoop):
                 asyncio.tasks._enter_task(before, outside)
 
     def close(self) -> None:
-        """Drop everything that is left. Coroutines of crashed tasks are let go only now; what their ``finally`` does has no effect."""
+        """Drop all pending work.
+
+        Coroutines of crashed tasks are released only now, so their ``finally`` has no effect.
+        """
         self._closed = True
         self._ready.clear()
         self._heap.clear()

@@ -1,8 +1,8 @@
-"""Messages between hosts over links that can be cut, slow, lossy, duplicating or reordering, each direction for itself.
+"""Messages between hosts, over directed links that can be cut, slow, lossy, duplicating or reordering.
 
-A link carries an ordered, reliable stream as TCP does: what a cut or a loss keeps from arriving is *held* (retransmitted) and
-arrives after healing, in order, unless the connection is given up first: after ``GIVE_UP_S`` of a cut both ends are told
-``Disconnected`` and what was held is lost. 45 s is client-go's HTTP/2 health check (ReadIdleTimeout 30 s + PingTimeout 15 s,
+A link carries an ordered, reliable stream like TCP. Messages stopped by a cut or a loss are *held* (retransmitted) and
+arrive in order after healing. After ``GIVE_UP_S`` of a cut, both ends get ``Disconnected`` and held messages are lost.
+45 s is client-go's HTTP/2 health check (ReadIdleTimeout 30 s + PingTimeout 15 s,
 k8s.io/apimachinery/pkg/util/net/http.go). Messages inside one host take no link and can't be cut.
 """
 
@@ -25,7 +25,7 @@ LATENCY_S = 0.0005
 
 
 class Link:
-    """The state of one direction between two hosts; all counters are evidence that a fault bit."""
+    """One direction between two hosts. Its counters are the evidence of network faults."""
 
     __slots__ = (
         "cuts",
@@ -154,7 +154,7 @@ class SimNetwork:
         if process.handler is not None:
             process.handler(sender, payload)
 
-    # -- faults ------------------------------------------------------------------------------------------------------
+    # -- faults --
 
     def cut(self, source: str, target: str) -> None:
         """Cut one direction; cuts are counted, so overlapping faults heal one by one."""
@@ -167,7 +167,7 @@ class SimNetwork:
             )
 
     def is_cut(self, source: str, target: str) -> bool:
-        """Tell whether a round trip between two hosts fails: either direction is cut."""
+        """Return whether a round trip between two hosts fails: either direction is cut."""
         there, back = self._links.get((source, target)), self._links.get((target, source))
         return (there is not None and there.cuts > 0) or (back is not None and back.cuts > 0)
 
@@ -205,24 +205,21 @@ class SimNetwork:
         """Tell one process that its connections to ``host`` were closed by the other side."""
         process = self._world.processes.get(address)
         if process is not None and not process.owner.crashed:
-            tell: Callable[..., None] = self._receive
-            self._loop.schedule(self._loop._now + LATENCY_S, tell, (process, host, Disconnected(host)), process.owner)
+            notify: Callable[..., None] = self._receive
+            self._loop.schedule(self._loop._now + LATENCY_S, notify, (process, host, Disconnected(host)), process.owner)
 
     def host_gone(self, host: str) -> None:
         """Let peers notice that ``host`` lost power: they hear nothing, and give up after the health-check time."""
         self._loop.schedule(self._loop._now + GIVE_UP_S, self._peers_give_up, (host, self._loop._now), None, None, True)
 
     def _peers_give_up(self, host: str, since: float) -> None:
-        machine = self._world.hosts[host]
-        if not machine.up and machine.down_since == since:
+        lost_host = self._world.hosts[host]
+        if not lost_host.up and lost_host.down_since == since:
             self.host_back(host)
 
     def host_back(self, host: str) -> None:
-        """Let peers hear that no connection to ``host`` stands any more: started again, it knows none of them, and resets them.
-
-        Connections that its processes open from now on are others.
-        """
-        tell: Callable[..., None] = self._receive
+        """Reset all old connections to a restarted ``host``. Connections opened from now on are unaffected."""
+        notify: Callable[..., None] = self._receive
         for process in self._world.processes.values():
             if process.host.name != host and not process.owner.crashed:
-                self._loop.soon(tell, (process, host, Disconnected(host)), process.owner)
+                self._loop.soon(notify, (process, host, Disconnected(host)), process.owner)

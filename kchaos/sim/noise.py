@@ -1,7 +1,8 @@
 """Schedule noise as data: how message deliveries deviate from the quiet order.
 
-The unit is a *delivery*: the n-th message on its way to a host. A deviation holds that delivery back by one of a few delays, so that
-others overtake it. Search with :class:`Seeded`, then keep the picks that were made as :class:`Deviations` and shrink those.
+The unit is a *delivery*: the n-th message on its way to a host. A deviation holds that delivery back by one of a few
+delays, so that others overtake it. Search with :class:`Seeded`, then keep the picks that were made as
+:class:`Deviations` and shrink those.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class Seeded(msgspec.Struct, frozen=True, tag="seeded", forbid_unknown_fields=Tr
 
 
 class Deviation(msgspec.Struct, frozen=True, array_like=True):
-    """The ``nth`` (from 1) delivery to ``node`` is held for ``HOLD_S[pick]`` seconds."""
+    """The ``nth`` (from 1) delivery to ``node`` is held for 0, 0.002, 0.02, 0.2 or 2 seconds (``pick`` 0 to 4)."""
 
     node: str
     nth: Annotated[int, msgspec.Meta(ge=1)]
@@ -50,7 +51,7 @@ class Picker(Protocol):
         """Return the seconds by which the next delivery to ``node`` is held back."""
 
     def made(self) -> Deviations:
-        """Return the deviations made so far; the same run under them is the same run."""
+        """Return the deviations made until now. Replaying them gives the same run."""
 
 
 class _Recorder:
@@ -99,7 +100,7 @@ class _DeviationsPicker(_Recorder):
 
 
 def picker(noise: Noise) -> Picker | None:
-    """Return what decides deliveries under ``noise``; None for Quiet, which costs nothing."""
+    """Return the picker for ``noise``, or None for Quiet, which then costs nothing."""
     if isinstance(noise, Seeded):
         return _SeededPicker(noise)
     if isinstance(noise, Deviations):

@@ -1,4 +1,4 @@
-"""Hosts, the processes on them, and their Runtime: the simulated arm of ``kchaos.runtime``."""
+"""Simulated hosts, their processes, and the simulated implementation of ``kchaos.runtime``."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ EPOCH_S = 1_767_225_600.0
 
 
 class Host:
-    """A machine: power, a clock that may be wrong, a disk."""
+    """A simulated computer with power, a disk, and a clock that may be wrong."""
 
     def __init__(self, name: str, now: float) -> None:
         self.name = name
@@ -36,7 +36,7 @@ class Host:
 
     @property
     def paused(self) -> bool:
-        """Tell whether it is frozen: by one fault or by several."""
+        """Return whether any fault has frozen the host."""
         return self.pauses > 0
 
     def clock(self, now: float) -> float:
@@ -63,7 +63,7 @@ class Process:
 
     @property
     def host(self) -> Any:
-        """Return the Host (its name, for the component: see :class:`_Runtime`)."""
+        """Return the Host. Components see only its name, through :class:`SimRuntime`."""
         return self._host
 
 
@@ -74,29 +74,29 @@ class SimRuntime:
         self._process = process
         self._world = world
         self._loop = world.loop
-        self._machine: Host = process.host
-        self.host: str = self._machine.name
+        self._host_state: Host = process.host
+        self.host: str = self._host_state.name
         self.address = process.address
 
     @property
     def disk(self) -> SimDisk:
         """Return the host's disk."""
-        return self._machine.disk
+        return self._host_state.disk
 
     def now(self) -> float:
         """Return monotonic seconds on this host's clock."""
-        machine = self._machine
-        return self._loop._now if machine.rate == 1.0 and not machine.base_s else machine.clock(self._loop._now)
+        host = self._host_state
+        return self._loop._now if host.rate == 1.0 and not host.base_s else host.clock(self._loop._now)
 
     def wall(self) -> float:
         """Return epoch seconds on this host's clock."""
-        return EPOCH_S + self.now() + self._machine.skew_s
+        return EPOCH_S + self.now() + self._host_state.skew_s
 
     def call_later(self, delay_s: float, callback: Callable[..., None], *args: Any, background: bool = False) -> Handle:
         """Call back after ``delay_s`` of this host's clock."""
         loop = self._loop
         return loop.schedule(
-            loop._now + delay_s / self._machine.rate, callback, args, self._process.owner, None, background
+            loop._now + delay_s / self._host_state.rate, callback, args, self._process.owner, None, background
         )
 
     def call_soon(self, callback: Callable[..., None], *args: Any) -> None:
@@ -132,7 +132,7 @@ class SimRuntime:
         streams = self._process._streams
         found = streams.get(purpose)
         if found is None:
-            again = self._process.incarnation  # started again, a process draws afresh: uids and names would repeat else
+            again = self._process.incarnation  # a new stream after each restart, or uids and names would repeat
             found = streams[purpose] = self._world.random(f"{self.address}/{purpose}" + (f"#{again}" if again else ""))
         return found
 
@@ -169,11 +169,11 @@ class SimGate:
 
 
 class World:
-    """One simulated run's machines; everything in it follows from ``seed``, ``noise`` and what the caller does."""
+    """The hosts of one simulated run. Determined by ``seed``, ``noise`` and the caller's actions."""
 
     def __init__(self, seed: int = 0, noise: Noise | None = None, start_s: float = 0.0) -> None:
         self.seed = seed
-        self._start_s = start_s  # a world that goes on from an image draws afresh: names would repeat else
+        self._start_s = start_s  # keys the random streams, so that names do not repeat after an image
         self.loop = SimLoop(start_s)  # type: ignore[abstract]  # the rest is fenced off at import
         self.hosts: dict[str, Host] = {}
         self.processes: dict[str, Process] = {}
@@ -187,7 +187,7 @@ class World:
         return random.Random(f"{self.seed}/{key}" if not self._start_s else f"{self.seed}/{key}@{self._start_s}")
 
     def add_host(self, name: str) -> Host:
-        """Add a machine that is up."""
+        """Add a running host."""
         if name in self.hosts:
             raise HarnessError(f"host {name} exists already")
         host = self.hosts[name] = Host(name, self.loop.time())
@@ -222,7 +222,7 @@ class World:
             process.owner.held.clear()
 
     def power_off(self, name: str, model: CrashModel = "keep-synced") -> int:
-        """Cut a host's power, or what would have powered it; return the bytes its disk lost."""
+        """Start an outage of a host, which may already be off. Return the number of bytes that its disk lost."""
         host = self.hosts[name]
         host.outages += 1
         if not host.up:
@@ -264,7 +264,7 @@ class World:
         self.loop.run(until_s)
 
     def close(self) -> None:
-        """End the run; crashed and living coroutines are let go without running any further step of the world."""
+        """End the run and release all coroutines without running them further."""
         self.loop.close()
         for process in [*self.processes.values(), *self._graveyard]:
             process.owner.crashed = True

@@ -66,7 +66,7 @@ def gitlab(name: str) -> Recipe:
 
 
 def jenkins(name: str) -> Recipe:
-    """Return what `sh` runs, and the files of the publishers. (No parser of Groovy is at hand: brackets are counted.)"""
+    """Return what `sh` runs, and the files of the publishers. Groovy is checked only by counting brackets."""
     text = (CI / name).read_text(encoding="utf-8")
     code = re.sub(r"//.*", "", text)
     assert all(code.count(a) == code.count(b) for a, b in ("{}", "[]", "()")) and code.count("'") % 2 == 0

@@ -1,4 +1,6 @@
-"""The documentation site: every page is in its contents, every link leads somewhere, and nothing is asked of the network."""
+"""The documentation site: every page is in its contents, every link leads somewhere, and nothing is asked of the
+network.
+"""
 
 from __future__ import annotations
 
@@ -45,10 +47,10 @@ def _pages(nav: object) -> list[str]:
 
 
 def test_every_page_is_in_the_contents() -> None:
-    """A page that nobody finds is none."""
+    """Every page can be reached from the navigation."""
     listed = _pages(yaml.safe_load((ROOT / "mkdocs.yml").read_text(encoding="utf-8"))["nav"])
     there = [str(path.relative_to(HERE)) for path in HERE.rglob("*.md")]
-    assert sorted(one for one in listed if not one.startswith("reference/")) == sorted(there)
+    assert sorted(listed) == sorted(there)
 
 
 def test_the_reference_names_all(site: Path) -> None:

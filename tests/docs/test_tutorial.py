@@ -1,4 +1,4 @@
-"""The tutorial, walked by a stranger: an empty folder, the built wheel, each step as it stands on the page, and what it promises."""
+"""The tutorial works step by step in an empty folder with the built wheel, and prints what it shows."""
 
 from __future__ import annotations
 
@@ -9,20 +9,18 @@ from pathlib import Path
 
 import pytest
 
-from tests.plugin.test_installed_wheel import lend, needed, python  # noqa: F401  # a fixture: an environment with the wheel and nothing of ours
-from tests.support import ROOT
-
-PAGE = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
+from tests.docs.pages import assert_printed, blocks
+from tests.plugin.test_installed_wheel import lend, needed, python  # noqa: F401  # `python` is a fixture
 
 
 def block(language: str, begins: str) -> str:
     """Return the block of code of the page that begins so."""
-    (found,) = [one for one in re.findall(rf"```{language}\n(.*?)```", PAGE, re.S) if one.startswith(begins)]
+    (found,) = [one for one in blocks("docs/tutorial.md", language) if one.startswith(begins)]
     return str(found)
 
 
-class Stranger:
-    """Somebody in a folder of their own."""
+class Reader:
+    """A reader of the tutorial, working in one folder."""
 
     def __init__(self, python: Path, folder: Path) -> None:  # noqa: F811  # the same name, here a path
         self._python = python
@@ -62,36 +60,38 @@ class Stranger:
 
 
 @pytest.mark.needs("setuptools")
-@pytest.mark.parametrize("short", [True, pytest.param(False, marks=pytest.mark.soak)], ids=["short", "as it stands"])
+@pytest.mark.parametrize("short", [True, pytest.param(False, marks=pytest.mark.soak)], ids=["short", "as written"])
 def test_each_step(short: bool, python: Path, tmp_path: Path) -> None:  # noqa: F811  # the fixture
-    """Ask, mend, promise, keep it so, break it, see it again, mend it, commit; ``short``: with little more than single faults."""
+    """``short`` runs little more than the single faults."""
     some, fix = (("--budget", "30"), ("--fix", "--budget", "60")) if short else ((), ("--fix",))
-
-    def on_the_page(line: str) -> bool:
-        return short or line in PAGE  # it counts the examples
+    first_run, first_fix, second_run, second_fix = blocks("docs/tutorial.md", "console")
 
     (site,) = [one.parent for one in python.parent.parent.rglob("kchaos") if (one / "plugin.py").is_file()]
     for one in needed("cel-expr-python"):  # pip install 'kchaos[cel]'
         lend(one, site)
-    me = Stranger(python, tmp_path)
+    tmp_path /= "shop"
+    tmp_path.mkdir()
+    me = Reader(python, tmp_path)
     shop = me.write("k8s/shop.yaml", block("yaml", "apiVersion: apps/v1"))
     code, out = me.kchaos("run", "k8s", *some)
     assert code == 1 and out.startswith("FAIL: 1 error and 2 warnings in ") and "(level 1 22/22, " in out
-    assert on_the_page(out.partition("\n")[0])
+    assert_printed(first_run, out)
     assert (tmp_path / ".kchaos" / "k8s" / "report.html").stat().st_size > 10_000
 
     code, out = me.kchaos("run", "k8s", *fix)
-    assert code == 1 and "4 lines, and nothing is left to mend: level 1 passes 23/23" in out
+    assert code == 1
+    assert_printed(first_fix, out)
     assert shop.read_text(encoding="utf-8") == block("yaml", "apiVersion: apps/v1")
     me.git("init", "-q", ".")
     me.git("apply", ".kchaos/k8s/fix.patch")
     code, out = me.kchaos("run", "k8s", "-q", *some)
-    assert code == 0 and out.startswith("PASS: no finding in ") and "(level 1 23/23, " in out and ", corpus 1)" in out
-    assert on_the_page(out.strip())
+    assert code == 0
+    assert_printed(second_run, out)
 
     me.write("kchaos.yaml", block("yaml", "properties:"))
     code, out = me.kchaos("run", "k8s", *fix)
-    assert code == 1 and "SHOP-1 Deployment default/shop" in out and "+  replicas: 3" in out
+    assert code == 1 and ", corpus 1)" in out
+    assert_printed(second_fix, out)
     me.git("apply", ".kchaos/k8s/fix.patch")
     assert me.kchaos("run", "k8s", "-q", *some)[0] == 0
 
@@ -109,5 +109,5 @@ def test_each_step(short: bool, python: Path, tmp_path: Path) -> None:  # noqa: 
     assert me.module("pytest", "-q", "-p", "no:cacheprovider", test)[0] == 1
     shop.write_text(three, encoding="utf-8")
     code, out = me.module("pytest", "-q", "-p", "no:cacheprovider", "tests")
-    assert code == 0 and "does not fail any more" in out
+    assert code == 0 and "no longer fails" in out
     me.git("add", "k8s", "kchaos.yaml", "tests", "kchaos-corpus")

@@ -1,4 +1,4 @@
-"""`python -m tests.healthy`: ask of every healthy application with every seed, and write docs/healthy.md; fails if there is an error.
+"""Run every healthy application with every seed, and write docs/healthy.md. Fails on any error.
 
 With names, only those, and nothing is written. ``--jobs 2`` uses two processes.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import json
 import sys
+import textwrap
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from pathlib import Path
@@ -22,8 +23,8 @@ from tests.support import ROOT
 PAGE = ROOT / "docs" / "healthy.md"
 
 
-class Asked(NamedTuple):
-    """What came of one application and seed: verdict, examples, errors and claims of the models' own in words, warnings by the name of their argument."""
+class Outcome(NamedTuple):
+    """The result for one application and seed. ``warnings`` counts them by the name of their justification."""
 
     app: str
     seed: int
@@ -34,13 +35,13 @@ class Asked(NamedTuple):
     unargued: tuple[str, ...]
 
 
-def ask(app: App, seed: int) -> Asked:
-    """Ask once."""
+def ask(app: App, seed: int) -> Outcome:
+    """Run one campaign."""
     result = answer(app, seed)
     open_ = [one for one in result.findings if not one.accepted]
     warnings = [one for one in open_ if one.severity is Severity.WARNING]
     argued = [(one, argument(one)) for one in warnings]
-    return Asked(
+    return Outcome(
         app.name,
         seed,
         result.verdict,
@@ -55,43 +56,42 @@ def _words(one: Finding) -> str:
     return f"{one.id} {one.object}: {one.summary}"
 
 
-def page(found: dict[tuple[str, int], Asked]) -> str:
+def page(found: dict[tuple[str, int], Outcome]) -> str:
     """Return docs/healthy.md."""
     lines = [
         "# Healthy applications\n",
-        f"{len(APPS)} real applications, each with seeds {', '.join(map(str, SEEDS))}: level 1, 40 pairs and 20 drawn scenarios each, no finding of level *error*. "
-        "Written by `python -m tests.healthy`; `tests/healthy/apps.py` says which files, `make soak` asks again.\n",
-        "| application | verdicts | examples | warnings (with each seed) | mended before |",
-        "| --- | --- | ---: | --- | --- |",
+        f"{len(APPS)} real applications at the default budget, each with seeds {SEEDS[0]} to {SEEDS[-1]}: no error, "
+        'and nothing under "Please report".',
+        "`python -m tests.healthy` writes this page. The manifests are not part of this repository.\n",
+        "| application | verdicts | examples | warnings in all | fixed first |",
+        "| --- | --- | ---: | ---: | --- |",
     ]
     for app in APPS:
         row = [found[app.name, seed] for seed in SEEDS]
-        names = dict.fromkeys(name for one in row for name in one.warnings)
-        told = (
-            "; ".join(f"{name} ({', '.join(str(one.warnings.get(name, 0)) for one in row)})" for name in names)
-            or "none"
-        )
-        verdicts = ", ".join(one.verdict for one in row)
-        lines.append(f"| {app.name} | {verdicts} | {sum(one.examples for one in row)} | {told} | {app.why} |")
+        verdicts = ", ".join(dict.fromkeys(one.verdict for one in row))
+        warnings = sum(sum(one.warnings.values()) for one in row)
+        lines.append(f"| {app.name} | {verdicts} | {sum(one.examples for one in row)} | {warnings} | {app.why} |")
     lines.append("\n## Why these warnings are right\n")
     for one in ARGUMENTS:
         count = sum(asked.warnings.get(one.name, 0) for asked in found.values())
         if count:
-            lines.append(
-                f"- **{one.name}** ({one.rule.replace(chr(92) + 'd', 'x')}, {count} in all): {' '.join(one.why.split())}"
+            text = (
+                f"- **{one.name}** ({one.rule.replace(chr(92) + 'd', 'x')}, {count} in all): "
+                f"{' '.join(one.why.split())}"
             )
+            lines += textwrap.wrap(text, 120, subsequent_indent="  ", break_on_hyphens=False)
     return "\n".join(lines) + "\n"
 
 
-def _known(results: Path | None) -> dict[tuple[str, int], Asked]:
+def _known(results: Path | None) -> dict[tuple[str, int], Outcome]:
     if results is None or not results.exists():
         return {}
-    rows = [Asked(**json.loads(line)) for line in results.read_text(encoding="utf-8").splitlines()]
+    rows = [Outcome(**json.loads(line)) for line in results.read_text(encoding="utf-8").splitlines()]
     return {(one.app, one.seed): one for one in rows if not one.errors and not one.unargued}
 
 
 def main() -> int:
-    """Do it."""
+    """Run all campaigns and write the page."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*")
     parser.add_argument("--jobs", type=int, default=1)
@@ -109,9 +109,9 @@ def main() -> int:
             if options.results is not None:
                 with options.results.open("a", encoding="utf-8") as file:
                     file.write(json.dumps(one._asdict()) + "\n")
-            told = [*one.errors, *(f"not argued: {text}" for text in one.unargued)]
+            problems = [*one.errors, *(f"not argued: {text}" for text in one.unargued)]
             head = f"{one.app} seed {one.seed}: {one.verdict}, {one.examples} examples, warnings {one.warnings}"
-            sys.stdout.write("\n    ".join([head, *told]) + "\n")
+            sys.stdout.write("\n    ".join([head, *problems]) + "\n")
             sys.stdout.flush()
     bad = any(one.errors or one.unargued for one in found.values())
     if not bad and not options.names:

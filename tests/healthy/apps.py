@@ -1,4 +1,4 @@
-"""Named applications that are healthy: no finding of level *error* may be told of them, whatever the seed."""
+"""Healthy applications: kchaos must report no error for them, whatever the seed."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from kchaos.models.manifests.load import Text
 from tests.support import ROOT
 
 MANIFESTS = ROOT.parent / "shared" / "manifests"
-SEEDS = (0, 1, 2)
+SEEDS = (0, 1, 2, 3, 4)
 
 
 class App(NamedTuple):
-    """A folder of manifests, and what had to be mended first: pairs of text in any of its files, old and new."""
+    """A folder of manifests, and the edits to apply first, as pairs of old and new text."""
 
     name: str
-    mended: tuple[tuple[str, str], ...] = ()
+    edits: tuple[tuple[str, str], ...] = ()
     why: str = ""
     """What was wrong with it as it stands."""
     files: tuple[str, ...] = ()
@@ -45,12 +45,14 @@ AS_THEY_ARE = (
     "cluster-autoscaler",
     "coredns-addon",
     "daemonset-priority-gke",
+    "etcd",
     "external-dns",
     "flannel",
     "fluentd",
     "guestbook",
     "hello-app-gke",
     "ingress-nginx",
+    "keycloak",
     "kong",
     "longhorn",
     "metrics-server",
@@ -58,6 +60,7 @@ AS_THEY_ARE = (
     "nats",
     "online-boutique",
     "postgresql-ha",
+    "pubsub-hpa",
     "rabbitmq",
     "redis-cluster-gke",
     "redis-sentinel",
@@ -65,6 +68,7 @@ AS_THEY_ARE = (
     "sentry",
     "sock-shop",
     "thanos",
+    "whereami",
     "zookeeper",
 )
 APPS: tuple[App, ...] = (
@@ -72,32 +76,32 @@ APPS: tuple[App, ...] = (
     App(
         "cockroachdb",
         (POLICY, ("minAvailable: 67%", "maxUnavailable: 1")),
-        "its budget is of an API that was removed, and lets nobody go: 67 % of 3 rounds up to 3",
+        "removed PDB API; 67 % of 3 allows no eviction",
     ),
-    App("consul", (POLICY,), "its budget is of an API that was removed"),
+    App("consul", (POLICY,), "removed PDB API"),
     App(
         "hadoop",
         (POLICY, ("minAvailable: 1", "maxUnavailable: 1"), GRACE),
-        "its budgets are of an API that was removed and would let nobody go, and a grace period of 0 in a StatefulSet lets two pods of one name run",
+        "removed PDB API; PDBs allow no eviction; a StatefulSet with a grace period of 0",
     ),
     App(
         "nginx-ha",
         (("minAvailable: 100%", "maxUnavailable: 1"),),
-        "its budget asks for all four pods, so that no drain ends",
+        "its PDB requires all four pods",
     ),
     App(
         "patroni",
         (("rbac.authorization.k8s.io/v1beta1", "rbac.authorization.k8s.io/v1"),),
-        "its roles are of an API that was removed",
+        "removed RBAC API",
     ),
 )
 
 
 def texts(app: App) -> Sequence[Text]:
-    """Return its files, mended. Raises ValueError if a text that is to be mended is not there."""
+    """Return its edited files. Raises ValueError if a text to replace is not there."""
     folder = MANIFESTS / app.name
     found = read_paths([str(folder / file) for file in app.files] or [str(folder)], HelmOptions())
-    for old, new in app.mended:
+    for old, new in app.edits:
         if not any(old.encode() in text.data for text in found):
             raise ValueError(f"{app.name}: {old!r} is nowhere")
         found = [text._replace(data=text.data.replace(old.encode(), new.encode())) for text in found]
@@ -111,7 +115,7 @@ def settings(app: App) -> Settings:
 
 
 def answer(app: App, seed: int) -> Result:
-    """Ask `kchaos run`'s question of it, with its default budget."""
+    """Run a campaign on it with the default budget."""
     return verdict_alone(
         Question(
             texts=texts(app),

@@ -1,6 +1,7 @@
-"""Real applications with one known fault each, most of them planted by a change of one line: each must fail, whatever else is assumed of them.
+"""Real applications with one known fault each, most of them planted by a change of one line: each must fail, whatever
+else is assumed of them.
 
-*Unknown* counts as a miss: who has such a fault in their files wants to hear of it.
+*Unknown* counts as a miss: the user needs to hear about such a fault.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from tests.healthy.apps import GRACE, POLICY, App
 
 
 class Faulty(NamedTuple):
-    """An application, its fault (``why`` of the application), and the rule that must tell of it as an error."""
+    """An application, its fault (``why`` of the application), and the rule that must report it as an error."""
 
     app: App
     rule: str
@@ -41,8 +42,10 @@ FAULTY = (
     Faulty(
         planted(
             "bookinfo",
-            "    app: ratings\n    service: ratings\nspec:\n  ports:\n  - port: 9080\n    name: http\n  selector:\n    app: ratings",
-            "    app: ratings\n    service: ratings\nspec:\n  ports:\n  - port: 9080\n    name: http\n  selector:\n    app: rating",
+            "    app: ratings\n    service: ratings\nspec:\n  ports:\n  - port: 9080\n    name: http\n  selector:\n"
+            "    app: ratings",
+            "    app: ratings\n    service: ratings\nspec:\n  ports:\n  - port: 9080\n    name: http\n  selector:\n"
+            "    app: rating",
             "a selector with a letter missing",
         ),
         "KC310",
@@ -69,8 +72,10 @@ FAULTY = (
         ),
         "KC317",
     ),
-    Faulty(planted("rabbitmq", "maxUnavailable: 1", "minAvailable: 100%", "a budget that lets nobody go"), "KC203"),
-    Faulty(planted("redis-cluster-gke", "minAvailable: 3", "minAvailable: 6", "a budget that lets nobody go"), "KC203"),
+    Faulty(planted("rabbitmq", "maxUnavailable: 1", "minAvailable: 100%", "a PDB that allows no eviction"), "KC203"),
+    Faulty(
+        planted("redis-cluster-gke", "minAvailable: 3", "minAvailable: 6", "a PDB that allows no eviction"), "KC203"
+    ),
     Faulty(
         planted(
             "whereami",
@@ -80,5 +85,5 @@ FAULTY = (
         ),
         "KC202",
     ),
-    Faulty(planted("zookeeper", "maxUnavailable: 1", "maxUnavailable: 0", "a budget that lets nobody go"), "KC203"),
+    Faulty(planted("zookeeper", "maxUnavailable: 1", "maxUnavailable: 0", "a PDB that allows no eviction"), "KC203"),
 )

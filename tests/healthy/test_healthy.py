@@ -37,4 +37,4 @@ def test_the_page_names_all() -> None:
         for line in PAGE.read_text(encoding="utf-8").splitlines()
         if line.startswith("| ")
     ]
-    assert rows[2:] == [app.name for app in APPS] and len(APPS) >= 30
+    assert rows[2:] == [app.name for app in APPS] and len(APPS) >= 40

@@ -1,4 +1,4 @@
-"""docs/mutants.md lists the mutants that there are: `make mutants` writes it anew."""
+"""docs/mutants.md lists the current mutants; `make mutants` rewrites it."""
 
 from __future__ import annotations
 

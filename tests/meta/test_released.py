@@ -1,4 +1,4 @@
-"""properties/released.json lists the models' files as they are shipped: `make released` writes it anew."""
+"""properties/released.json lists the shipped files of the models; `make released` rewrites it."""
 
 from __future__ import annotations
 
@@ -6,5 +6,5 @@ from kchaos.properties.released import edited
 
 
 def test_the_models_are_those_that_are_listed() -> None:
-    """Else whoever runs kchaos on manifests gets errors for what can only be a mistake of kchaos."""
+    """Otherwise users would get errors for what can only be a bug in kchaos."""
     assert edited() == [], "models/ has changed: run `make released`, and commit properties/released.json with it"

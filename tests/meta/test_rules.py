@@ -6,15 +6,18 @@ import ast
 import re
 import tomllib
 from collections.abc import Iterator
+from graphlib import TopologicalSorter
 from pathlib import Path
 
+import grimp
 import pytest
 
 from tests.support import ROOT
 
 FORBIDDEN = {"time", "random", "uuid", "secrets", "socket", "threading", "multiprocessing", "subprocess", "datetime"}
 KINDS = re.compile(
-    r"\b(Pod|Pods|Deployment|StatefulSet|ReplicaSet|DaemonSet|PersistentVolume|ConfigMap|Namespace|Endpoints|EndpointSlice|kubelet|kubectl|kube-proxy|Service)\b"
+    r"\b(Pod|Pods|Deployment|StatefulSet|ReplicaSet|DaemonSet|PersistentVolume|ConfigMap|Namespace|Endpoints|"
+    r"EndpointSlice|kubelet|kubectl|kube-proxy|Service)\b"
 )
 ALLOWED_DATETIME = {"models/api/times.py"}
 
@@ -128,11 +131,12 @@ def test_a_second_import_is_refused() -> None:
 
 
 def test_links_lead_to_the_folders() -> None:
-    """A checkout without symbolic links is told so."""
+    """A checkout without symbolic links gets a clear message."""
     for name in ("models", "properties", "fixtures", "reports"):
         link = ROOT / "kchaos" / name
         assert link.resolve() == ROOT / name, (
-            f"kchaos/{name} must be a link to ../{name}: enable symbolic links (git config core.symlinks true) and check out again"
+            f"kchaos/{name} must be a link to ../{name}: enable symbolic links (git config core.symlinks true) and "
+            f"check out again"
         )
 
 
@@ -145,3 +149,10 @@ def test_modules_are_small() -> None:
         if (n := p.read_text(encoding="utf-8").count("\n")) > 500
     ]
     assert large == []
+
+
+def test_no_import_cycles() -> None:
+    """Imports inside functions count; imports for type checking do not. A cycle raises CycleError and is named."""
+    graph = grimp.build_graph("kchaos", exclude_type_checking_imports=True, cache_dir=None)
+    imported = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    assert "kchaos.models.cluster" in TopologicalSorter(imported).static_order()

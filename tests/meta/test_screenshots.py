@@ -1,4 +1,4 @@
-"""Pictures of the documentation: there, small, and by day and by night."""
+"""The screenshots in the docs exist, are small, and have a light and a dark version."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ MOST = 150_000
 
 @pytest.mark.parametrize("page", ["README.md", "docs/report.md"])
 def test_what_a_page_shows_is_there(page: str) -> None:
-    """Each picture, with words for those who can't see it, and its other by night."""
+    """Each has an alternative text and a dark twin."""
     text = (ROOT / page).read_text(encoding="utf-8")
-    shown = re.findall(r'srcset="([^"]+)"><img src="([^"]+)" alt="([^"]+)"', text)
+    shown = re.findall(r'srcset="([^"]+)">\s*<img src="([^"]+)" alt="([^"]+)"', text)
     assert shown
     for dark, light, words in shown:
         assert dark == light.replace("-light", "-dark") and len(words) > 20

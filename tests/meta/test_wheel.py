@@ -1,4 +1,4 @@
-"""A wheel has every module and data file of the tree: what setuptools packs by pyproject.toml, against what git knows."""
+"""The wheel contains every module and data file that git tracks."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.support import ROOT
 
 TOPS = ("kchaos", "models", "properties", "fixtures", "reports")
 BESIDE = {"fixtures/applications/README.md", "fixtures/network/recordings/README.md", "fixtures/recordings/README.md"}
-"""Of the packages' folders, what a wheel need not have."""
+"""Files in the packages' folders that the wheel does not need."""
 
 
 def setting(name: str) -> dict[str, list[str]]:
@@ -26,7 +26,7 @@ def setting(name: str) -> dict[str, list[str]]:
 
 
 def folder_of(package: str) -> Path:
-    """Return where a package stands, by the longest prefix in package-dir, as setuptools looks it up."""
+    """Return a package's folder, by the longest prefix in package-dir, as setuptools does."""
     folders: dict[str, str] = {key: str(value) for key, value in setting("package-dir").items()}  # type: ignore[arg-type]
     parts = package.split(".")
     for size in range(len(parts), 0, -1):
@@ -37,7 +37,9 @@ def folder_of(package: str) -> Path:
 
 
 def packed() -> set[str]:
-    """Return the files that go into a wheel, by their paths in the tree: modules of listed packages, and data by pattern."""
+    """Return the files that go into a wheel, by their paths in the tree: modules of listed packages, and data by
+    pattern.
+    """
     out: set[str] = set()
     patterns = setting("package-data")
     for package in setting("packages"):
@@ -49,7 +51,7 @@ def packed() -> set[str]:
 
 
 def tree() -> set[str]:
-    """Return the files of the packages' folders that git knows, or, outside of a checkout, all that look like source."""
+    """Return the packages' files that git tracks; outside a checkout, all that look like source."""
     done = subprocess.run(["git", "ls-files", "-z", *TOPS], cwd=ROOT, capture_output=True, check=False)
     if done.returncode == 0 and done.stdout:
         names = {name for name in done.stdout.decode("utf-8").split("\0") if name}
@@ -71,7 +73,7 @@ def tree() -> set[str]:
 
 
 def installed(name: str) -> str:
-    """Return where a file of the tree stands in a wheel."""
+    """Return the path of a source file inside the wheel."""
     return name if name.startswith("kchaos/") else f"kchaos/{name}"
 
 

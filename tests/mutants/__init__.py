@@ -1,1 +1,1 @@
-"""Proof that the checks bite: each named mutant takes one safeguard of the models away, and a campaign must notice."""
+"""Mutation tests: each named mutant removes one safeguard from the models, and a campaign must notice."""

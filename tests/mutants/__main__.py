@@ -1,4 +1,6 @@
-"""`make mutants`: hunt all named mutants, judge the mechanical ones, and write docs/mutants.md. Exit code 1 if a named one survives.
+"""`make mutants`: hunt all named mutants, judge the mechanical ones, and write docs/mutants.md.
+
+Exit code 1 if a named one survives.
 
 The same tables come out on every machine: examples and steps are counted, not seconds.
 """
@@ -19,21 +21,21 @@ from tests.support import ROOT
 PAGE = ROOT / "docs" / "mutants.md"
 HEAD = """# Mutants
 
-Do the checks bite? Each mutant takes one safeguard of the models away, from outside (`tests/mutants/`), and must be noticed. Made by `make mutants`.
+Each mutant removes one safeguard from the models, and the checks must notice. `make mutants` writes this page.
 
 ## Named
 
-A mutant is killed when a campaign over a small application yields an error or a warning of the property that was chosen beforehand, and the same
-campaign without the mutant yields none. *Example*: in which of them. *Steps*: after shrinking; 0 where no fault is needed.
+A mutant is killed when a campaign reports an error or warning of the expected property, and reports none without
+the mutant. *Example* is the one that found it. *Steps* are counted after shrinking; 0 means that no fault is needed.
 """
 RACING = """## Races
 
-Eleven more show only when a fault fires at the right event (`tests/races/`): found by `--sweep triggers`, shrunk to at most eight steps, and not
-found by the plain sweep.
+These show only when a fault fires at the right event (`tests/races/`). `--sweep triggers` finds them and shrinks
+them to at most eight steps; the plain sweep misses them.
 """
 MECHANICAL = """## Mechanical
 
-One operator, constant, jump or return of a pure function is changed; the unit tests of its module must fail (`tests/mutants/targets.py`).
+One operator, constant, jump or return of a pure function is changed, and the tests of its module must fail.
 """
 
 
@@ -52,7 +54,8 @@ def main() -> int:
     count = sum(len(module.MUTANTS) for module in MODULES)
     killed_ = sum(verdict.killed for verdict in verdicts)
     sys.stdout.write(
-        f"named: {count - len(survived)} of {count} killed; mechanical: {killed_} of {len(verdicts)}; {PAGE.name} is written\n"
+        f"named: {count - len(survived)} of {count} killed; mechanical: {killed_} of {len(verdicts)}; "
+        f"{PAGE.name} is written\n"
     )
     return int(bool(survived))
 

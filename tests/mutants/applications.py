@@ -1,4 +1,4 @@
-"""The small applications on which mutants show; without a mutant nothing is wrong with them that the mutant's property speaks of."""
+"""Small applications that expose the mutants. Without a mutant they satisfy the property in question."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ FULL = Application(
     ),
     spread_over_zones(6, 3, "64", "256Gi"),
 )
-"""Each of six pods fills one of six nodes, and all are made anew at once."""
+"""Each of six pods fills one of six nodes, and all are recreated at once."""
 
 WEB_IN_ONE_ZONE = Application("web in one zone", world.WEB, spread_over_zones(3, 1))
 
@@ -188,7 +188,7 @@ MEMBERS = Application(
     + """          readinessProbe: {exec: {command: ["true"]}, periodSeconds: 2}
 """,
 )
-"""A StatefulSet of three without volumes: its pods may be made anew anywhere."""
+"""A StatefulSet of three without volumes: its pods may be recreated anywhere."""
 
 SLOW_MEMBERS = Application("slow members", MEMBERS.text, settings=Settings(defaults={"exit_after_s": 20.0}))
 """The same, whose processes take 20 s to end."""
@@ -246,7 +246,7 @@ def _neighbours(
 
 
 def _cluster(nodes: int) -> Topology:
-    """Return nodes of which the last is another sort, and tainted."""
+    """Return nodes of which the last is of another type, and tainted."""
     plain = spread_over_zones(nodes, 3)
     last = msgspec.structs.replace(
         plain.nodes[-1], labels={"disk": "slow"}, taints=({"key": "special", "value": "yes", "effect": "NoSchedule"},)

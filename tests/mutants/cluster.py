@@ -21,7 +21,7 @@ MUTANTS = Mutants()
 GONE = Step(do="delete", args={"target": "PersistentVolumeClaim/default/data-store-0"}, when=At(30.0))
 
 
-# -- budgets -----------------------------------------------------------------------------------------------------------
+# -- budgets --
 
 
 @MUTANTS.caught_by("KC037", ROBUST, "drain")
@@ -47,7 +47,7 @@ def budget_counts_pods_that_are_not_ready(patch: Patch) -> None:
     patch.setattr(disruption, "healthy", lambda pods, disrupted, wall_s: len(pods))
 
 
-# -- endpoints ---------------------------------------------------------------------------------------------------------
+# -- endpoints --
 
 
 @MUTANTS.caught_by("KC147", WEB)
@@ -85,7 +85,7 @@ def endpoints_miss_new_pods(patch: Patch) -> None:
     )
 
 
-# -- garbage -----------------------------------------------------------------------------------------------------------
+# -- garbage --
 
 
 @MUTANTS.caught_by("KC042", WEB)
@@ -108,7 +108,7 @@ def garbage_collector_collects_nothing(patch: Patch) -> None:
     patch.setattr(GarbageCollector, "_attempt", nothing)
 
 
-# -- namespaces and quotas -----------------------------------------------------------------------------------------------
+# -- namespaces and quotas --
 
 
 @MUTANTS.caught_by("KC043", SHOP, "none", (step("delete", "Namespace/shop"),))
@@ -145,7 +145,7 @@ def quota_gives_nothing_back(patch: Patch) -> None:
     patch.setattr(ResourceQuotaController, "_sync", nothing)
 
 
-# -- storage -----------------------------------------------------------------------------------------------------------
+# -- storage --
 
 
 @MUTANTS.caught_by("KC145", STORE_IN_ONE_ZONE)

@@ -1,4 +1,4 @@
-"""The hunt for a mutant: kchaos's own campaign until the property fails, then kchaos's own shrinker; and the same without the mutant."""
+"""Find a mutant: run a campaign until the property fails, shrink the scenario, and rerun it without the mutant."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ TRIES = 40
 
 
 class Killed(NamedTuple):
-    """How a mutant was found: in the n-th example of the campaign, by what; and what is left of that after shrinking."""
+    """The example that exposed a mutant, and its scenario after shrinking."""
 
     example: int
     label: str
@@ -48,7 +48,7 @@ class _Found(Exception):
 
 @contextmanager
 def planted(mutant: Mutant) -> Iterator[None]:
-    """Let the models run with a safeguard less; what they remember of pure functions is forgotten before and after."""
+    """Apply the mutant to the models. Caches of pure functions are cleared before and after."""
     with pytest.MonkeyPatch.context() as patch:
         mutant.plant(patch)
         forget_caches()
@@ -85,7 +85,8 @@ def plan_of(search: Search, system: System, booted: Boot) -> Sweep:
 def hunt(mutant: Mutant, enough: int = 0, first: int = 0) -> Killed | None:
     """Return how the mutant was found, None if it was not. It must be planted.
 
-    ``enough``: so few steps are not made fewer; ``first``: the number of the example that is likely to find it, tried before all others.
+    ``enough``: so few steps are not made fewer; ``first``: the number of the example that is likely to find it, tried
+    before all others.
     """
     system = system_of(mutant.application)
     booted = boot(system)
@@ -146,7 +147,7 @@ def without(application: Application, search: Search) -> list[Example]:
 
 
 def silent(mutant: Mutant, scenario: Scenario) -> bool:
-    """Tell whether a scenario shows nothing of the property with nothing planted."""
+    """Return whether a scenario satisfies the property without any mutant."""
     system, booted = Systems().of(scenario)
     return not any(
         prop.id == mutant.caught_by and violation.severity is not Severity.INFO

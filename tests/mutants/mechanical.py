@@ -1,7 +1,8 @@
-"""Mechanical mutants: one operator, constant or return of a pure function changed, and the tests of its module must notice.
+"""Mechanical mutants: one operator, constant or return of a pure function changed, and the tests of its module must
+notice.
 
-They are made from the syntax tree, sampled by a hash, and put in place by exchanging the code of the function, in a child process each:
-tests are collected once a module. What survives is listed in docs/mutants.md.
+They are made from the syntax tree, sampled by a hash, and put in place by exchanging the code of the function, in a
+child process each: tests are collected once a module. What survives is listed in docs/mutants.md.
 """
 
 from __future__ import annotations
@@ -44,13 +45,15 @@ SWAPS: dict[type[ast.AST], type[ast.AST]] = {
 }
 NEW_LINE = "\n"
 PATIENCE = 10.0
-"""So many times the CPU seconds of an undisturbed run a mutant may take; longer is noticed too."""
+"""A mutant counts as killed if it needs more than this multiple of the normal CPU time."""
 Change = Callable[[ast.AST], str]
 """Changes a node in place and says how; what it may be applied to is found beforehand."""
 
 
 class Site(NamedTuple):
-    """One possible mutant: the number of the node in a walk of the module, which of its changes, and the function that it is in."""
+    """One possible mutant: the number of the node in a walk of the module, which of its changes, and the function that
+    it is in.
+    """
 
     node: int
     change: int
@@ -64,7 +67,7 @@ class Made(NamedTuple):
     code: CodeType
 
 
-# -- changes -----------------------------------------------------------------------------------------------------------
+# -- changes --
 
 
 def _compare(index: int) -> Change:
@@ -138,7 +141,7 @@ def _is_text(node: ast.AST) -> bool:
     return isinstance(node, ast.Constant) and isinstance(node.value, str)
 
 
-# -- sites -------------------------------------------------------------------------------------------------------------
+# -- sites --
 
 
 def _functions(tree: ast.Module) -> Iterator[tuple[str, ast.FunctionDef]]:
@@ -165,7 +168,7 @@ def sites(source: str, only: tuple[str, ...] = ()) -> list[Site]:
 
 
 def sample(module: str, found: list[Site], count: int) -> list[Site]:
-    """Return so many of them, the same at each call, in the order of the source."""
+    """Return a deterministic sample of the sites, in source order."""
     ranked = sorted(range(len(found)), key=lambda index: hashlib.sha256(f"{module}/{index}".encode()).digest())
     return [found[index] for index in sorted(ranked[:count])]
 
@@ -207,7 +210,7 @@ def function_of(module: ModuleType, name: str) -> FunctionType:
     return found
 
 
-# -- killing -----------------------------------------------------------------------------------------------------------
+# -- killing --
 
 
 class Target(NamedTuple):

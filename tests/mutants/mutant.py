@@ -1,6 +1,7 @@
 """What a mutant is: one safeguard of the models taken away, from outside, by replacing functions.
 
-A module of mutants has one list and a function for each: its name says what the mutant does, its docstring which promise that breaks.
+A module of mutants has one list and a function for each: its name says what the mutant does, its docstring which
+promise that breaks.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ Plant = Callable[[Patch], None]
 
 
 class Application(NamedTuple):
-    """Manifests, the machines for them, and what kchaos.yaml says of them."""
+    """Manifests with their nodes and settings."""
 
     name: str
     text: str
@@ -28,7 +29,9 @@ class Application(NamedTuple):
 
 
 class Search(NamedTuple):
-    """A campaign: ``faults`` as --faults has them (empty: level 1), situations that no sweep has, ``more`` examples after level 1."""
+    """A campaign: ``faults`` as --faults has them (empty: level 1), situations that no sweep has, ``more`` examples
+    after level 1.
+    """
 
     faults: str = ""
     situations: tuple[tuple[Step, ...], ...] = ()

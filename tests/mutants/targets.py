@@ -1,4 +1,4 @@
-"""The pure modules that are mutated mechanically, each with the tests that must notice; and which survivors change nothing that can be seen."""
+"""The pure modules that are mutated mechanically, their tests, and the mutants that are equivalent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every named mutant is killed by a campaign of kchaos, shrinks to a few steps, and is really what is found: without it there is nothing."""
+"""A campaign kills every named mutant in a few steps, and finds nothing without it."""
 
 from __future__ import annotations
 

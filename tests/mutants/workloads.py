@@ -41,7 +41,7 @@ from tests.support import step
 MUTANTS = Mutants()
 
 
-# -- Deployment --------------------------------------------------------------------------------------------------------
+# -- Deployment --
 
 
 @MUTANTS.caught_by("KC021", WEB)
@@ -81,7 +81,7 @@ def deployment_never_gives_up(patch: Patch) -> None:
     patch.setattr(deployment_status, "timed_out", lambda one, conditions, wall_s: False)
 
 
-# -- ReplicaSet --------------------------------------------------------------------------------------------------------
+# -- ReplicaSet --
 
 
 @MUTANTS.caught_by("KC020", WEB, "probe-flap,scale-down", more=20)
@@ -121,7 +121,7 @@ def replicaset_makes_one_too_many(patch: Patch) -> None:
     patch.setattr(ReplicaSetController, "_create", lambda self, key, owner, count: create(self, key, owner, count + 1))
 
 
-# -- DaemonSet ---------------------------------------------------------------------------------------------------------
+# -- DaemonSet --
 
 
 @MUTANTS.caught_by("KC131", AGENT)
@@ -149,7 +149,7 @@ def daemonset_does_not_replace(patch: Patch) -> None:
     patch.setattr(DaemonSetController, "_apply", once)
 
 
-# -- Job ---------------------------------------------------------------------------------------------------------------
+# -- Job --
 
 
 @MUTANTS.caught_by("KC032", BATCH)
@@ -201,7 +201,7 @@ def job_keeps_its_finalizers(patch: Patch) -> None:
     patch.setattr(JobController, "_free", none)
 
 
-# -- StatefulSet -------------------------------------------------------------------------------------------------------
+# -- StatefulSet --
 
 
 @MUTANTS.caught_by("KC026", STORE_IN_ONE_ZONE)
@@ -266,7 +266,7 @@ def statefulset_ignores_the_partition(patch: Patch) -> None:
     patch.setattr(statefulset_decide, "_roll", unparted)
 
 
-# -- CronJob -----------------------------------------------------------------------------------------------------------
+# -- CronJob --
 
 
 LATER = (Step(do="scale-up", args={"target": "Deployment/default/web"}, when=At(150.0)),)

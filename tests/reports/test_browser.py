@@ -83,9 +83,7 @@ def test_the_report_of_a_session_opens(tmp_path: Path) -> None:
 
 def violations(page: Path, tmp_path: Path, before: str = "", **look: Any) -> list[str]:
     """Return what axe-core finds."""
-    run = (
-        f"axe.run(document, {{runOnly: {json.dumps(TAGS)}}}).then((found) => {{ told.textContent = JSON.stringify({{"
-    )
+    run = f"axe.run(document, {{runOnly: {json.dumps(TAGS)}}}).then((found) => {{ told.textContent = JSON.stringify({{"
     run += (
         "found: found.violations.map((one) => one.id + ': ' + one.nodes.slice(0, 3).map((node) => node.html.slice(0, "
         "200)"

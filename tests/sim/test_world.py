@@ -201,7 +201,7 @@ def test_noise_keeps_the_order_of_a_stream() -> None:
 
 
 def test_a_process_started_again_draws_afresh() -> None:
-    """Its streams do not begin anew: an API server that has crashed would give out the same uids again."""
+    """Otherwise a restarted API server would hand out the same uids again."""
     world = World()
     world.add_host("h")
     drawn = []
@@ -213,7 +213,9 @@ def test_a_process_started_again_draws_afresh() -> None:
 
 
 def test_another_loop_steps_aside() -> None:
-    """A world runs inside a task of asyncio's own loop, which goes on as the current one afterwards, also if the world fails."""
+    """A world runs inside a task of asyncio's own loop, which goes on as the current one afterwards, also if the world
+    fails.
+    """
     world, got = two()
     rt = world.start("a", "p")
 

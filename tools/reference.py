@@ -1,0 +1,180 @@
+"""`make reference`: write docs/reference from the declarations in the code."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import json
+import re
+import textwrap
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
+from pathlib import Path
+from typing import Any, get_args, get_type_hints
+
+import msgspec
+from kchaos.history.etcd.run_format import MARKS
+
+from kchaos.engine.etcd.result import EtcdResult
+from kchaos.engine.inputs.settings import schema
+from kchaos.engine.results.result import Result
+from kchaos.history.record import Header, encode_entries
+from kchaos.models.faults.catalog import catalog
+from kchaos.models.manifests.notes import RULES
+from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
+from kchaos.nemesis.fault import Kind
+from kchaos.properties.catalog import CATALOG
+from kchaos.properties.etcd import ETCD
+from kchaos.scenario import Scenario
+from kchaos.sim.noise import Deviations, Seeded
+
+FOLDER = Path(__file__).parent.parent / "docs" / "reference"
+
+
+def pages() -> dict[str, str]:
+    """Return the text of each page by its file name."""
+    blocks = {
+        "faults": _faults(),
+        "properties": _properties(),
+        "kchaos-yaml": _settings(),
+        "result": _result(),
+        "run": _run(),
+        "etcd-run": _etcd_run(),
+    }
+    return {f"{name}.md": _page(parts) for name, parts in blocks.items()}
+
+
+def _faults() -> Iterator[str]:
+    yield "# Fault reference"
+    yield "The target follows each name; see [how targets are written](../fault.md#targets)."
+    groups: dict[str, list[Kind[Any]]] = {}
+    for kind in catalog():
+        groups.setdefault("Level 1" if kind.level1 else f"Group `{kind.klass}`", []).append(kind)
+    for title, kinds in {**groups, "Real etcd": list(etcd_catalog())}.items():
+        yield f"## {title}"
+        for kind in kinds:
+            arguments = "".join(
+                f" `{one.name}`: {one.words} "
+                f"({'required' if one.required else f'default `{json.dumps(one.default)}`'})."
+                for one in kind.arguments
+            )
+            planned = ", planned" if kind.planned else ""
+            yield f"- **{kind.name}** ({kind.target}{planned}): {kind.summary}. Evidence: {kind.evidence}.{arguments}"
+
+
+def _properties() -> Iterator[str]:
+    yield "# Property reference"
+    yield "Each name links to its source. Brackets say when the real system guarantees the property."
+    for title, properties in (("Kubernetes", CATALOG), ("Real etcd", ETCD)):
+        yield f"## {title}"
+        for _, one in sorted(properties.items()):
+            yield f"- **{one.id}** {_source(one.name, one.source)} ({one.guarantee.value}): {one.claim}"
+    yield "## Input files"
+    yield from (f"- **{one.id}** {_source(one.name, one.source)}: {one.claim}" for one in RULES)
+
+
+def _source(name: str, source: str) -> str:
+    return f"[{name}]({source})" if re.fullmatch(r"http\S+", source) else f"{name} ({source})"
+
+
+def _settings() -> Iterator[str]:
+    yield "# kchaos.yaml reference"
+    yield "See [kchaos.yaml](../kchaos-yaml.md) for an example."
+    definitions = schema()["$defs"]
+    keys = [(key, field) for one in definitions.values() for key, field in one.get("properties", {}).items()]
+    for name, definition in definitions.items():
+        if "properties" not in definition:
+            continue
+        parents = [f"`{key}`" for key, field in keys if f'"#/$defs/{name}"' in json.dumps(field)]
+        yield f"## In {' and '.join(parents)}" if parents else "## Top level"
+        for key, field in definition["properties"].items():
+            choices = definitions.get(field.get("$ref", "").rpartition("/")[2], field).get("enum", ())
+            listed = ", ".join(f"`{one}`" for one in choices if one and isinstance(one, str))
+            text = field["description"] + (f" One of {listed}." if listed else "")
+            default = field.get("default")
+            note = "" if default in (None, "", [], (), {}) else f" (default `{json.dumps(default)}`)"
+            yield f"- `{key}`{' (required)' if key in definition['required'] else note}: {text}"
+
+
+def _result() -> Iterator[str]:
+    yield "# result.json reference"
+    yield "`kchaos run --json` prints this document, and `-o json` saves it."
+    yield from _records(Result)
+
+
+def _run() -> Iterator[str]:
+    yield "# Run and scenario files"
+    yield (
+        "A `*.run.jsonl` file holds a [header](#header), then one line for each entry, "
+        "then `end` with the `digest` and the number of `entries`. A file without that last line was cut off, "
+        "and is refused."
+    )
+    yield from inspect.cleandoc(encode_entries.__doc__ or "").split("\n\n")[1:]
+    yield from _records(Header, Scenario, Seeded, Deviations)
+
+
+def _etcd_run() -> Iterator[str]:
+    yield "# etcd run and result"
+    yield (
+        "`etcd.run.jsonl` is a [run file](run.md) of marks. Times are seconds since the start, "
+        "on one monotonic clock. Its scenario has `system: etcd`; `inputs` holds the workload, "
+        "the possible `faults` and whether the user `named` them."
+    )
+    yield "## Marks"
+    yield from (f"- `{mark.what}` ({', '.join(mark.fields)}): {mark.meaning}" for mark in MARKS)
+    yield from _records(EtcdResult)
+
+
+def _records(*roots: type) -> Iterator[str]:
+    """Yield a section for each Struct or NamedTuple, and for all that their fields contain."""
+    queue = list(roots)
+    for record in queue:
+        yield f"## {record.__name__}"
+        yield record.__doc__ or ""
+        config = getattr(record, "__struct_config__", None)
+        if config is None or config.array_like:
+            yield "Stored as an array, in this order."
+        elif config.tag:
+            yield f"- `{config.tag_field}`: `{config.tag}`"
+        docs = _field_docs(record)
+        stored = {field.name: field.encode_name for field in msgspec.structs.fields(record)} if config else {}
+        for name, hint in get_type_hints(record).items():
+            inner = dict.fromkeys(_records_in(hint))
+            queue += [one for one in inner if one not in queue]
+            links = "".join(f" ([{one.__name__}](#{one.__name__.lower()}))" for one in inner)
+            yield f"- `{stored.get(name, name)}`{links}" + (f": {docs[name]}" if name in docs else "")
+
+
+def _records_in(hint: Any) -> Iterator[type]:
+    if hasattr(hint, "__struct_fields__") or hasattr(hint, "_fields"):
+        yield hint
+    for argument in get_args(hint):
+        yield from _records_in(argument)
+
+
+def _field_docs(record: type) -> dict[str, str]:
+    """Return the docstring below each field, which Python keeps only in the source."""
+    docs = {}
+    for pair in pairwise(ast.iter_child_nodes(ast.parse(inspect.getsource(record)).body[0])):
+        match pair:
+            case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):
+                docs[name] = text
+    return docs
+
+
+def _page(blocks: Iterable[str]) -> str:
+    """Join headings, paragraphs and list items as Markdown of 120 columns."""
+    lines, in_list = ["<!-- Generated by `make reference`. -->"], False
+    for block in filter(None, blocks):
+        text = re.sub(r":\w+:`~?", "`", " ".join(block.split())).replace("``", "`")
+        item = text.startswith("- ")
+        if not (item and in_list):
+            lines.append("")
+        lines += textwrap.wrap(text, 120, subsequent_indent="  " * item, break_long_words=False, break_on_hyphens=False)
+        in_list = item
+    return "\n".join(lines) + "\n"
+
+
+if __name__ == "__main__":
+    for file, content in pages().items():
+        (FOLDER / file).write_text(content, encoding="utf-8")
