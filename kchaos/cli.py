@@ -11,8 +11,8 @@ from typing import Any
 import click
 
 from kchaos import __version__
-from kchaos.engine.support.output import mute
-from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, deaf, listening
+from kchaos.engine.support.output import discard_stdout
+from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
 from kchaos.reports.formats import FORMATS
 
@@ -395,13 +395,13 @@ def main(arguments: list[str] | None = None) -> None:
 
     seldom_collect()
     code = run_cli(arguments)
-    deaf()
+    ignore_signals()
     sys.exit(code)
 
 
 def run_cli(arguments: list[str] | None = None) -> int:
     """Run the command line; return the exit code. A user's mistake never shows a traceback."""
-    with listening():
+    with handling_signals():
         return _run_cli(arguments)
 
 
@@ -426,7 +426,7 @@ def _run_cli(arguments: list[str] | None) -> int:
         click.echo("terminated" if terminated else "interrupted", err=True)
         return TERMINATED if terminated else INTERRUPTED
     except BrokenPipeError:
-        mute()
+        discard_stdout()
         return int(ExitCode.HARNESS)
     except Exception as error:  # a bug in kchaos: print everything needed to fix it
         if (
@@ -434,7 +434,7 @@ def _run_cli(arguments: list[str] | None) -> int:
             and error.filename is None
             and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EBADF)
         ):
-            mute()
+            discard_stdout()
             click.echo(f"error: can't write to standard output: {error.strerror}", err=True)
             return int(ExitCode.HARNESS)
         import traceback
@@ -449,11 +449,11 @@ def _run_cli(arguments: list[str] | None) -> int:
 
 
 def _print_error(error: KchaosError) -> None:
-    from kchaos.engine.support.output import harmless
+    from kchaos.engine.support.output import terminal_safe
 
     for note in getattr(error, "notes", ()):
-        click.echo(harmless(f"{note.level}: {note}"), err=True)
-    click.echo(harmless(f"error: {error}"), err=True)
+        click.echo(terminal_safe(f"{note.level}: {note}"), err=True)
+    click.echo(terminal_safe(f"error: {error}"), err=True)
     if isinstance(error, InvalidScenario) and not error.hint:
         click.echo("`kchaos --help` shows how to use it", err=True)
 

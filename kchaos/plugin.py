@@ -155,9 +155,9 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     except KeyboardInterrupt as stop:
         if _machine(item) is None:
             raise
-        from kchaos.testing.state_machines import plain
+        from kchaos.testing.state_machines import report_entry
 
-        raise stopped(plain(item.nodeid, stop), item.nodeid) from None
+        raise stopped(report_entry(item.nodeid, stop), item.nodeid) from None
     found = item.stash.get(_RUN, None)
     if found is not None and not found.judged and not found.passed:
         pytest.fail(str(found), pytrace=False)
@@ -176,9 +176,9 @@ def pytest_runtest_makereport(
     entry = item.stash.get(_ENTRY, None)
     machine = _machine(item)
     if call.when == "call" and machine is not None:
-        from kchaos.testing.state_machines import plain
+        from kchaos.testing.state_machines import report_entry
 
-        entry = plain(
+        entry = report_entry(
             item.nodeid, call.excinfo.value if call.excinfo is not None else None, machine.kchaos_machine._kchaos_idle
         )
     if entry is not None:

@@ -7,13 +7,13 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import HOSTNAME
 
 
-def takes_port(spec: Obj) -> bool:
+def uses_host_port(spec: Obj) -> bool:
     """Return whether a pod uses a port of its node: a hostPort, or any declared port with hostNetwork."""
     host = spec.get("hostNetwork")
     return any(host or port.get("hostPort") for one in spec.get("containers") or () for port in one.get("ports") or ())
 
 
-def kept_away(spec: Obj) -> list[Predicate]:
+def anti_affinity_selectors(spec: Obj) -> list[Predicate]:
     """Return label predicates for the pods that may not share a node with this one; empty if a selector is invalid."""
     terms = get(spec, "affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution", default=())
     try:

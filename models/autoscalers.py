@@ -1,7 +1,8 @@
 """Finds a workload's autoscalers and their replica bounds, which override the replica count in the manifest.
 
 All functions are pure. KEDA creates a HorizontalPodAutoscaler for each ScaledObject (keda: controllers/keda/hpa.go).
-:func:`made_by_keda` does the same, so other code handles only one kind of object, with a label that names its origin.
+:func:`keda_autoscalers` does the same, so other code handles only one kind of object, with a label that names its
+origin.
 """
 
 from __future__ import annotations
@@ -119,7 +120,7 @@ def is_scaled_object(obj: Obj) -> bool:
     return obj["kind"] == "ScaledObject" and str(obj.get("apiVersion", "")).startswith("keda.sh/")
 
 
-def made_by_keda(objects: Iterable[Obj]) -> list[Obj]:
+def keda_autoscalers(objects: Iterable[Obj]) -> list[Obj]:
     """Return the HorizontalPodAutoscalers that KEDA creates for the unpaused ScaledObjects among ``objects``."""
     return [
         _hpa_for(obj)

@@ -35,7 +35,7 @@ from kchaos.models.node.api_callers import PodCalls, token_of
 from kchaos.models.node.apicall import ApiCall
 from kchaos.models.node.assumptions import DEFAULTS, Assumptions
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.pod_state import PodMachine
+from kchaos.models.node.pod_state import PodState
 from kchaos.models.security.attributes import attributes_of
 from kchaos.models.security.bootstrap import is_bootstrap
 from kchaos.models.security.rbac import KINDS
@@ -58,7 +58,7 @@ class Image(NamedTuple):
 
     at_s: float
     store: StoreImage
-    machines: Mapping[str, Mapping[str, PodMachine]]
+    pod_states: Mapping[str, Mapping[str, PodState]]
 
 
 def _initial_objects(image: Image) -> dict[str, dict[str, Obj]]:
@@ -180,7 +180,7 @@ class Cluster:
             # A node named master-0, as in OpenShift, also hosts that API server.
             if spec.name not in self.world.hosts:
                 self.world.add_host(spec.name)
-            adopted = image.machines.get(spec.name, {}) if image is not None else {}
+            adopted = image.pod_states.get(spec.name, {}) if image is not None else {}
             self._start_node(
                 spec, index, {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in adopted.items()}
             )
@@ -188,7 +188,7 @@ class Cluster:
 
     # -- nodes ---------------------------------------------------------------------------------------------------------
 
-    def _start_node(self, spec: NodeSpec, index: int, adopted: dict[str, PodMachine]) -> None:
+    def _start_node(self, spec: NodeSpec, index: int, adopted: dict[str, PodState]) -> None:
         server = index % len(self.control.servers)
         rt = self.world.start(spec.name, KUBELET)
         lease = new_lease(spec.name, index)
@@ -243,12 +243,12 @@ class Cluster:
             self.recorder.mark,
         )
 
-    def attended(self, present: bool) -> None:
+    def set_operator_present(self, present: bool) -> None:
         """Set whether an operator is present to start the containers that need it (``manual_start``)."""
         for node, kubelet in self.kubelets.items():
             kubelet.runtime.unattended = not present
             if present and self.world.hosts[node].up:
-                kubelet.runtime.attend(kubelet.machines.values())
+                kubelet.runtime.attend(kubelet.pod_states.values())
 
     def node_names(self) -> list[str]:
         """Return the workers' names, in the order of the topology."""
@@ -256,11 +256,11 @@ class Cluster:
 
     def image(self) -> Image:
         """Return a snapshot from which other clusters can start."""
-        machines = {
-            node: {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in kubelet.machines.items()}
+        pod_states = {
+            node: {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in kubelet.pod_states.items()}
             for node, kubelet in self.kubelets.items()
         }
-        return Image(self.world.loop.time(), self.control.store.image(), machines)
+        return Image(self.world.loop.time(), self.control.store.image(), pod_states)
 
     # -- recording -----------------------------------------------------------------------------------------------------
 

@@ -16,7 +16,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.server import ApiServer, Hooks
 from kchaos.models.apiserver.store import Store
-from kchaos.models.client.client import PatientClient, Session
+from kchaos.models.client.client import RetryingClient, Session
 from kchaos.models.controllers.base import Controller, EventSink
 from kchaos.models.controllers.catalog import CONTROLLERS
 from kchaos.models.controllers.manager import ControllerManager
@@ -178,7 +178,7 @@ class ControlPlane:
         host = f"{name}-host"
         if host not in self.world.hosts:
             self.world.add_host(host)
-        return PatientClient(self.world.start(host, name), self.servers).as_(identity)
+        return RetryingClient(self.world.start(host, name), self.servers).as_(identity)
 
 
 def node_object(spec: NodeSpec, capacity: Mapping[str, str], now: str, ready: bool = True) -> Obj:

@@ -20,7 +20,7 @@ Configs = Mapping[str, Mapping[str, str]]
 """The data of ConfigMaps of the same namespace, by name: variables may come from there."""
 
 
-class Worth(IntEnum):
+class Importance(IntEnum):
     """How much the loss of a container's data matters."""
 
     NOTHING = 0
@@ -30,7 +30,7 @@ class Worth(IntEnum):
     DATA = 2
 
 
-class Lasts(IntEnum):
+class Lifetime(IntEnum):
     """The lifetime of the data at a path, shortest first."""
 
     CONTAINER = 0
@@ -55,9 +55,9 @@ class Store(NamedTuple):
     program: Program
     container: str
     image: str
-    worth: Worth
+    worth: Importance
     path: str
-    lasts: Lasts
+    lasts: Lifetime
     volume: str
     beside: tuple[str, str] | None
     single: bool
@@ -66,7 +66,7 @@ class Store(NamedTuple):
     @property
     def lost(self) -> bool:
         """Return whether important data is lost when the pod is deleted."""
-        return self.worth is Worth.DATA and self.lasts <= Lasts.POD
+        return self.worth is Importance.DATA and self.lasts <= Lifetime.POD
 
 
 _EPHEMERAL = ("emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI", "image", "gitRepo")
@@ -128,7 +128,7 @@ def _store(obj: Obj, container: Obj, volumes: Mapping[str, Obj], configs: Config
         return None
     path, explicit = _path(program, words, env, "bitnami" in image, _persistent_mounts(container, volumes))
     lasts, volume, beside = _locate_data(program, container, volumes, path, explicit, image)
-    worth = Worth.DATA if beside else _worth(program, settings)  # a persistent volume shows that the data matters
+    worth = Importance.DATA if beside else _worth(program, settings)  # a persistent volume shows that the data matters
     votes = any(_has_marker(settings, marker) for marker in program.votes)
     return Store(
         program,
@@ -174,7 +174,9 @@ def _persistent_mounts(container: Obj, volumes: Mapping[str, Obj]) -> list[str]:
         for one in container.get("volumeMounts") or ()
         if isinstance(one, dict) and one.get("mountPath") and not one.get("readOnly")
     ]
-    return [_clean(str(one["mountPath"])) for one in found if _lifetime(volumes.get(str(one.get("name")))) > Lasts.POD]
+    return [
+        _clean(str(one["mountPath"])) for one in found if _lifetime(volumes.get(str(one.get("name")))) > Lifetime.POD
+    ]
 
 
 def _directory_from(value: str, program: Program, mounts: Sequence[str]) -> str:
@@ -216,18 +218,18 @@ def _under(path: str, above: str) -> bool:
 
 def _locate_data(
     program: Program, container: Obj, volumes: Mapping[str, Obj], path: str, explicit: bool, image: str
-) -> tuple[Lasts, str, tuple[str, str] | None]:
+) -> tuple[Lifetime, str, tuple[str, str] | None]:
     """Return the data's lifetime, its volume, and any persistent volume that is mounted at the wrong path."""
     mounts = {
         _clean(str(one.get("mountPath", ""))): str(one.get("name"))
         for one in container.get("volumeMounts") or ()
         if isinstance(one, dict) and one.get("mountPath") and not one.get("readOnly")
     }
-    best: tuple[Lasts, str] = (Lasts.CONTAINER, "")
+    best: tuple[Lifetime, str] = (Lifetime.CONTAINER, "")
     for place in (path,) if explicit else program.paths:
         best = max(best, _storage_of(program, mounts, volumes, place))
-    persistent = [(name, at) for at, name in mounts.items() if _lifetime(volumes.get(name)) > Lasts.POD]
-    if best[0] > Lasts.POD or not persistent:
+    persistent = [(name, at) for at, name in mounts.items() if _lifetime(volumes.get(name)) > Lifetime.POD]
+    if best[0] > Lifetime.POD or not persistent:
         return *best, None
     if not explicit and not official(program, image):  # a custom image may store data anywhere: trust the mount
         name, _ = persistent[0]
@@ -237,7 +239,7 @@ def _locate_data(
 
 def _storage_of(
     program: Program, mounts: Mapping[str, str], volumes: Mapping[str, Obj], place: str
-) -> tuple[Lasts, str]:
+) -> tuple[Lifetime, str]:
     """Return a directory's lifetime and volume, from the mount that covers it or else from a mount inside it."""
     over = max((at for at in mounts if _under(place, at)), key=len, default=None)
     hidden = (
@@ -249,21 +251,21 @@ def _storage_of(
     if over is not None and not hidden:
         return _lifetime(volumes.get(mounts[over])), mounts[over]
     inside = [(_lifetime(volumes.get(name)), name) for at, name in mounts.items() if _under(at, place)]
-    return max(inside, default=(Lasts.CONTAINER, ""))
+    return max(inside, default=(Lifetime.CONTAINER, ""))
 
 
-def _lifetime(volume: Obj | None) -> Lasts:
+def _lifetime(volume: Obj | None) -> Lifetime:
     """Return the lifetime of a volume's data. An undeclared volume is assumed to be persistent."""
     if volume is None:
-        return Lasts.PERSISTENT
+        return Lifetime.PERSISTENT
     driver = get(volume, "csi", "driver", default="")
     if (
         any(key in volume for key in _EPHEMERAL)
         or set(volume) <= {"name"}
         or any(word in driver for word in _SECRET_DRIVERS)
     ):
-        return Lasts.POD
-    return Lasts.NODE if "hostPath" in volume else Lasts.PERSISTENT
+        return Lifetime.POD
+    return Lifetime.NODE if "hostPath" in volume else Lifetime.PERSISTENT
 
 
 def official(program: Program, image: str) -> bool:
@@ -281,13 +283,13 @@ def _has_marker(settings: str, marker: str) -> bool:
     )
 
 
-def _worth(program: Program, settings: str) -> Worth:
+def _worth(program: Program, settings: str) -> Importance:
     def has_any(markers: Sequence[str]) -> bool:
         return any(_has_marker(settings, marker) for marker in markers)
 
     if not program.paths or has_any(program.stateless_if) or (program.stateful_if and not has_any(program.stateful_if)):
-        return Worth.NOTHING
-    return Worth.AGAIN if program.rebuildable and not has_any(program.important_if) else Worth.DATA
+        return Importance.NOTHING
+    return Importance.AGAIN if program.rebuildable and not has_any(program.important_if) else Importance.DATA
 
 
 def _single(obj: Obj, program: Program, settings: str) -> bool:

@@ -87,20 +87,20 @@ def _mounts(spec: Obj) -> list[Obj]:
     return [mount for one in some for mount in one.get("volumeMounts") or ()]
 
 
-def own_image(store: Store) -> bool:
+def is_custom_image(store: Store) -> bool:
     """Return whether the image is a custom one, which may write elsewhere or ship data that a new disk would hide."""
     first = re.split(r"[-_.:@]", store.image.rpartition("/")[2])[0]
     return not official(store.program, store.image) and not {first, f"={first}"} & {*store.program.words}
 
 
-def members(obj: Obj, store: Store) -> bool:
+def needs_statefulset(obj: Obj, store: Store) -> bool:
     """Return whether the pods are members of one database that would all share a single claim."""
     return obj.get("kind") != "StatefulSet" and not store.single
 
 
-def words(obj: Obj, store: Store) -> str:
+def volume_advice(obj: Obj, store: Store) -> str:
     """Return the plan as advice, including the cost of making the change."""
-    if members(obj, store):
+    if needs_statefulset(obj, store):
         return (
             f"run it as a StatefulSet, with {store.path} on a volume from volumeClaimTemplates: "
             "each member needs its own disk and name"
@@ -133,7 +133,7 @@ def words(obj: Obj, store: Store) -> str:
     return (
         f"add a PersistentVolumeClaim {found.claim} {size}{instead}, "
         f"{mounted}{group}{host}{_single_writer_advice(obj)}. Dump the data first:"
-        f" the change itself replaces the pod{CUSTOM_IMAGE_ADVICE if own_image(store) else ''}"
+        f" the change itself replaces the pod{CUSTOM_IMAGE_ADVICE if is_custom_image(store) else ''}"
     )
 
 

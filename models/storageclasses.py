@@ -11,7 +11,7 @@ from typing import NamedTuple
 from kchaos.models.api.tree import Obj
 
 
-class Sort(Enum):
+class VolumeType(Enum):
     """Which nodes can reach a volume. The values are used in messages."""
 
     ZONAL = "a disk of one zone"
@@ -24,59 +24,59 @@ class Row(NamedTuple):
     """Matches classes whose name or provisioner contains one of ``words``. ``source`` documents their volume type."""
 
     words: tuple[str, ...]
-    sort: Sort
+    sort: VolumeType
     source: str
 
 
-OWN = "kchaos.io"
+ASSUMED_DOMAIN = "kchaos.io"
 """The domain of the provisioners of assumed classes. There is one per volume type, such as ``shared.kchaos.io``."""
 K8S, GITHUB = "https://kubernetes.io/docs/concepts/storage/", "https://github.com/"
 TABLE: tuple[Row, ...] = (
-    Row((f"shared.{OWN}",), Sort.SHARED, "a class that is assumed"),
-    Row((f"node.{OWN}",), Sort.NODE, "a class that is assumed"),
-    Row((f"network.{OWN}",), Sort.NETWORK, "a class that is assumed"),
-    Row(("efs",), Sort.SHARED, GITHUB + "kubernetes-sigs/aws-efs-csi-driver"),
-    Row(("fsx",), Sort.SHARED, GITHUB + "kubernetes-sigs/aws-fsx-csi-driver"),
+    Row((f"shared.{ASSUMED_DOMAIN}",), VolumeType.SHARED, "a class that is assumed"),
+    Row((f"node.{ASSUMED_DOMAIN}",), VolumeType.NODE, "a class that is assumed"),
+    Row((f"network.{ASSUMED_DOMAIN}",), VolumeType.NETWORK, "a class that is assumed"),
+    Row(("efs",), VolumeType.SHARED, GITHUB + "kubernetes-sigs/aws-efs-csi-driver"),
+    Row(("fsx",), VolumeType.SHARED, GITHUB + "kubernetes-sigs/aws-fsx-csi-driver"),
     Row(
         ("azurefile", "azure-file", "file.csi", "azureblob", "blob.csi"),
-        Sort.SHARED,
+        VolumeType.SHARED,
         "https://learn.microsoft.com/azure/aks/azure-files-csi",
     ),
-    Row(("filestore", "-rwx"), Sort.SHARED, "https://docs.cloud.google.com/filestore/docs/csi-driver"),
-    Row(("nfs",), Sort.SHARED, GITHUB + "kubernetes-csi/csi-driver-nfs"),
-    Row(("smb",), Sort.SHARED, GITHUB + "kubernetes-csi/csi-driver-smb"),
+    Row(("filestore", "-rwx"), VolumeType.SHARED, "https://docs.cloud.google.com/filestore/docs/csi-driver"),
+    Row(("nfs",), VolumeType.SHARED, GITHUB + "kubernetes-csi/csi-driver-nfs"),
+    Row(("smb",), VolumeType.SHARED, GITHUB + "kubernetes-csi/csi-driver-smb"),
     Row(
         ("cephfs", "ceph-filesystem"),
-        Sort.SHARED,
+        VolumeType.SHARED,
         "https://rook.io/docs/rook/latest/Storage-Configuration/Shared-Filesystem-CephFS/",
     ),
-    Row(("glusterfs",), Sort.SHARED, K8S + "persistent-volumes/#access-modes"),
-    Row(("juicefs",), Sort.SHARED, GITHUB + "juicedata/juicefs-csi-driver"),
-    Row(("local-path", "localpath"), Sort.NODE, GITHUB + "rancher/local-path-provisioner"),
-    Row(("hostpath", "host-path"), Sort.NODE, K8S + "volumes/#hostpath"),
-    Row(("localpv", "openebs.io/local", "openebs-lvm", "openebs-zfs"), Sort.NODE, "https://openebs.io/docs"),
-    Row(("topolvm",), Sort.NODE, GITHUB + "topolvm/topolvm"),
-    Row(("local-storage", "local-ssd", "local-disk", "local-volume"), Sort.NODE, K8S + "storage-classes/#local"),
+    Row(("glusterfs",), VolumeType.SHARED, K8S + "persistent-volumes/#access-modes"),
+    Row(("juicefs",), VolumeType.SHARED, GITHUB + "juicedata/juicefs-csi-driver"),
+    Row(("local-path", "localpath"), VolumeType.NODE, GITHUB + "rancher/local-path-provisioner"),
+    Row(("hostpath", "host-path"), VolumeType.NODE, K8S + "volumes/#hostpath"),
+    Row(("localpv", "openebs.io/local", "openebs-lvm", "openebs-zfs"), VolumeType.NODE, "https://openebs.io/docs"),
+    Row(("topolvm",), VolumeType.NODE, GITHUB + "topolvm/topolvm"),
+    Row(("local-storage", "local-ssd", "local-disk", "local-volume"), VolumeType.NODE, K8S + "storage-classes/#local"),
     Row(
         ("regional",),
-        Sort.NETWORK,
+        VolumeType.NETWORK,
         "https://docs.cloud.google.com/kubernetes-engine/docs/how-to/persistent-volumes/regional-pd",
     ),
-    Row(("_zrs", "-zrs"), Sort.NETWORK, "https://learn.microsoft.com/azure/virtual-machines/disks-redundancy"),
-    Row(("longhorn",), Sort.NETWORK, "https://longhorn.io/docs/latest/concepts/"),
+    Row(("_zrs", "-zrs"), VolumeType.NETWORK, "https://learn.microsoft.com/azure/virtual-machines/disks-redundancy"),
+    Row(("longhorn",), VolumeType.NETWORK, "https://longhorn.io/docs/latest/concepts/"),
     Row(
         ("rbd", "ceph-block"),
-        Sort.NETWORK,
+        VolumeType.NETWORK,
         "https://rook.io/docs/rook/latest/Storage-Configuration/Block-Storage-RBD/block-storage/",
     ),
-    Row(("portworx", "pxd."), Sort.NETWORK, "https://docs.portworx.com"),
-    Row(("do-block-storage", "dobs.csi"), Sort.NETWORK, GITHUB + "digitalocean/csi-digitalocean"),
-    Row(("linode-block", "linodebs"), Sort.NETWORK, GITHUB + "linode/linode-blockstorage-csi-driver"),
+    Row(("portworx", "pxd."), VolumeType.NETWORK, "https://docs.portworx.com"),
+    Row(("do-block-storage", "dobs.csi"), VolumeType.NETWORK, GITHUB + "digitalocean/csi-digitalocean"),
+    Row(("linode-block", "linodebs"), VolumeType.NETWORK, GITHUB + "linode/linode-blockstorage-csi-driver"),
 )
 """The first matching row wins. The default is a zonal disk, as with EBS, Persistent Disk and Azure Disk."""
 
 
-def sort_given(storage_class: Obj) -> Sort:
+def volume_type_of_class(storage_class: Obj) -> VolumeType:
     """Return the volume type of a StorageClass, from its provisioner and parameters."""
     parameters = storage_class.get("parameters") or {}
     copies = [
@@ -84,15 +84,15 @@ def sort_given(storage_class: Obj) -> Sort:
         for key, value in parameters.items()
         if key in ("replication-type", "skuName", "skuname", "storageaccounttype")
     ]
-    return sort_of(" ".join((str(storage_class["provisioner"]), *copies)))
+    return volume_type_of_name(" ".join((str(storage_class["provisioner"]), *copies)))
 
 
-def sort_of(text: str) -> Sort:
+def volume_type_of_name(text: str) -> VolumeType:
     """Return the volume type for a provisioner or class name."""
     text = text.lower()
     if text == "local":
-        return Sort.NODE
-    return next((row.sort for row in TABLE if any(word in text for word in row.words)), Sort.ZONAL)
+        return VolumeType.NODE
+    return next((row.sort for row in TABLE if any(word in text for word in row.words)), VolumeType.ZONAL)
 
 
 def assumed_class(name: str) -> Obj:
@@ -101,7 +101,7 @@ def assumed_class(name: str) -> Obj:
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
         "metadata": {"name": name},
-        "provisioner": f"{sort_of(name).name.lower()}.{OWN}",
+        "provisioner": f"{volume_type_of_name(name).name.lower()}.{ASSUMED_DOMAIN}",
         "reclaimPolicy": "Delete",
         "volumeBindingMode": "WaitForFirstConsumer",
     }

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
-from kchaos.models.anti_affinity import kept_away, takes_port
+from kchaos.models.anti_affinity import anti_affinity_selectors, uses_host_port
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
@@ -150,7 +150,7 @@ def all_drained(context: Context, workload: str) -> bool:
 def can_surge(context: Context, obj: Obj) -> bool:
     """Return whether there is a node for an extra pod, given that a hostPort or anti-affinity allows one per node."""
     spec, labels = pod_spec(obj), get(obj, "spec", "template", "metadata", "labels", default={})
-    alone = takes_port(spec) or any(test(labels) for test in kept_away(spec))
+    alone = uses_host_port(spec) or any(test(labels) for test in anti_affinity_selectors(spec))
     return not alone or not (found := _allowed_nodes(context, obj)) or len(found) > int(obj["spec"].get("replicas", 1))
 
 

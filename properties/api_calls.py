@@ -14,7 +14,7 @@ from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import object_id
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
-from kchaos.properties.disruption import Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
 
 MIN_REPORTED_S = 15.0
 """A shorter time without a response is not reported, because clients retry."""
@@ -120,14 +120,14 @@ class _Answered(UnderFaults):
             if t - since > MIN_REPORTED_S:
                 text = (
                     f"its call to {call} has had no response for {t - since:.0f} s, "
-                    f"though {fault_words(self.faults)} is healed"
+                    f"though {describe_faults(self.faults)} is healed"
                 )
                 yield Violation(
                     t=since, object=workload, summary=text, severity=Severity.ERROR, root=f"no answer {workload}"
                 )
         for workload, (length, call, since) in self._longest.items():
             if length > MIN_REPORTED_S and self.faults:
-                text = f"its call to {call} got no response for {length:.0f} s during {fault_words(self.faults)}"
+                text = f"its call to {call} got no response for {length:.0f} s during {describe_faults(self.faults)}"
                 yield Violation(
                     t=since,
                     object=workload,

@@ -27,7 +27,7 @@ from kchaos.properties.advice import (
 )
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare, workload_of
-from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, UnderFaults, describe_faults
 from kchaos.properties.during_faults import killed_while_starting
 from kchaos.properties.single_pod import BARE, BY_HAND, is_arbiter, single_pod_cause
 
@@ -165,7 +165,7 @@ class _Outage(UnderFaults):
     def _circumstances(self, workload: str) -> str:
         """Describe the faults, and the API call that the workload's pods waited for."""
         waits = self._waits.get(workload)
-        return fault_words(self.faults) + (f", while its pods waited for the API server ({waits})" if waits else "")
+        return describe_faults(self.faults) + (f", while its pods waited for the API server ({waits})" if waits else "")
 
     def _allowed_outage_s(self, workload: str) -> float:
         """Return the workload's allowed downtime in seconds."""
@@ -313,7 +313,7 @@ class _LostRequests(UnderFaults):
             if list(table) == ["refused"] and only_sidecars_exit(self.context, backing, service):
                 continue
             reasons = ", ".join(f"{count:.0f} {reason}" for reason, count in sorted(table.items()) if count >= 0.5)
-            text = f"{total:.0f} requests lost ({reasons}) during {fault_words(self.faults)}"
+            text = f"{total:.0f} requests lost ({reasons}) during {describe_faults(self.faults)}"
             yield Violation(
                 t=self.chaos_s,
                 object=f"Service/{service}",

@@ -49,7 +49,7 @@ class _Repaired(BaseMonitor):
             yield Violation(t=mark.t, object=data["target"], summary=text, root=f"not repaired {data['resource']}")
 
 
-def attributed(found: Sequence[tuple[Property, Violation]], run: Run) -> list[tuple[Property, Violation]]:
+def blame_corruption(found: Sequence[tuple[Property, Violation]], run: Run) -> list[tuple[Property, Violation]]:
     """Return the violations, with those after a corruption downgraded and blamed on it (except a missing repair)."""
     if not found:
         return []

@@ -13,8 +13,8 @@ from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import ended, uid
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.datastores import Lasts, Store, Worth, pod_spec
-from kchaos.models.datavolume import words
+from kchaos.models.datastores import Importance, Lifetime, Store, pod_spec
+from kchaos.models.datavolume import volume_advice
 from kchaos.properties.advice import data_store
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import begins_deletion, declare, workload_of
@@ -97,9 +97,9 @@ class _DataLoss(UnderFaults):
     def _gone(self, t: float, pod: Obj) -> None:
         workload = workload_of(self.context, pod)
         found = self._database(workload)
-        if found is None or found.store.worth is Worth.NOTHING:
+        if found is None or found.store.worth is Importance.NOTHING:
             return
-        if found.store.lasts <= Lasts.POD:
+        if found.store.lasts <= Lifetime.POD:
             self._record_loss(workload, pod, t)
         elif self._on_its_node(pod, found.store):
             self._left.setdefault(self._data_owner(pod), (pod["spec"]["nodeName"], t))
@@ -117,7 +117,7 @@ class _DataLoss(UnderFaults):
                 found is not None
                 and found.store.container == data["container"]
                 and found.store.worth
-                and found.store.lasts is Lasts.CONTAINER
+                and found.store.lasts is Lifetime.CONTAINER
             ):
                 self._record_loss(workload, pod, mark.t)
         return ()
@@ -129,7 +129,7 @@ class _DataLoss(UnderFaults):
 
     def _on_its_node(self, pod: Obj, found: Store) -> bool:
         """Return whether data is on the disk of one node while nothing ties the pod to that node."""
-        if found.lasts is Lasts.NODE:
+        if found.lasts is Lifetime.NODE:
             return self.replicas(workload_of(self.context, pod)) == 1
         volume: Obj = next((one for one in pod["spec"].get("volumes") or () if one["name"] == found.volume), {})
         space, claim = (
@@ -157,14 +157,14 @@ class _DataLoss(UnderFaults):
             if workload in self.context.facts.get("resized", ()) or found is None:
                 continue
             begun = min(pods.values())
-            if found.store.worth is Worth.AGAIN:
+            if found.store.worth is Importance.AGAIN:
                 yield Violation(
                     t=begun,
                     object=workload,
                     severity=Severity.INFO,
                     root="cache",
                     summary=f"{found.store.program.name} starts empty {_when(found)}",
-                    advice=remedy("a cache", how=words(*found)),
+                    advice=remedy("a cache", how=volume_advice(*found)),
                 )
                 continue
             partial = len(pods) < get(found.obj, "spec", "replicas", default=1) and not found.store.single
@@ -174,7 +174,7 @@ class _DataLoss(UnderFaults):
                 severity=Severity.INFO if partial else Severity.WARNING,
                 root="data of many" if self._many else f"data {workload}",
                 summary=_summary(found, partial),
-                advice=remedy("data in its pod", how=words(*found) + _or_accept(found.store)),
+                advice=remedy("data in its pod", how=volume_advice(*found) + _or_accept(found.store)),
             )
 
 
@@ -184,7 +184,7 @@ def _or_accept(found: Store) -> str:
 
 def _when(found: _Database) -> str:
     return f"after each {_drain(found)}, update" + (
-        ", lost node and crash" if found.store.lasts is Lasts.CONTAINER else " and lost node"
+        ", lost node and crash" if found.store.lasts is Lifetime.CONTAINER else " and lost node"
     )
 
 
@@ -200,7 +200,7 @@ def _summary(found: _Database, partial: bool) -> str:
     """Describe what is lost and why: where the program writes, and what is mounted there."""
     one, replicas = found.store, get(found.obj, "spec", "replicas", default=1)
     name, path = one.program.name, one.path
-    if one.lasts >= Lasts.NODE:
+    if one.lasts >= Lifetime.NODE:
         return f"{name} starts empty when its pod moves to another node: {path} is a directory on the previous node"
     where = f"{path} is on the emptyDir {one.volume}" if one.volume else f"{path} is not on a volume"
     if one.beside is not None:
@@ -213,7 +213,7 @@ def _summary(found: _Database, partial: bool) -> str:
             f"({where})"
         )
     parts = f"; its {replicas} pods are {replicas} databases, each with a part of the data" if replicas > 1 else ""
-    crash = ", lost node or crash" if one.lasts is Lasts.CONTAINER else " or lost node"
+    crash = ", lost node or crash" if one.lasts is Lifetime.CONTAINER else " or lost node"
     return f"{name} loses all its data with each {_drain(found)}, update, scale-down{crash}: {where}{parts}"
 
 

@@ -20,11 +20,11 @@ MULTIPLE_FAULTS = "more than one fault"
 TOO_EARLY = "ready too early"
 """Root of violations caused by the assumed start time of a container without a readinessProbe."""
 
-FELT_S = 180.0
+AFTER_EFFECT_S = 180.0
 """How long a fault has effects after healing, while pods are recreated and started. A later fault is separate."""
 
 
-def fault_words(faults: list[dict[str, Any]]) -> str:
+def describe_faults(faults: list[dict[str, Any]]) -> str:
     """Describe the faults for a summary, with a count for repeated ones."""
     counts: dict[str, int] = {}
     for one in faults:
@@ -71,9 +71,9 @@ class UnderFaults(BaseMonitor):
             )
             self.faults.append(mark.data)
             lasts = mark.data["name"] not in faults_with(Trait.AT_ONCE)
-            self._effect_ends[step] = math.inf if lasts else mark.t + FELT_S
+            self._effect_ends[step] = math.inf if lasts else mark.t + AFTER_EFFECT_S
         elif mark.data["action"] == "healed" and self._effect_ends.get(step) == math.inf:
-            self._effect_ends[step] = mark.t + FELT_S
+            self._effect_ends[step] = mark.t + AFTER_EFFECT_S
         return ()
 
     @property

@@ -17,7 +17,7 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.models.node.assumptions import probe_times
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
-from kchaos.properties.disruption import UnderFaults, fault_words
+from kchaos.properties.disruption import UnderFaults, describe_faults
 from kchaos.properties.pending_reasons import start_s
 
 PATIENT_S = 40.0
@@ -133,7 +133,7 @@ class _Daemons(UnderFaults):
         grows = isinstance(value, str) and value.endswith("%") and scaled(value, LARGE_CLUSTER, True) > lost
         if not lost or have >= len(pods) - lost or scaled(value, want, True) > lost or surges or by_hand or grows:
             return
-        down = fault_words([one for one in self.faults if one["name"] != "rollout"])
+        down = describe_faults([one for one in self.faults if one["name"] != "rollout"])
         text = (
             f"during {down} its update is stuck at {have} of {want} pods: the dead pod uses up maxUnavailable: {value}"
         )

@@ -8,13 +8,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.ids import short_id
-from kchaos.models.api.pods import condition, controller_of, ended, is_true, notes_of, phase, terminating, uid
+from kchaos.models.api.pods import annotations_of, condition, controller_of, ended, is_true, phase, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.node.assumptions import DEFAULTS
 from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
 from kchaos.properties.common import Obj, declare, stateless
-from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 from kchaos.properties.pending_reasons import group_reasons, why_pod_unready
 from kchaos.properties.stale_views import FreshViewMonitor
 
@@ -101,8 +101,8 @@ class _Counts(BaseMonitor):
         if len(active) >= most:
             text = f"a pod was created while {len(active)} were active; parallelism is {most}"
             yield Violation(t=entry.t, object=short_id(job), summary=text, root="parallelism")
-        index = notes_of(entry.obj).get(INDEX)
-        if index is not None and any(notes_of(pod).get(INDEX) == index for pod in active):
+        index = annotations_of(entry.obj).get(INDEX)
+        if index is not None and any(annotations_of(pod).get(INDEX) == index for pod in active):
             yield Violation(
                 t=entry.t, object=short_id(job), summary=f"two active pods have the index {index}", root="index"
             )
@@ -202,10 +202,10 @@ class _Once(FreshViewMonitor):
         if entry.type != "ADDED" or ref is None or ref["kind"] != "CronJob":
             return
         space = entry.obj["metadata"].get("namespace", "")
-        minute = notes_of(entry.obj).get(SCHEDULED)
+        minute = annotations_of(entry.obj).get(SCHEDULED)
         others = [job for job in _runs_of(self.context, ref["uid"], space) if uid(job) != uid(entry.obj)]
         owner = f"CronJob/{space}/{ref['name']}"
-        if minute is not None and any(notes_of(job).get(SCHEDULED) == minute for job in others):
+        if minute is not None and any(annotations_of(job).get(SCHEDULED) == minute for job in others):
             yield Violation(t=entry.t, object=owner, summary=f"two Jobs were created for {minute}", root="twice")
         cron = self.context.view.get("cronjobs", f"{space}/{ref['name']}")
         busy = [job for job in others if not (_finished(job) or terminating(job))]
@@ -310,7 +310,7 @@ class _Ends(UnderFaults):
 
     @property
     def _when(self) -> str:
-        return f"during {fault_words(self.faults)}" if self.faults else "without any fault"
+        return f"during {describe_faults(self.faults)}" if self.faults else "without any fault"
 
     def _object(self, job: Obj) -> str:
         """Return the id to report: the Job's CronJob if it has one, otherwise the Job."""

@@ -91,7 +91,7 @@ def is_model_violation(prop: Property, violation: Violation) -> bool:
     return not violation.advice and (prop.id in MODEL_PROPERTIES or violation.root in MODEL_ROOTS.get(prop.id, ()))
 
 
-def remarked(
+def downgrade_model_bugs(
     found: Iterable[tuple[Property, Violation]], steps: Sequence[Step] = (), shipped: Callable[[], bool] = unaltered
 ) -> list[tuple[Property, Violation]]:
     """Return a scenario's violations, with those that must be bugs in kchaos turned into "please report" info.

@@ -14,12 +14,12 @@ from kchaos.history.record import Mark
 from kchaos.models.api.pods import ended, terminating
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
-from kchaos.properties.disruption import Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
 
 RULE = "KC212"
 ZONAL = "zonal volume"
 """Root of a pod that waits for the zone of its disk."""
-FOLLOWS = ("KC069", "KC201", "KC202", "KC204")
+CONSEQUENCES = ("KC069", "KC201", "KC202", "KC204")
 """Properties that preemption breaks in turn: recovery, scheduling, availability and rollouts."""
 
 
@@ -84,7 +84,7 @@ class _Preempted(UnderFaults):
             ends = "" if left else " while the fault lasts"
             kind, _, name = by.workload.partition("/")
             text = (
-                f"{kind} {name} (priority {by.priority}) preempts it during {fault_words(self.faults)}, and"
+                f"{kind} {name} (priority {by.priority}) preempts it during {describe_faults(self.faults)}, and"
                 f" {left or missing} of its {self.replicas(workload)} pods can't be rescheduled{ends}"
             )
             yield Violation(
@@ -98,13 +98,13 @@ class _Preempted(UnderFaults):
             )
 
 
-def one_cause(found: Sequence[tuple[Property, Violation]]) -> list[tuple[Property, Violation]]:
+def blame_preemption(found: Sequence[tuple[Property, Violation]]) -> list[tuple[Property, Violation]]:
     """Drop the violations that are only consequences of preemption or of a disk in a lost zone."""
     causes = {one.object: (prop.id, one.severity.rank) for prop, one in found if prop.id == RULE or one.root == ZONAL}
     return [
         (prop, one)
         for prop, one in found
-        if prop.id not in FOLLOWS
+        if prop.id not in CONSEQUENCES
         or one.object not in causes
         or prop.id == causes[one.object][0]
         or causes[one.object][1] > one.severity.rank

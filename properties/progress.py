@@ -21,7 +21,7 @@ from kchaos.properties.advice import (
 )
 from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
 from kchaos.properties.common import Obj, declare, stateless, workload_of
-from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 from kchaos.properties.jobs import belongs_to_cronjob
 from kchaos.properties.pending_reasons import Capacity, CreateFailures, group_reasons, why_pod_unready
 from kchaos.properties.preemption import ZONAL
@@ -240,7 +240,7 @@ class _Placed(UnderFaults):
         yield Violation(
             t=t,
             object=owner,
-            summary=f"its replacement can't be scheduled during {fault_words(self.faults)}: {text}",
+            summary=f"its replacement can't be scheduled during {describe_faults(self.faults)}: {text}",
             severity=Severity.WARNING if volume and alone else Severity.INFO,
             root=ZONAL if volume else f"no place {owner}",
             advice=remedy("a disk in a lost zone") if volume else scheduling_advice(text, lost=True),

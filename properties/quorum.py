@@ -9,7 +9,7 @@ from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import declare
-from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 
 
 class _GroupQuorum(UnderFaults):
@@ -72,7 +72,7 @@ class _GroupQuorum(UnderFaults):
             needs, members = self._quorum(group), self._members[group]
             text = (
                 f"fewer than {needs} of {members} members ({', '.join(self._groups[group])}) served {ends} during "
-                f"{fault_words(self.faults)}"
+                f"{describe_faults(self.faults)}"
             )
             severity, root = Severity.ERROR, f"quorum of {group}"
             if self.multiple_faults and group not in unrecovered:

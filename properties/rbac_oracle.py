@@ -36,7 +36,7 @@ def pattern(rule: Obj) -> re.Pattern[str]:
     )
 
 
-class Rights:
+class Permissions:
     """Evaluates permissions by brute force over the raw objects."""
 
     def __init__(self, table: Callable[[str], Mapping[str, Obj]]) -> None:

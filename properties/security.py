@@ -14,7 +14,7 @@ from kchaos.models.api.quantity import milli
 from kchaos.models.api.tree import get
 from kchaos.models.security.bootstrap import bootstrap_objects
 from kchaos.properties.common import Obj, declare, everywhere, stateless
-from kchaos.properties.rbac_oracle import Rights
+from kchaos.properties.rbac_oracle import Permissions
 
 REVOKED_S = 1.0
 """How long after a revocation an API server may still allow a request (its role caches lag by milliseconds)."""
@@ -96,10 +96,10 @@ class _RbacMonitor(BaseMonitor):
                 table[write.key] = write.prev
         return table
 
-    def permissions(self, before: Write | None = None) -> Rights:
+    def permissions(self, before: Write | None = None) -> Permissions:
         """Return the permissions now, or as they were before a write."""
         self._undone = before
-        return Rights(self._table)
+        return Permissions(self._table)
 
 
 class _NoEscalation(_RbacMonitor):

@@ -11,7 +11,7 @@ from kchaos.models.api.pods import controller_of
 from kchaos.models.api.tree import get
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
-from kchaos.properties.disruption import Handlers, UnderFaults, fault_words
+from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
 
 MIN_REPORTED_S = 15.0
 """A shorter time without new pods is not reported."""
@@ -74,7 +74,7 @@ class _FailClosed(UnderFaults):
             if length > MIN_REPORTED_S and not any(name == hook for name, _ in self._since):
                 text = (
                     f"no pod of {_display_name(workload)} could be created for {length:.0f} s during "
-                    f"{fault_words(self.faults)}: webhook {hook} did not respond and fails closed"
+                    f"{describe_faults(self.faults)}: webhook {hook} did not respond and fails closed"
                 )
                 yield Violation(
                     t=since,
@@ -96,7 +96,7 @@ class _FailClosed(UnderFaults):
             return
         backends = list(self._backends(hook))
         backend = next((workload for workload in stuck if workload in backends), "")
-        after = fault_words(self.faults)
+        after = describe_faults(self.faults)
         if backend:
             others = [_display_name(one) for one in stuck if one != backend]
             more = (

@@ -8,7 +8,7 @@ from rich.console import Console
 from rich.text import Text
 
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
-from kchaos.models.manifests.load import visible
+from kchaos.models.manifests.load import replace_controls
 from kchaos.reports.columns import seconds
 from kchaos.reports.summary import first_few, plural
 
@@ -23,7 +23,7 @@ def show(change: ChangeResult, diff: str, console: Console) -> None:
     console.print(
         Text(f"  {headline(change)}", style="green" if change.passes and change.found else ""), soft_wrap=True
     )
-    rows = [visible(row.removesuffix("\r")) for row in diff.split("\n")[:-1]]
+    rows = [replace_controls(row.removesuffix("\r")) for row in diff.split("\n")[:-1]]
     for row in rows[:MAX_DIFF_LINES]:
         plain = row.startswith(("+++", "---"))
         console.print(Text(f"  {row}", style="bold" if plain else _STYLE.get(row[:1], "")), soft_wrap=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kchaos.engine.results.timelines import ANSWERING, LOST
+from kchaos.engine.results.timelines import LOST_LABEL, SERVING_LABEL
 from kchaos.engine.story.timeline import CONTROL, UNPLACED, Band, Curve, Lane, Timeline
 
 WIDTH = 960
@@ -21,11 +21,11 @@ BAND = 20
 CURVE = 66
 HEAD = 24
 """Height of the header, which labels the time of the violation."""
-LETTER = 6.7
+CHAR_WIDTH = 6.7
 """Approximate width of a character, used to fit text."""
 
 
-_NOTES = {ANSWERING: "pods serving", LOST: "requests lost/s"}
+_NOTES = {SERVING_LABEL: "pods serving", LOST_LABEL: "requests lost/s"}
 """Short captions shown below a curve's name."""
 
 
@@ -141,10 +141,12 @@ class _Drawing:
         lasts = f"{band.start:.1f} s to {band.end:.1f} s"
         self._rects.append(Rect(x, self._y + 2, width, BAND - 4, "band", f"{band.label}, {lasts}"))
         room = RIGHT - x - 6
-        if room >= len(band.label) * LETTER or room > 240:
-            self._labels.append(Label(x + 5, self._y + 14.5, cut(band.label, int(room / LETTER)), "on", at=x))
+        if room >= len(band.label) * CHAR_WIDTH or room > 240:
+            self._labels.append(Label(x + 5, self._y + 14.5, cut(band.label, int(room / CHAR_WIDTH)), "on", at=x))
         else:
-            self._labels.append(Label(x - 5, self._y + 14.5, cut(band.label, int((x - LEFT) / LETTER)), "on", "end", x))
+            self._labels.append(
+                Label(x - 5, self._y + 14.5, cut(band.label, int((x - LEFT) / CHAR_WIDTH)), "on", "end", x)
+            )
         if band is self._timeline.bands[0]:
             self._name("faults", self._y + BAND / 2)
         self._y += BAND
@@ -161,7 +163,7 @@ class _Drawing:
                 Rect(self.x(tick.t) - 1.5, self._y + 5, 3, height - 10, kind, f"{tick.t:.1f} s: {tick.text}")
             )
             later = [self.x(other.t) for other in self._timeline.ticks if other.t > tick.t]
-            room = int((min(later, default=float(RIGHT)) - self.x(tick.t) - 10) / LETTER)
+            room = int((min(later, default=float(RIGHT)) - self.x(tick.t) - 10) / CHAR_WIDTH)
             if tick.refused and room >= 16:
                 self._labels.append(
                     Label(
@@ -204,7 +206,7 @@ class _Drawing:
                     for other in row
                     if lane.bars[other].parts[0].start >= bar.parts[-1].end
                 ]
-                room = int((min(later, default=float(RIGHT)) - begin - 4) / LETTER)
+                room = int((min(later, default=float(RIGHT)) - begin - 4) / CHAR_WIDTH)
                 if room >= 6:
                     self._labels.append(Label(begin, y + 10, tail(bar.pod, room), "pod", full=bar.pod))
         self._tops[lane.name] = (self._y, height)
@@ -247,7 +249,7 @@ class _Drawing:
 
     def _axis(self, top: float) -> None:
         self._rule(self._y)
-        gap = step_of(self._timeline.end_s - self._timeline.start_s)
+        gap = tick_interval(self._timeline.end_s - self._timeline.start_s)
         t = 0.0
         while t <= self._timeline.end_s:
             self._lines.append(Line(self.x(t), top, self.x(t), self._y + 4, "grid"))
@@ -309,7 +311,7 @@ def _rows(lane: Lane) -> list[list[int]]:
     return rows
 
 
-def step_of(span: float) -> float:
+def tick_interval(span: float) -> float:
     """Return a round interval between axis ticks that gives six to twelve ticks."""
     steps: Sequence[float] = (0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800)
     return next((one for one in steps if span / one <= 12), span / 8)

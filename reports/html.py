@@ -15,7 +15,7 @@ from kchaos.reports import change, recovery, summary
 from kchaos.reports.columns import COLUMNS, count, pods, ranked, seconds, text, worst
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.matrix import table
-from kchaos.reports.offline import MOST, fill
+from kchaos.reports.offline import MAX_PAGE_BYTES, render_page
 from kchaos.reports.pytest_snippet import pytest_file
 from kchaos.reports.topology import WIDTH as TOPOLOGY
 from kchaos.reports.topology import states, topologies
@@ -54,11 +54,11 @@ _NUMBERED = re.compile(r"\d+\. ([^:]*): ")
 
 
 def html(result: Result) -> str:
-    """Return the page, of at most :data:`MOST` bytes."""
+    """Return the page, of at most :data:`MAX_PAGE_BYTES` bytes."""
     page = ""
     for share in (1.0, 0.5, 0.2, 0.05, 0.01):
         page = _page(result, Limits().scaled(share))
-        if len(page.encode("utf-8")) <= MOST:
+        if len(page.encode("utf-8")) <= MAX_PAGE_BYTES:
             break
     return page
 
@@ -79,7 +79,7 @@ def _page(result: Result, limits: Limits) -> str:
         "please_report": PLEASE_REPORT,
         "timelines": dict(list(result.timelines.items())[: limits.diagrams]),
     }
-    return fill(
+    return render_page(
         "report.html.j2", {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}, values
     )
 

@@ -12,7 +12,7 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.models.manifests.load import visible
+from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change
 from kchaos.reports.summary import by_cause, headline, object_label, open_findings, tone, what_ran
@@ -184,5 +184,5 @@ def _fence(text: str, minimum: int) -> str:
 
 
 def _cut(text: str, limit: int = CELL) -> str:
-    plain = _INVALID_CHARACTERS.sub("\ufffd", visible(" ".join(text.split())))
+    plain = _INVALID_CHARACTERS.sub("\ufffd", replace_controls(" ".join(text.split())))
     return plain if len(plain) <= limit else plain[: limit - 1] + "…"

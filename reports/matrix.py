@@ -6,7 +6,7 @@ import math
 from collections.abc import Collection
 from typing import NamedTuple
 
-from kchaos.engine.results.matrix import Judged, Matrix
+from kchaos.engine.results.matrix import Matrix, MatrixRow
 
 Z = 1.6448536269514722
 """The normal quantile of 95 %, one-sided."""
@@ -38,7 +38,7 @@ class Table(NamedTuple):
     classes: list[str]
     broken: list[Row]
     held: Row
-    others: list[Judged]
+    others: list[MatrixRow]
 
 
 def wilson(held: int, examples: int) -> float:
@@ -57,7 +57,7 @@ def table(matrix: Matrix, user_ids: Collection[str] = ()) -> Table:
     """
     classes = sorted(matrix.classes, key=lambda name: not matrix.classes[name])
 
-    def cells(one: Judged | None) -> list[Held | None]:
+    def cells(one: MatrixRow | None) -> list[Held | None]:
         out: list[Held | None] = []
         for name in classes:
             examples = matrix.classes[name] if one is None or one.judged is None else one.judged.get(name, 0)

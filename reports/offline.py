@@ -13,7 +13,7 @@ from jinja2 import BytecodeCache, DictLoader, Environment, StrictUndefined
 from jinja2.bccache import Bucket
 from markupsafe import Markup
 
-MOST = 1_000_000
+MAX_PAGE_BYTES = 1_000_000
 """Maximum bytes of a page. A larger one is rendered again with shorter lists and fewer diagrams."""
 _INVALID_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Characters that are invalid in HTML or cannot be encoded as UTF-8."""
@@ -38,7 +38,7 @@ class _Compiled(BytecodeCache):
 _COMPILED = _Compiled()
 
 
-def fill(template: str, helpers: Mapping[str, Any], values: Mapping[str, Any], package: str = "") -> str:
+def render_page(template: str, helpers: Mapping[str, Any], values: Mapping[str, Any], package: str = "") -> str:
     """Render a template with ``values``.
 
     ``package`` adds another package's templates and styles. ``helpers`` are the functions that templates may call.

@@ -11,7 +11,7 @@ from kchaos.engine.inputs.settings import FILE
 from kchaos.engine.results.replay_command import FLAGS, WITH, read
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import python_text
-from kchaos.engine.support.output import harmless
+from kchaos.engine.support.output import terminal_safe
 
 FOR_CHARTS = tuple(FLAGS[name] for name in ("values", "sets", "release_name"))
 
@@ -33,7 +33,7 @@ def pytest_file(finding: Finding, result: Result) -> str:
     claim = f"{finding.id} {finding.property}: {finding.object or finding.summary}"
     return _FILE.format(
         name=f"{finding.id}_{finding.fingerprint[:8]}".lower(),
-        claim=python_text(harmless(claim)),
+        claim=python_text(terminal_safe(claim)),
         arguments=", ".join([python_text(finding.replay), *_options(finding, result)]),
     )
 

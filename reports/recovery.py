@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kchaos.engine.results.recovery import Recovery, together
+from kchaos.engine.results.recovery import Recovery, merge_recoveries
 from kchaos.engine.results.result import Result
 from kchaos.reports.columns import COLUMNS, seconds
 
@@ -57,7 +57,7 @@ def rows(result: Result) -> list[Row]:
                 recovery
             )
         for column, parts in by_column.items():
-            one = together(parts)
+            one = merge_recoveries(parts)
             maximum = max((value for value, _ in one.times), default=0.0)
             found.append(((-one.never, -one.healed, -maximum), _row(workload.workload, column, one)))
     return [row for _, row in sorted(found, key=lambda pair: (pair[0], pair[1].workload, pair[1].column))]

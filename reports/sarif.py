@@ -20,7 +20,7 @@ from kchaos.check.property import Property, Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import PropertyResult, Result
-from kchaos.models.manifests.load import visible
+from kchaos.models.manifests.load import replace_controls
 from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.properties.catalog import CATALOG
 from kchaos.reports.source_locations import RENDERED, STDIN, Locator, SourceLine
@@ -201,4 +201,4 @@ def _text(text: str) -> str:
 
 
 def _clean(text: str) -> str:
-    return _INVALID_CHARACTERS.sub("\ufffd", visible(text))
+    return _INVALID_CHARACTERS.sub("\ufffd", replace_controls(text))

@@ -15,7 +15,7 @@ from rich.text import Text
 
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result, WorkloadResult
-from kchaos.models.manifests.load import visible
+from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change, summary
 from kchaos.reports.columns import COLUMNS, pods, ranked, text, worst
@@ -72,7 +72,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
 def _escaped(value: Any) -> Any:
     """Return a copy of nested values with the control characters in all strings escaped."""
     if isinstance(value, str):
-        return visible(value)
+        return replace_controls(value)
     if isinstance(value, dict):
         return {_escaped(key): _escaped(below) for key, below in value.items()}
     return [_escaped(below) for below in value] if isinstance(value, list | tuple) else value

@@ -4,7 +4,6 @@ With ``KCHAOS_REQUIRE=all`` a missing tool fails the test, and `make test` runs 
 """
 
 from __future__ import annotations
-from kchaos.engine.support.workers import seldom_collect
 
 import os
 import shutil
@@ -22,6 +21,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 
+from kchaos.engine.support.workers import seldom_collect
 from kchaos.real import images
 from tests.leftovers import SESSION, leftovers
 
@@ -73,9 +73,10 @@ def _mounts() -> str | None:
     mount, unshare = shutil.which("mount"), shutil.which("unshare")
     if mount is None or unshare is None:
         return None
+    # gone with its namespace
     tried = subprocess.run(
         [unshare, "--mount", mount, "-t", "tmpfs", "tmpfs", "/mnt"], capture_output=True, check=False
-    )  # gone with its namespace
+    )
     return mount if tried.returncode == 0 else None
 
 
@@ -94,9 +95,8 @@ def _docker(*command: str) -> str | None:
 
 def pytest_configure(config: pytest.Config) -> None:
     seldom_collect()  # as the command line does; with thousands of tests in memory, each collection is slow
-    if (
-        signal.getsignal(signal.SIGINT) is signal.SIG_IGN
-    ):  # a job in a shell's background; programs that are started would ignore Ctrl-C too
+    # a job in a shell's background; programs that are started would ignore Ctrl-C too
+    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:  # likewise under nohup
         signal.signal(signal.SIGHUP, signal.SIG_DFL)

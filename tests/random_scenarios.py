@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 
-from kchaos.engine.simulation.targets import FIXED
+from kchaos.engine.simulation.targets import FIXED_TARGETS
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import KLASS
 from kchaos.scenario import At, Nth, Scenario, Step
@@ -20,7 +20,7 @@ def scenarios(count: int, seed: int) -> list[Scenario]:
     rng = random.Random(f"determinism/{seed}")
     names = [kind.name for kind in catalog() if kind.klass != KLASS]
     targets = {
-        **{sort: list(names) for sort, names in FIXED.items()},
+        **{sort: list(names) for sort, names in FIXED_TARGETS.items()},
         "master": ["master-0"],
         "client": ["node-1", "master-0", "user"],
         "node": [f"node-{i}" for i in range(1, 7)],

@@ -13,7 +13,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity, Impersonation, Request, service_account
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.security.bootstrap import aggregated
-from kchaos.properties.rbac_oracle import Rights
+from kchaos.properties.rbac_oracle import Permissions
 from kchaos.sim.world import World
 
 Obj = dict[str, Any]
@@ -65,7 +65,7 @@ class Walk:
         self.control = ControlPlane(self.world, masters=1, elect=False)
         self.api = self.control.apis["master-0"]
         self.store = self.control.store
-        self.oracle = Rights(self.store.table)
+        self.oracle = Permissions(self.store.table)
         self.groups: dict[str, list[str]] = {user: [] for user in USERS}
         self.counts: dict[str, int] = {}
         for space in ("default", *SPACES):

@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Settings
-from kchaos.engine.pipeline import Answer, Question, execute
+from kchaos.engine.pipeline import RunOutput, RunRequest, execute
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.simulation.system import build, inputs_of
@@ -31,7 +31,7 @@ def loaded(text: str, name: str = "input.yaml") -> Loaded:
 def system_of(text: str, nodes: int = 6, zones: int = 3, settings: Settings | None = None) -> System:
     """Return a system of manifests on that many nodes."""
     objects = [one.obj for one in loaded(text).manifests]
-    topology = msgspec.to_builtins(of_numbers(nodes, zones, objects).topology)
+    topology = msgspec.to_builtins(nodes_from_counts(nodes, zones, objects).topology)
     return build(topology, inputs_of(objects, [], settings or Settings(), "1.34"))
 
 
@@ -45,7 +45,7 @@ def one(system: System, *steps: Step, booted: Boot | None = None, seed: int = 0)
     return run(system, booted or boot(system, seed), Scenario(seed=seed, steps=steps))
 
 
-def ask(paths: Sequence[Path], **options: Any) -> Answer:
+def ask(paths: Sequence[Path], **options: Any) -> RunOutput:
     """Run a campaign on files, like `kchaos run`. Scenarios for the corpus are not shrunk by default."""
     options.setdefault("smaller", False)
     files = [file for path in paths for file in (sorted(path.glob("*.yaml")) if path.is_dir() else [path])]
@@ -54,5 +54,10 @@ def ask(paths: Sequence[Path], **options: Any) -> Answer:
     budget = options.pop("budget", None)
     budget = budget if isinstance(budget, BudgetOption) else BudgetOption.of(budget)
     return execute(
-        Question(texts=texts, machines=lambda objects: of_numbers(nodes, zones, objects), budget=budget, **options)
+        RunRequest(
+            texts=texts,
+            cluster_nodes=lambda objects: nodes_from_counts(nodes, zones, objects),
+            budget=budget,
+            **options,
+        )
     )

@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import Any, get_args, get_type_hints
 
 import msgspec
-from kchaos.history.etcd.run_format import MARKS
 
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.inputs.settings import schema
 from kchaos.engine.results.result import Result
+from kchaos.history.etcd.run_format import MARKS
 from kchaos.history.record import Header, encode_entries
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.notes import RULES

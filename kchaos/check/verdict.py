@@ -91,7 +91,7 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
         return self.severity.rank <= fail_on.rank and not self.accepted and not self.known and not self.please_report
 
 
-def prints(property_id: str, violation: Violation) -> tuple[str, ...]:
+def fingerprints_of(property_id: str, violation: Violation) -> tuple[str, ...]:
     """Return the fingerprint of a violation's finding, then those that earlier versions gave it."""
     return tuple(fingerprint(property_id, root) for root in (violation.root or violation.object, *violation.earlier))
 

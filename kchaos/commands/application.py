@@ -6,12 +6,18 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.engine.inputs.decorators import declared_in
-from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace, only_files, read_paths
+from kchaos.engine.inputs.files import (
+    HelmOptions,
+    check_chart_options,
+    check_namespace,
+    read_paths,
+    reject_special_file,
+)
 from kchaos.engine.inputs.settings import FILE, Settings, load_settings
-from kchaos.engine.pipeline import Question
-from kchaos.engine.results.replay_command import FLAGS, again, given
+from kchaos.engine.pipeline import RunRequest
+from kchaos.engine.results.replay_command import FLAGS, given_options, replay_options
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT, constants
@@ -20,7 +26,7 @@ from kchaos.models.api.versions import DEFAULT, constants
 class Application(NamedTuple):
     """The application to test, and the options for rendering its charts."""
 
-    question: Question
+    question: RunRequest
     helm: HelmOptions
 
 
@@ -28,25 +34,25 @@ def application(paths: Sequence[str], options: Mapping[str, Any]) -> Application
     """Read the application that the options describe. Raises InvalidScenario for invalid options."""
     check_namespace(options["namespace"])
     check_chart_options(
-        [FLAGS[name] for name in given(options) if name in ("values", "sets", "release_name")],
+        [FLAGS[name] for name in given_options(options) if name in ("values", "sets", "release_name")],
         (*paths, *options["beside"]),
     )
     for file in (options["config"], options["topology"], *options["python"]):
         if file is not None:
-            only_files(file)
+            reject_special_file(file)
     settings = _settings(options["config"], paths)
     version = options["version"] or settings.kubernetes or DEFAULT
     constants(version)  # rejects unknown versions
     helm = HelmOptions(options["values"], options["sets"], options["namespace"], options["release_name"], version)
-    question = Question(
+    question = RunRequest(
         texts=read_paths(paths, helm),
-        machines=_nodes(options),
+        cluster_nodes=_nodes(options),
         settings=settings,
         context=read_paths(options["beside"], helm),
         kubernetes=version,
         namespace=options["namespace"],
         properties=[one for file in options["python"] for one in declared_in(str(file))],
-        again=again(paths, options),
+        again=replay_options(paths, options),
     )
     return Application(question, helm)
 
@@ -63,12 +69,12 @@ def _settings(config: Path | None, paths: Sequence[str]) -> Settings:
     return Settings()
 
 
-def _nodes(options: Mapping[str, Any]) -> Callable[[Sequence[Obj]], Machines]:
+def _nodes(options: Mapping[str, Any]) -> Callable[[Sequence[Obj]], ClusterNodes]:
     file = options["topology"]
     if file is not None:
         if options["nodes"] or options["zones"]:
             raise InvalidScenario("--topology already defines the nodes", hint="leave out --nodes and --zones")
-        found = of_file(file)
+        found = nodes_from_file(file)
         return lambda objects: found
     nodes, zones = options["nodes"], options["zones"]
-    return lambda objects: of_numbers(nodes, zones, objects)
+    return lambda objects: nodes_from_counts(nodes, zones, objects)

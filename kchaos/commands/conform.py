@@ -9,10 +9,10 @@ from typing import Any
 import click
 import msgspec
 
-from kchaos.engine.support.output import harmless
+from kchaos.engine.support.output import terminal_safe
 from kchaos.errors import InvalidScenario, KchaosError, Location
 from kchaos.models.conform.judge import Fact, judge
-from kchaos.models.conform.network.stories import is_network, judge_network, name_of, unheld
+from kchaos.models.conform.network.stories import failed_facts, is_network, judge_network, name_of
 from kchaos.models.conform.stories import run_story
 
 
@@ -43,7 +43,7 @@ def _read(path: Path) -> dict[str, Any] | None:
 def _failed_facts(story: dict[str, Any], why: str) -> list[Fact]:
     """Return the facts of a story that could not be executed, all marked as failed."""
     if is_network(story):
-        return unheld(story, why)
+        return failed_facts(story, why)
     if "pods" in story:
         return [
             Fact(key, "the story could not be executed", False, why)
@@ -90,7 +90,7 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
         stories.append(line)
         if verbose and not as_json:
             for sort, text, seen in line["failed"]:
-                click.echo(harmless(f"{line['story']}: {sort}: {text}  [{seen}]"))
+                click.echo(terminal_safe(f"{line['story']}: {sort}: {text}  [{seen}]"))
     if not stories:
         raise InvalidScenario(
             "no story in these paths",

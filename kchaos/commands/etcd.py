@@ -15,14 +15,14 @@ from rich.console import Console
 from rich.status import Status
 
 from kchaos.check.verdict import Verdict
-from kchaos.commands.extras import needed
+from kchaos.commands.extras import require_extra
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.etcd.run_folder import REPORT, RESULT, refuse_foreign, save
 from kchaos.engine.support.folder_lock import claimed
-from kchaos.engine.support.output import harmless, mute, write_all
-from kchaos.engine.support.signals import deaf
-from kchaos.engine.support.workers import not_collecting
+from kchaos.engine.support.output import discard_stdout, terminal_safe, write_all
+from kchaos.engine.support.signals import ignore_signals
+from kchaos.engine.support.workers import gc_paused
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, KchaosError
 from kchaos.history.record import Run, digest_of
 from kchaos.history.record import load as load_run
@@ -63,7 +63,7 @@ class _ProgressLine:
 
 def etcd(options: dict[str, Any]) -> int:
     """Run `kchaos etcd` and return the exit code."""
-    needed("etcd", LIBRARIES)
+    require_extra("etcd", LIBRARIES)
     from kchaos.engine.etcd.schedule import random_schedule
     from kchaos.real.backends import cluster_of
 
@@ -120,7 +120,9 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             if options["keep"]:
                 _keep_logs(cluster, where.parent, errors)
             errors.print(
-                harmless(f"interrupted: what was recorded so far is in {where}; `kchaos etcd check {where}` checks it"),
+                terminal_safe(
+                    f"interrupted: what was recorded so far is in {where}; `kchaos etcd check {where}` checks it"
+                ),
                 style="magenta",
                 soft_wrap=True,
             )
@@ -131,7 +133,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             _line_off(line)
             where = _saved(broken.run, out, errors)
             _keep_logs(cluster, where.parent, errors)
-            errors.print(harmless(f"what was recorded until then is in {where}"), style="magenta", soft_wrap=True)
+            errors.print(terminal_safe(f"what was recorded until then is in {where}"), style="magenta", soft_wrap=True)
             cause = broken.__cause__
             raise cause if isinstance(cause, KchaosError) else HarnessError(f"the run was aborted: {cause}") from cause
         _line_off(line)
@@ -141,7 +143,7 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
             _keep_logs(cluster, where.parent, errors)
     finally:
         _line_off(line)
-        deaf()  # ignore signals, so that the cleanup (about a second) leaves nothing behind
+        ignore_signals()  # ignore signals, so that the cleanup (about a second) leaves nothing behind
         _stop(cluster, errors)
     return result.exit_code
 
@@ -155,7 +157,7 @@ def _stop(cluster: Cluster, errors: Console) -> None:
 
 
 def _warn(errors: Console, message: object) -> None:
-    errors.print(f"warning: {harmless(message)}", style="yellow", markup=False, highlight=False, soft_wrap=True)
+    errors.print(f"warning: {terminal_safe(message)}", style="yellow", markup=False, highlight=False, soft_wrap=True)
 
 
 def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
@@ -163,13 +165,16 @@ def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
     try:
         kept = cluster.keep_logs(folder / "logs")
         errors.print(
-            harmless(f"logs of the members: {', '.join(map(str, kept))}"), style="dim", highlight=False, soft_wrap=True
+            terminal_safe(f"logs of the members: {', '.join(map(str, kept))}"),
+            style="dim",
+            highlight=False,
+            soft_wrap=True,
         )
     except HarnessError as error:
         _warn(errors, error)
 
 
-@not_collecting()
+@gc_paused()
 def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
     """Check a saved run again, and write its report."""
     run = load_run(file)
@@ -247,7 +252,7 @@ def _page(result: EtcdResult, run: Run) -> str:
     return html(result, run)
 
 
-@not_collecting()
+@gc_paused()
 def _finish(run: Run, saved: Path, options: dict[str, Any], kinds: tuple[str, ...]) -> EtcdResult:
     """Check a saved run, write its result and report next to it, then print and return the result."""
     result, page = _judged(run, str(saved), kinds)
@@ -278,7 +283,7 @@ def _print_result(
             show(result, Console(), str(folder / REPORT) if folder is not None else "", quiet)
             out.flush()
     except (BrokenPipeError, SystemExit):  # rich turns BrokenPipeError into SystemExit
-        mute()
+        discard_stdout()
     for problem in problems:
         _warn(Console(stderr=True), problem)
 
@@ -293,7 +298,7 @@ def _saved(run: Run, out: Path, errors: Console) -> Path:
             f"an earlier run, which found a violation or was not fully checked, is now in {moved}; "
             f"`kchaos etcd check {moved / where.name}` checks it"
         )
-        errors.print(harmless(message), style="magenta", markup=False, highlight=False, soft_wrap=True)
+        errors.print(terminal_safe(message), style="magenta", markup=False, highlight=False, soft_wrap=True)
     return where
 
 

@@ -9,7 +9,7 @@ from importlib.util import find_spec
 from kchaos.errors import HarnessError
 
 
-def needed(extra: str, modules: Sequence[str]) -> None:
+def require_extra(extra: str, modules: Sequence[str]) -> None:
     """Raise HarnessError if a module of an extra is not installed."""
     missing = [name for name in modules if not _installed(name)]
     if missing:

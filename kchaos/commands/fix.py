@@ -11,18 +11,18 @@ from pathlib import Path
 from rich.console import Console
 from rich.status import Status
 
-from kchaos.engine.pipeline import Answer, Question
+from kchaos.engine.pipeline import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.engine.support.output import PATCH, Files
-from kchaos.fix.patch import STDIN, placed
-from kchaos.fix.suggest import Places, suggest
+from kchaos.fix.patch import STDIN, diff_paths
+from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.models.manifests.load import Text
 
 FIX = "fix"
 """The folder for the generated kustomization, next to the reports."""
 
 
-def change(question: Question, answer: Answer, where: Places, errors: Console, quiet: bool) -> ChangeResult:
+def change(question: RunRequest, answer: RunOutput, where: FixLocations, errors: Console, quiet: bool) -> ChangeResult:
     """Search for a fix, showing a spinner on a terminal."""
     shown = errors.is_terminal and not quiet
     with Status("what to change …", console=errors) if shown else nullcontext() as status:
@@ -34,13 +34,13 @@ def change(question: Question, answer: Answer, where: Places, errors: Console, q
         return suggest(question, answer, where, tick)
 
 
-def places(texts: Sequence[Text], out: Path) -> Places:
+def places(texts: Sequence[Text], out: Path) -> FixLocations:
     """Find which inputs are editable files, their names in a diff for the current folder, and which are rendered."""
     files = {
         text.name: str(Path(text.name).resolve()) for text in texts if text.name != "-" and Path(text.name).is_file()
     }
     rendered = [text.name for text in texts if text.name != "-" and text.name not in files]
-    root, names = placed(files, str(Path.cwd())) if files else ("", {})
+    root, names = diff_paths(files, str(Path.cwd())) if files else ("", {})
     folder = next((Path(name) for name in rendered if Path(name).is_dir()), None)
     if folder is not None:  # a kustomization: patches go on top of it
         base, commands = (
@@ -49,7 +49,7 @@ def places(texts: Sequence[Text], out: Path) -> Places:
         )
     else:
         base, commands = "rendered.yaml", _helm(texts, out)
-    return Places(tuple(rendered), root, {**names, "-": STDIN}, base, commands)
+    return FixLocations(tuple(rendered), root, {**names, "-": STDIN}, base, commands)
 
 
 def _helm(texts: Sequence[Text], out: Path) -> list[str]:

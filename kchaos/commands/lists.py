@@ -14,7 +14,7 @@ from rich.table import Table
 from kchaos.engine.inputs.settings import FILE, load_settings
 from kchaos.engine.inputs.settings import schema as settings_schema
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.faults.symbolic_targets import words_for
+from kchaos.models.faults.symbolic_targets import symbols_for
 from kchaos.models.manifests.notes import RULES
 from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
 from kchaos.nemesis.etcd.target import SYMBOLS
@@ -38,7 +38,7 @@ def faults(as_json: bool, system: str = "kubernetes") -> int:
                         "target": k.target,
                         "planned": k.planned,
                         "evidence": k.evidence,
-                        "symbols": words_for(k, k.target)
+                        "symbols": symbols_for(k, k.target)
                         if system == "kubernetes"
                         else list(SYMBOLS)
                         if k.target == "member"

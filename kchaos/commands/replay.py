@@ -19,18 +19,18 @@ from kchaos.commands.file_types import RESULT, RUN_FILE, SCENARIO_FILE, require_
 from kchaos.commands.lists import user_properties
 from kchaos.commands.report import read_result
 from kchaos.engine.campaign.examples import Variants
-from kchaos.engine.inputs.files import only_files
+from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.inputs.settings import Accept
 from kchaos.engine.pipeline import prepare
-from kchaos.engine.results.corpus import Kept, cases
-from kchaos.engine.results.replay_command import FLAGS, given
+from kchaos.engine.results.corpus import CorpusEntry, cases
+from kchaos.engine.results.replay_command import FLAGS, given_options
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.scenario_checks import load_system
 from kchaos.engine.simulation.session import Outcome
 from kchaos.engine.simulation.session import run as run_scenario
 from kchaos.engine.statemachine.definition import accepted_by
 from kchaos.engine.story.sentences import story
-from kchaos.engine.support.output import harmless
+from kchaos.engine.support.output import terminal_safe
 from kchaos.errors import ExitCode, InvalidScenario, Location
 from kchaos.history.record import Run
 from kchaos.history.record import load as load_run
@@ -38,7 +38,7 @@ from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
-from kchaos.properties.model_checks import remarked
+from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.properties.user.declared import property_of, undecided
 from kchaos.reports.terminal import show
 from kchaos.scenario import load as load_scenario
@@ -68,10 +68,12 @@ def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any
     prepared = prepare(question._replace(seed=scenario.seed))
     for note in prepared.loaded.notes:
         if note.level == "error":
-            click.echo(harmless(f"warning: {note.file}:{note.line}: {note.message}"), err=True)
+            click.echo(terminal_safe(f"warning: {note.file}:{note.line}: {note.message}"), err=True)
     for refused in prepared.booted.refused:
-        click.echo(harmless(f"warning: the API server refuses {as_target(refused.obj)}: {refused.message}"), err=True)
-    found, gone = cases([Kept(str(file), "", scenario)], prepared.system)
+        click.echo(
+            terminal_safe(f"warning: the API server refuses {as_target(refused.obj)}: {refused.message}"), err=True
+        )
+    found, gone = cases([CorpusEntry(str(file), "", scenario)], prepared.system)
     for why in gone.values():
         hint = "its steps refer to something that is not in these files; without --with it runs on its saved objects"
         raise InvalidScenario(why, location=Location(str(file)), hint=hint)
@@ -81,7 +83,8 @@ def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any
 
 def _split_accepted(outcome: Outcome, accepts: Sequence[Accept] = ()) -> Replayed:
     found = sorted(
-        remarked(outcome.violations, outcome.scenario.steps), key=lambda pair: (pair[1].severity.rank, pair[1].t)
+        downgrade_model_bugs(outcome.violations, outcome.scenario.steps),
+        key=lambda pair: (pair[1].severity.rank, pair[1].t),
     )
     accepted = [(prop, one) for prop, one in found if accepted_by(accepts, prop.id, one)]
     return Replayed(
@@ -97,11 +100,11 @@ def replay(
     options: Mapping[str, Any] = MappingProxyType({}),
 ) -> int:
     """Replay a scenario, on ``paths`` if given. Exit 1 for a violation of level error, 3 if the outcome is unknown."""
-    only_files(file)
+    reject_special_file(file)
     require_type(file, SCENARIO_FILE)
     if paths:
         replayed = _replay_on_files(file, paths, options)
-    elif names := given(options) if options else ():
+    elif names := given_options(options) if options else ():
         raise InvalidScenario(
             f"{FLAGS[names[0]]} is for --with: a scenario contains its own objects and nodes",
             hint="add --with PATH, or leave it out",
@@ -132,17 +135,17 @@ def replay(
         return int(code)
     about = violations[0][1].object if violations else ""
     for sentence in story(replayed.run, about):
-        click.echo(harmless(sentence))
+        click.echo(terminal_safe(sentence))
     click.echo("")
     for prop, violation in violations:
-        click.echo(harmless(f"{violation.severity.value:7} {prop.id} {violation.object}: {violation.summary}"))
+        click.echo(terminal_safe(f"{violation.severity.value:7} {prop.id} {violation.object}: {violation.summary}"))
     for prop, violation in replayed.accepted:
-        click.echo(harmless(f"accepted {prop.id} {violation.object}: {violation.summary}"))
+        click.echo(terminal_safe(f"accepted {prop.id} {violation.object}: {violation.summary}"))
     if not violations:
         click.echo("no violation" if not replayed.accepted else "no other violation")
     if idle:
         click.echo(
-            harmless(
+            terminal_safe(
                 f"unknown: {_names(replayed.steps)} had no effect here, so this proves nothing: "
                 f"`kchaos run` tries every target"
             )
@@ -164,7 +167,7 @@ def explain(what: str) -> int:
         _print_property(property_of(declared))
         return 0
     path = Path(what)
-    only_files(path)
+    reject_special_file(path)
     try:
         file_type = type_of(path)
     except OSError as error:
@@ -181,11 +184,11 @@ def explain(what: str) -> int:
     require_type(path, SCENARIO_FILE)
     replayed = _replay_saved(path)
     for sentence in story(replayed.run, replayed.violations[0][1].object if replayed.violations else ""):
-        click.echo(harmless(sentence))
+        click.echo(terminal_safe(sentence))
     for prop, violation in replayed.violations:
-        click.echo(harmless(f"\n{prop.id} {prop.name}: {prop.claim}\n  {violation.object}: {violation.summary}"))
+        click.echo(terminal_safe(f"\n{prop.id} {prop.name}: {prop.claim}\n  {violation.object}: {violation.summary}"))
         if violation.advice:
-            click.echo(harmless(f"  what to change: {violation.advice}"))
+            click.echo(terminal_safe(f"  what to change: {violation.advice}"))
         click.echo(f"  source: {prop.source}")
     return 0
 
@@ -202,7 +205,7 @@ def _story(path: Path) -> int:
             hint="the file was edited; run it again",
         ) from error
     for sentence in sentences:
-        click.echo(harmless(sentence))
+        click.echo(terminal_safe(sentence))
     return 0
 
 
@@ -210,7 +213,7 @@ def _print_property(prop: Property) -> None:
     safety = "safety: checked over the whole history" if prop.id in ETCD else "safety: checked at every event"
     kind = "liveness: checked after healing" if prop.liveness else safety
     kind += f"; guaranteed {prop.guarantee.value}" if not prop.file else ""
-    click.echo(harmless(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
+    click.echo(terminal_safe(f"{prop.id} {prop.name}\n\n{prop.claim}\n\n{kind}\nsource: {prop.source}"))
 
 
 def _rule(ident: str) -> int:

@@ -10,11 +10,11 @@ import click
 import msgspec
 
 from kchaos.commands.file_types import RESULT, require_type
-from kchaos.engine.results.baseline import against
-from kchaos.engine.results.compare import compared
+from kchaos.engine.results.baseline import apply_baseline
+from kchaos.engine.results.compare import with_comparison
 from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import SCHEMA_VERSION, Result
-from kchaos.engine.support.output import harmless, whole
+from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.reports.formats import FORMATS, parse
 from kchaos.reports.summary import headline, what_ran
@@ -60,27 +60,27 @@ def report(
     judged = len(results) > 1 or bool(results[0].shard) or baseline is not None
     result = merge(results) if len(results) > 1 or results[0].shard else results[0]
     if baseline is not None:
-        result = against(result, read_result(baseline), str(baseline))
+        result = apply_baseline(result, read_result(baseline), str(baseline))
     if before is not None:
-        result = compared(result, read_result(before), str(before))
+        result = with_comparison(result, read_result(before), str(before))
     folder = out or files[0].parent
     try:
         folder.mkdir(parents=True, exist_ok=True)
         for name in wanted:
             path = folder / FORMATS[name].file
             data = FORMATS[name].render(result)
-            whole(path, partial(Path.write_bytes, data=data))
+            write_atomically(path, partial(Path.write_bytes, data=data))
             click.echo(path)
     except OSError as error:
         raise HarnessError(f"can't write to {folder}: {error.strerror}") from error
     if result.comparison is not None and before is not None:
         click.echo(
-            harmless(
+            terminal_safe(
                 f"since {before}: {result.comparison.words()} ({result.comparison.verdict} then, {result.verdict} now)"
             )
         )
     if not judged:
         return 0
-    click.echo(harmless(what_ran(result)))
-    click.echo(harmless(headline(result)))
+    click.echo(terminal_safe(what_ran(result)))
+    click.echo(terminal_safe(headline(result)))
     return result.exit_code

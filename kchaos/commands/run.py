@@ -24,7 +24,7 @@ from kchaos.engine.campaign.runners import AUTO
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.findings.replays import SUFFIX, Replay
 from kchaos.engine.inputs.files import HelmOptions
-from kchaos.engine.pipeline import Answer, Known, Listener, Question, execute
+from kchaos.engine.pipeline import Listener, PartialResult, RunOutput, RunRequest, execute
 from kchaos.engine.results.corpus import FOLDER as CORPUS
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result, with_replays
@@ -33,14 +33,14 @@ from kchaos.engine.support.output import (
     FOLDER,
     UNFINISHED,
     Files,
-    harmless,
-    mute,
-    name_of,
+    discard_stdout,
+    output_name,
+    terminal_safe,
     unwritable,
-    whole,
     write_all,
+    write_atomically,
 )
-from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, listening
+from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.load import Loaded
 from kchaos.reports.formats import FORMATS, parse
@@ -50,7 +50,7 @@ from kchaos.scenario import Scenario
 class _ProgressListener(Listener):
     """Shows a progress bar on standard error, and saves partial results during the run."""
 
-    def __init__(self, console: Console, quiet: bool, keep: Callable[[Known], None]) -> None:
+    def __init__(self, console: Console, quiet: bool, keep: Callable[[PartialResult], None]) -> None:
         self._progress = Progress(
             TextColumn("{task.description}"),
             BarColumn(),
@@ -84,9 +84,9 @@ class _ProgressListener(Listener):
             rate=f"{rate:.0f} examples/s, {len(self._effective)} kinds of fault had an effect",
         )
 
-    def known(self, known: Known) -> None:
+    def known(self, known: PartialResult) -> None:
         interrupts: list[KeyboardInterrupt] = []
-        with listening(interrupts):
+        with handling_signals(interrupts):
             self._keep(known)
         for one in interrupts:
             raise one
@@ -121,10 +121,10 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         from kchaos.commands.write_sweep import writes
 
         return writes(options["sweep"], question, options["as_json"], options["quiet"])
-    out: Path = options["out"] or Path(FOLDER) / name_of(paths)
+    out: Path = options["out"] or Path(FOLDER) / output_name(paths)
     writable = _check_writable(out, errors)
 
-    def keep(known: Known) -> None:
+    def keep(known: PartialResult) -> None:
         if writable:
             _write(known.scenarios, {}, known.result, (), out, unfinished=True)
 
@@ -139,7 +139,7 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         result, stopped = _with_change(question, answer, out, helm, errors, options["quiet"])
     result = msgspec.structs.replace(result, duration_s=round(time.monotonic() - began, 3))
     interrupts: list[KeyboardInterrupt] = []
-    with listening(interrupts):  # defer signals until the result is written and printed
+    with handling_signals(interrupts):  # defer signals until the result is written and printed
         result, folder, unwritten = _write(answer.scenarios, answer.replays, result, formats, out)
         problems += [*unwritten, *_keep(answer, corpus)]
         problems += [f"not tried again: {file}: {why}" for file, why in result.corpus.get("why", {}).items()]
@@ -149,7 +149,9 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         if folder is not None and not options["as_json"] and not options["quiet"]:
             _print_next_step(result, folder, can_fix=question.shard.whole and not question.triggers)
         for problem in problems:
-            errors.print(f"warning: {harmless(problem)}", style="yellow", markup=False, highlight=False, soft_wrap=True)
+            errors.print(
+                f"warning: {terminal_safe(problem)}", style="yellow", markup=False, highlight=False, soft_wrap=True
+            )
     if interrupts and not stopped.early:
         stopped = _Stopped(True, isinstance(interrupts[0], Terminated), "the run had already finished")
     if stopped.early:
@@ -167,7 +169,7 @@ class _Stopped(NamedTuple):
 
 
 def _with_change(
-    question: Question, answer: Answer, out: Path, helm: HelmOptions, errors: Console, quiet: bool
+    question: RunRequest, answer: RunOutput, out: Path, helm: HelmOptions, errors: Console, quiet: bool
 ) -> tuple[Result, _Stopped]:
     """Search for a fix and add it to the result."""
     from kchaos.commands import fix
@@ -190,7 +192,8 @@ def _check_writable(folder: Path, errors: Console) -> bool:
     """Return whether the folder is writable. If not, warn now rather than after a run of minutes."""
     if why := unwritable(folder):
         errors.print(
-            f"warning: can't write to {harmless(folder)}: {why}; reports and replays will go to a temporary folder",
+            f"warning: can't write to {terminal_safe(folder)}: {why}; "
+            f"reports and replays will go to a temporary folder",
             style="yellow",
             markup=False,
             highlight=False,
@@ -203,17 +206,17 @@ def _corpus(option: str | None, paths: tuple[str, ...]) -> Path | None:
     """Return the corpus folder for this input, or None if the corpus is disabled or the input has no name."""
     if option == "none" or (option is None and paths == ("-",)):
         return None
-    return Path(option or CORPUS) / name_of(paths)
+    return Path(option or CORPUS) / output_name(paths)
 
 
-def _keep(answer: Answer, folder: Path | None) -> list[str]:
+def _keep(answer: RunOutput, folder: Path | None) -> list[str]:
     """Add failures to the corpus, keeping existing ones. Return the problems that occurred."""
     if folder is None:
         return []
     try:
         for name, scenario in answer.corpus.items():
             folder.mkdir(parents=True, exist_ok=True)
-            whole(folder / f"{name}{SUFFIX}", scenario.save)
+            write_atomically(folder / f"{name}{SUFFIX}", scenario.save)
     except OSError as error:
         return [f"can't keep failures in {folder}: {error.strerror or error}"]
     return []
@@ -231,12 +234,12 @@ def _print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_i
         else:
             show(result, Console(), where, quiet)
             if kept_in and not quiet:
-                click.echo(harmless(f"Failures are saved in {kept_in} and tried first next time (commit them)"))
+                click.echo(terminal_safe(f"Failures are saved in {kept_in} and tried first next time (commit them)"))
             sys.stdout.flush()
     except (BrokenPipeError, SystemExit):  # rich converts BrokenPipeError to SystemExit
-        mute()
+        discard_stdout()
     except OSError:
-        Console(stderr=True).print(harmless(headline(result)), markup=False, highlight=False, soft_wrap=True)
+        Console(stderr=True).print(terminal_safe(headline(result)), markup=False, highlight=False, soft_wrap=True)
         raise
 
 
@@ -250,7 +253,7 @@ def _print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
         fixable = can_fix and any(one.fails(Severity.WARNING) for one in result.findings)
         lines = [f"To search for the smallest edit that fixes this: {result.command} --fix"] if fixable else []
     for line in lines:
-        click.echo(harmless(line))
+        click.echo(terminal_safe(line))
 
 
 def _check_sweep_options(options: dict[str, Any]) -> None:

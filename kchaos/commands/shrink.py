@@ -7,12 +7,12 @@ from pathlib import Path
 import click
 
 from kchaos.commands.file_types import SCENARIO_FILE, require_type
-from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
-from kchaos.engine.inputs.files import only_files
+from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.story.sentences import story
-from kchaos.engine.support.output import harmless, whole
+from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, Location
 from kchaos.scenario import Scenario, load
@@ -25,9 +25,9 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
 
     Raises InvalidScenario if the scenario violates nothing, or does not violate ``rule``.
     """
-    only_files(file)
+    reject_special_file(file)
     require_type(file, SCENARIO_FILE)
-    systems = Systems()
+    systems = SystemCache()
     scenario = load(file)
     try:
         system, booted = systems.of(scenario)
@@ -41,14 +41,14 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
     found = shrink_scenario(scenario, wanted, systems, tries=tries)
     again = run(*systems.of(found.scenario), found.scenario)
     try:
-        whole(where, found.scenario.save)
+        write_atomically(where, found.scenario.save)
     except OSError as error:
         raise HarnessError(f"can't write {where}: {error.strerror}") from error
     for sentence in story(again.run, wanted.object):
-        click.echo(harmless(sentence))
+        click.echo(terminal_safe(sentence))
     violation = wanted.best(again.violations)
     assert violation is not None, "the shrinker returned a scenario that does not fail"
-    click.echo(harmless(f"\n{violation.severity.value} {wanted.id} {violation.object}: {violation.summary}"))
+    click.echo(terminal_safe(f"\n{violation.severity.value} {wanted.id} {violation.object}: {violation.summary}"))
     early = (
         " (interrupted: the smallest so far)"
         if found.stopped is not None
@@ -56,14 +56,14 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
         if found.finished
         else " (--tries ended the search)"
     )
-    click.echo(harmless(f"{_sizes(scenario, found.scenario)} in {found.tried} tries{early}"))
-    click.echo(harmless(f"reproduce: {replay_command(str(where))}"))
+    click.echo(terminal_safe(f"{_sizes(scenario, found.scenario)} in {found.tried} tries{early}"))
+    click.echo(terminal_safe(f"reproduce: {replay_command(str(where))}"))
     if found.stopped is not None:
         return TERMINATED if isinstance(found.stopped, Terminated) else INTERRUPTED
     return int(ExitCode.VIOLATION)
 
 
-def _wanted(file: Path, outcome: Outcome, rule: str | None) -> Wanted:
+def _wanted(file: Path, outcome: Outcome, rule: str | None) -> ShrinkGoal:
     violations = [pair for pair in outcome.violations if rule is None or pair[0].id.upper() == rule.upper()]
     if not violations:
         what = f"does not violate {rule}" if rule else "violates nothing"
@@ -75,7 +75,7 @@ def _wanted(file: Path, outcome: Outcome, rule: str | None) -> Wanted:
         )
         raise InvalidScenario(f"this scenario {what}", location=Location(str(file)), hint=hint)
     prop, violation = min(violations, key=lambda pair: (pair[1].severity.rank, pair[1].t))
-    return Wanted.of(prop, violation)
+    return ShrinkGoal.of(prop, violation)
 
 
 def _sizes(before: Scenario, after: Scenario) -> str:

@@ -12,14 +12,14 @@ import msgspec
 from rich.console import Console
 
 from kchaos.engine.campaign.stale_sweep import stale, with_masters
-from kchaos.engine.campaign.sweep import choose
+from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.campaign.write_sweep import CaseResult, Disturb, crash, operations, sweep_writes
-from kchaos.engine.environment.nodes import Machines
-from kchaos.engine.pipeline import Question, prepare
+from kchaos.engine.environment.nodes import ClusterNodes
+from kchaos.engine.pipeline import RunRequest, prepare
 from kchaos.errors import ExitCode
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.manifests.load import visible
+from kchaos.models.manifests.load import replace_controls
 
 SHOWN = 5
 
@@ -38,7 +38,7 @@ SWEEPS = {
 }
 
 
-def writes(kind: str, question: Question, as_json: bool, quiet: bool) -> int:
+def writes(kind: str, question: RunRequest, as_json: bool, quiet: bool) -> int:
     """Run the sweep and return the exit code.
 
     1: an end state differs, extra objects are deleted, or safety is violated. 3: a case did not trigger, or the budget
@@ -46,7 +46,7 @@ def writes(kind: str, question: Question, as_json: bool, quiet: bool) -> int:
     """
     prepared = prepare(_with_masters(question) if kind == "stale" else question)
     system, booted = prepared.system, prepared.booted
-    names = choose(question.faults, catalog()) if question.faults is not None else None
+    names = parse_faults(question.faults, catalog()) if question.faults is not None else None
     rows: list[dict[str, Any]] = []
     began, ran, cut = time.monotonic(), 0, False
     bar = Console(stderr=True)
@@ -94,7 +94,9 @@ def writes(kind: str, question: Question, as_json: bool, quiet: bool) -> int:
         click.echo("no workload here can be rolled, scaled down or drained")
     for name in idle if not cut else ():
         click.echo(
-            visible(f"{name} causes no write, so nothing is known: name operations, such as --faults rollout,drain")
+            replace_controls(
+                f"{name} causes no write, so nothing is known: name operations, such as --faults rollout,drain"
+            )
         )
     if not quiet:
         for row in rows:
@@ -102,14 +104,14 @@ def writes(kind: str, question: Question, as_json: bool, quiet: bool) -> int:
     return int(code)
 
 
-def _with_masters(question: Question) -> Question:
+def _with_masters(question: RunRequest) -> RunRequest:
     """Return the same question for a cluster with enough API servers."""
 
-    def machines(objects: Sequence[Obj]) -> Machines:
-        found = question.machines(objects)
+    def cluster_nodes(objects: Sequence[Obj]) -> ClusterNodes:
+        found = question.cluster_nodes(objects)
         return found._replace(topology=with_masters(found.topology))
 
-    return question._replace(machines=machines)
+    return question._replace(cluster_nodes=cluster_nodes)
 
 
 def _row(do: str, target: str, found: list[CaseResult]) -> dict[str, Any]:
@@ -136,7 +138,7 @@ def _row(do: str, target: str, found: list[CaseResult]) -> dict[str, Any]:
 
 def _show(row: dict[str, Any], noun: str) -> None:
     click.echo(
-        visible(
+        replace_controls(
             f"  {row['operation']} of {row['target']}: {row['came_about']}/{row['cases']} {noun}, "
             f"{row['equal']} equal end states"
         )
@@ -147,6 +149,6 @@ def _show(row: dict[str, Any], noun: str) -> None:
             [f"deleted although still needed: {', '.join(one['destroyed'][:SHOWN])}"] if one["destroyed"] else []
         )
         problems += one["violations"][:2]
-        click.echo(visible(f"    {one['case']}: {'; '.join(problems)}"))
+        click.echo(replace_controls(f"    {one['case']}: {'; '.join(problems)}"))
     if len(row["findings"]) > SHOWN:
         click.echo(f"    and {len(row['findings']) - SHOWN} more (--json lists all)")

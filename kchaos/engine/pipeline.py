@@ -12,43 +12,49 @@ import msgspec
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict
 from kchaos.engine.campaign.examples import Example, Variants
-from kchaos.engine.campaign.jobs import met
-from kchaos.engine.campaign.random_scenarios import Space
-from kchaos.engine.campaign.rounds import BudgetOption, Done, campaign, planned
+from kchaos.engine.campaign.jobs import jobs_hit_by_faults
+from kchaos.engine.campaign.random_scenarios import SearchSpace
+from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign, planned
 from kchaos.engine.campaign.shard import Shard
-from kchaos.engine.campaign.sweep import Sweep, choose, space, sweep
+from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
 from kchaos.engine.campaign.trigger_plan import plan_triggers
-from kchaos.engine.environment.nodes import Machines
+from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.deciding_scenarios import deciding
-from kchaos.engine.findings.grouping import Shown, first_causes, of_examples, of_notes, unknowns
+from kchaos.engine.findings.grouping import (
+    FindingWithExample,
+    drop_consequences,
+    findings_from_examples,
+    findings_from_notes,
+    unknowns,
+)
 from kchaos.engine.findings.order import order
-from kchaos.engine.findings.replays import STORIES, SUFFIX, Replay, Told, name_of, named, tell
+from kchaos.engine.findings.replays import MAX_STORIES, SUFFIX, Replay, Stories, build_stories, name_of, named
 from kchaos.engine.findings.sensitivity import SHARE, Flips, flips, tries_of
 from kchaos.engine.findings.shrink import TRIES
-from kchaos.engine.inputs.property_rules import merged
+from kchaos.engine.inputs.property_rules import merge_properties
 from kchaos.engine.inputs.settings import Settings, SettingsFile
 from kchaos.engine.inputs.size_limit import refuse_too_many
-from kchaos.engine.lint.idle import idle
-from kchaos.engine.lint.jobs import ended, why_nothing_runs
-from kchaos.engine.lint.manifests import checks, not_modelled
-from kchaos.engine.lint.settings import unfit_settings, unknown_namespaces, unknown_workloads
+from kchaos.engine.lint.idle import idle_notes
+from kchaos.engine.lint.jobs import job_notes, why_nothing_runs
+from kchaos.engine.lint.manifests import manifest_notes, not_modelled
+from kchaos.engine.lint.settings import mismatched_settings, unknown_namespaces, unknown_workloads
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
-from kchaos.engine.lint.webhooks import unfit_answers
-from kchaos.engine.results.baseline import against, judge
-from kchaos.engine.results.corpus import Kept, cases, of_result, told_again
+from kchaos.engine.lint.webhooks import mismatched_webhooks
+from kchaos.engine.results.baseline import apply_baseline, decide_verdict
+from kchaos.engine.results.corpus import CorpusEntry, cases, entries_from_result, replay_summary
 from kchaos.engine.results.matrix import matrix
 from kchaos.engine.results.merge_shards import unfinished
 from kchaos.engine.results.result import NoteResult, Result
 from kchaos.engine.results.summary import assumptions, counts, coverage, faults, workloads
 from kchaos.engine.results.timelines import timelines
-from kchaos.engine.results.user_properties import never_exercised, own_properties, undecided_in
+from kchaos.engine.results.user_properties import never_exercised, undecided_in, user_property_results
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.support.signals import Terminated
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
-from kchaos.models.autoscalers import made_by_keda
+from kchaos.models.autoscalers import keda_autoscalers
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.load import Loaded, Text, load
 from kchaos.models.manifests.notes import Note
@@ -64,11 +70,11 @@ SHRINKING = 0.5
 """Extra time or examples for shrinking, as a fraction of the budget."""
 
 
-class Question(NamedTuple):
+class RunRequest(NamedTuple):
     """The inputs and options of `kchaos run`."""
 
     texts: Sequence[Text]
-    machines: Callable[[Sequence[Obj]], Machines]
+    cluster_nodes: Callable[[Sequence[Obj]], ClusterNodes]
     settings: Settings = Settings()
     context: Sequence[Text] = ()
     faults: str | None = None
@@ -83,7 +89,7 @@ class Question(NamedTuple):
     """Options that make `kchaos replay` use the current version of the same files."""
     triggers: bool = False
     """Run the trigger sweep instead of single faults."""
-    corpus: Sequence[Kept] = ()
+    corpus: Sequence[CorpusEntry] = ()
     """Failures of earlier runs, to be tried first."""
     only_corpus: bool = False
     """Replay the corpus and nothing else."""
@@ -97,7 +103,7 @@ class Question(NamedTuple):
     """The file name and content of an earlier result, whose findings do not affect the verdict."""
 
 
-class Known(NamedTuple):
+class PartialResult(NamedTuple):
     """A result without stories yet, and the scenarios of its findings, by name."""
 
     result: Result
@@ -107,7 +113,7 @@ class Known(NamedTuple):
 class Listener:
     """Receives progress events. This base class ignores them."""
 
-    def loaded(self, loaded: Loaded, machines: Machines) -> None:
+    def loaded(self, loaded: Loaded, cluster_nodes: ClusterNodes) -> None:
         """The input was read."""
 
     def planned(self, level1: int, total: int) -> None:
@@ -116,18 +122,18 @@ class Listener:
     def ran(self, one: Example) -> None:
         """One example ran."""
 
-    def known(self, known: Known) -> None:
+    def known(self, known: PartialResult) -> None:
         """A partial result is ready to save, in case the process is killed during a long run."""
 
 
-class Answer(NamedTuple):
+class RunOutput(NamedTuple):
     """The result, the replays of its findings by fingerprint, and new corpus scenarios by name."""
 
     result: Result
     replays: dict[str, Replay]
     corpus: dict[str, Scenario]
     prepared: Prepared
-    done: Done
+    done: CampaignRun
     terminated: bool = False
     """Interrupted by SIGTERM rather than Ctrl-C, during the campaign or while building stories."""
     scenarios: Mapping[str, Scenario] = {}
@@ -139,21 +145,21 @@ class Prepared(NamedTuple):
 
     loaded: Loaded
     context: Loaded
-    machines: Machines
+    cluster_nodes: ClusterNodes
     system: System
     booted: Boot
 
 
-class Found(NamedTuple):
+class CampaignOutput(NamedTuple):
     """A campaign's outcome, the notes about the input, the corpus summary and the start time."""
 
-    done: Done
+    done: CampaignRun
     notes: list[Note]
     corpus: dict[str, Any]
     began: float
 
 
-def prepare(request: Question, listener: Listener | None = None) -> Prepared:
+def prepare(request: RunRequest, listener: Listener | None = None) -> Prepared:
     """Load and boot the input. Raises InvalidScenario if nothing can be run; then its ``notes`` say why."""
     loaded = load(request.texts, request.namespace, request.kubernetes, request.settings.custom_resources)
     context = load(request.context, request.namespace, request.kubernetes)
@@ -162,18 +168,18 @@ def prepare(request: Question, listener: Listener | None = None) -> Prepared:
     return assemble(request, loaded, context, listener)
 
 
-def assemble(request: Question, loaded: Loaded, context: Loaded, listener: Listener | None = None) -> Prepared:
+def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Listener | None = None) -> Prepared:
     """Choose nodes for the loaded objects and boot them. Raises InvalidScenario."""
     listener = listener or Listener()
     objects = [one.obj for one in loaded.manifests]
-    generated = made_by_keda(one.obj for one in [*loaded.custom, *context.custom])
+    generated = keda_autoscalers(one.obj for one in [*loaded.custom, *context.custom])
     manifests = [*loaded.manifests, *context.manifests]
     refuse_too_many(manifests)
-    nodes = request.machines([*objects, *generated])
+    nodes = request.cluster_nodes([*objects, *generated])
     refuse_too_many(manifests, nodes.topology.nodes)
     beside = [*nodes.objects, *generated, *(one.obj for one in context.manifests)]
     names = {one.id for one in loaded.manifests}
-    declared = merged(request.settings.declared(), request.properties)
+    declared = merge_properties(request.settings.declared(), request.properties)
     inputs = inputs_of(
         objects,
         [one for one in beside if object_id(one) not in names],
@@ -189,19 +195,19 @@ def assemble(request: Question, loaded: Loaded, context: Loaded, listener: Liste
     return Prepared(loaded, context, nodes, system, booted)
 
 
-def execute(request: Question, listener: Listener | None = None) -> Answer:
+def execute(request: RunRequest, listener: Listener | None = None) -> RunOutput:
     """Run the whole pipeline. Raises InvalidScenario if nothing can be run; then its ``notes`` say why."""
     listener = listener or Listener()
     return _conclude(request, *_run_campaign(request, listener), listener)
 
 
-def verdict_alone(request: Question) -> Result:
+def execute_verdict_only(request: RunRequest) -> Result:
     """Return only the verdict and findings, without stories, shrinking or changed assumptions."""
     prepared, found, _ = _run_campaign(request, Listener())
     return _build_result(request, prepared, found)[1]
 
 
-def _run_campaign(request: Question, listener: Listener) -> tuple[Prepared, Found, Variants]:
+def _run_campaign(request: RunRequest, listener: Listener) -> tuple[Prepared, CampaignOutput, Variants]:
     """Boot the input and run the campaign within its budget."""
     prepared = prepare(request, listener)
     system, booted = prepared.system, prepared.booted
@@ -214,8 +220,10 @@ def _run_campaign(request: Question, listener: Listener) -> tuple[Prepared, Foun
     replayed = request.shard.part([one for one in earlier if one.file not in skipped])
     listener.planned(len(plan.level1), planned(plan, budget, drawn, request.shard) + len(replayed))
 
-    def found(done: Done) -> Found:
-        return Found(done, remarks(request, prepared, done), told_again(replayed, skipped, done.examples), began)
+    def found(done: CampaignRun) -> CampaignOutput:
+        return CampaignOutput(
+            done, input_notes(request, prepared, done), replay_summary(replayed, skipped, done.examples), began
+        )
 
     done = campaign(
         system,
@@ -235,7 +243,7 @@ def _run_campaign(request: Question, listener: Listener) -> tuple[Prepared, Foun
     return prepared, found(done), variants
 
 
-def _baseline_failures(request: Question) -> list[Kept]:
+def _baseline_failures(request: RunRequest) -> list[CorpusEntry]:
     """Return the baseline's multi-step failures. Only a replay shows whether they are fixed."""
     if (
         request.baseline is None
@@ -244,33 +252,33 @@ def _baseline_failures(request: Question) -> list[Kept]:
         or request.seed != request.baseline[1].seed
     ):
         return []
-    chosen = choose(request.faults, catalog()) if request.faults is not None else None
-    return of_result(*request.baseline, chosen, [one.fingerprint for one in request.corpus])
+    chosen = parse_faults(request.faults, catalog()) if request.faults is not None else None
+    return entries_from_result(*request.baseline, chosen, [one.fingerprint for one in request.corpus])
 
 
-def remarks(request: Question, prepared: Prepared, done: Done) -> list[Note]:
+def input_notes(request: RunRequest, prepared: Prepared, done: CampaignRun) -> list[Note]:
     """Return the notes about the input, from the loader and from lint."""
     loaded, context, _, system, booted = prepared
     notes = [
         *loaded.notes,
         *context.notes,
-        *checks(loaded, booted, [one.obj for one in context.manifests], request.settings.webhooks),
+        *manifest_notes(loaded, booted, [one.obj for one in context.manifests], request.settings.webhooks),
     ]
-    notes += ended(loaded, booted, met(done.examples))
-    notes += idle(loaded, booted)
-    notes += unfit_answers(request.settings, [*loaded.manifests, *context.manifests])
+    notes += job_notes(loaded, booted, jobs_hit_by_faults(done.examples))
+    notes += idle_notes(loaded, booted)
+    notes += mismatched_webhooks(request.settings, [*loaded.manifests, *context.manifests])
     notes += unknown_workloads(request.settings, booted)
     notes += unknown_namespaces(request.settings, [*system.objects, *system.context])
     violated = dict.fromkeys(name for one in done.examples for _, v in one.violations for name in (v.object, v.root))
-    notes += unfit_settings(request.settings, loaded, violated)
+    notes += mismatched_settings(request.settings, loaded, violated)
     notes += never_exercised(system.properties, done.examples)
     return notes
 
 
-def _planned(request: Question, system: System, booted: Boot) -> tuple[Sweep, Space | None]:
+def _planned(request: RunRequest, system: System, booted: Boot) -> tuple[Sweep, SearchSpace | None]:
     """Return the sweep and the space of random scenarios."""
     kinds = catalog()
-    chosen = choose(request.faults, kinds)
+    chosen = parse_faults(request.faults, kinds)
     if request.only_corpus:
         return Sweep((), ()), None
     if request.triggers:
@@ -278,7 +286,7 @@ def _planned(request: Question, system: System, booted: Boot) -> tuple[Sweep, Sp
     else:
         plan = sweep(system, booted, chosen, request.seed)
     drawn = chosen if request.faults is not None else [kind.name for kind in kinds if kind.klass != CORRUPTION]
-    return plan, space(system, booted, drawn, request.seed)
+    return plan, search_space(system, booted, drawn, request.seed)
 
 
 class NothingToRun(InvalidScenario):
@@ -293,7 +301,9 @@ class NothingToRun(InvalidScenario):
         )
 
 
-def _conclude(request: Question, prepared: Prepared, found: Found, variants: Variants, listener: Listener) -> Answer:
+def _conclude(
+    request: RunRequest, prepared: Prepared, found: CampaignOutput, variants: Variants, listener: Listener
+) -> RunOutput:
     done = found.done
     shown, result = _build_result(request, prepared, found)
     stopped: KeyboardInterrupt | None = None
@@ -317,7 +327,7 @@ def _conclude(request: Question, prepared: Prepared, found: Found, variants: Var
     if stopped is not None:
         result = msgspec.structs.replace(result, examples=msgspec.structs.replace(result.examples, interrupted=True))
     result = _apply_baseline(request, result)
-    return Answer(
+    return RunOutput(
         result,
         stories.replays,
         stories.corpus,
@@ -328,7 +338,9 @@ def _conclude(request: Question, prepared: Prepared, found: Found, variants: Var
     )
 
 
-def _build_result(request: Question, prepared: Prepared, found: Found) -> tuple[list[Shown], Result]:
+def _build_result(
+    request: RunRequest, prepared: Prepared, found: CampaignOutput
+) -> tuple[list[FindingWithExample], Result]:
     """Return the findings with their examples, and the result without stories."""
     loaded, _, nodes, system, booted = prepared
     done, notes = found.done, found.notes
@@ -336,13 +348,16 @@ def _build_result(request: Question, prepared: Prepared, found: Found) -> tuple[
     accepts = request.settings.accept
     earlier = {one.fingerprint for one in request.baseline[1].findings} if request.baseline is not None else ()
     shown = order(
-        first_causes([*of_examples(done, manifests, accepts, system.properties), *of_notes(notes, accepts)]), earlier
+        drop_consequences(
+            [*findings_from_examples(done, manifests, accepts, system.properties), *findings_from_notes(notes, accepts)]
+        ),
+        earlier,
     )
     findings = tuple(one.finding for one in shown)
     unknown, reasons = _unknown_reasons(request, loaded, booted, done, notes, findings)
     if undecided := undecided_in(findings):
         unknown, reasons = True, [*reasons, *undecided]
-    verdict = judge(findings, request.fail_on, unknown or not done.complete)
+    verdict = decide_verdict(findings, request.fail_on, unknown or not done.complete)
     return shown, Result(
         verdict=verdict.value,
         exit_code=int(verdict.exit_code),
@@ -372,26 +387,28 @@ def _build_result(request: Question, prepared: Prepared, found: Found) -> tuple[
         matrix=matrix(
             done.examples, {kind.name: kind.klass for kind in catalog()}, [*system.properties, *CATALOG.values()]
         ),
-        properties=own_properties(system.properties, done.examples),
+        properties=user_property_results(system.properties, done.examples),
     )
 
 
-def _apply_baseline(request: Question, result: Result) -> Result:
-    return against(result, request.baseline[1], request.baseline[0]) if request.baseline is not None else result
+def _apply_baseline(request: RunRequest, result: Result) -> Result:
+    return apply_baseline(result, request.baseline[1], request.baseline[0]) if request.baseline is not None else result
 
 
-def _partial_result(request: Question, variants: Variants, shown: Sequence[Shown], result: Result) -> Known:
+def _partial_result(
+    request: RunRequest, variants: Variants, shown: Sequence[FindingWithExample], result: Result
+) -> PartialResult:
     """Return a partial result in which each finding has its original scenario and no story."""
-    stories = [(finding, example) for finding, example in shown if example is not None][:STORIES]
+    stories = [(finding, example) for finding, example in shown if example is not None][:MAX_STORIES]
     scenarios = {name_of(finding): named(variants.whole(example.case), finding) for finding, example in stories}
     findings = tuple(
         msgspec.structs.replace(one, replay=f"{name_of(one)}{SUFFIX}") if name_of(one) in scenarios else one
         for one in result.findings
     )
-    return Known(_apply_baseline(request, msgspec.structs.replace(result, findings=findings)), scenarios)
+    return PartialResult(_apply_baseline(request, msgspec.structs.replace(result, findings=findings)), scenarios)
 
 
-def _scenarios(stories: Told) -> dict[str, dict[str, Any]]:
+def _scenarios(stories: Stories) -> dict[str, dict[str, Any]]:
     """Return the scenario of each finding without its inputs, by fingerprint."""
     found = {
         fingerprint: msgspec.structs.replace(one.scenario, topology={}, inputs={}, name="")
@@ -407,7 +424,12 @@ def _scenarios(stories: Told) -> dict[str, dict[str, Any]]:
 
 
 def _unknown_reasons(
-    request: Question, loaded: Loaded, booted: Boot, done: Done, notes: Sequence[Note], findings: Sequence[Finding]
+    request: RunRequest,
+    loaded: Loaded,
+    booted: Boot,
+    done: CampaignRun,
+    notes: Sequence[Note],
+    findings: Sequence[Finding],
 ) -> tuple[bool, list[str]]:
     """Return whether something is undecided, and the reasons why the run cannot pass."""
     reasons = unknowns(findings)
@@ -423,18 +445,28 @@ def _unknown_reasons(
             "no fault was tried at any event: choose operations and faults of requests, watches or processes, "
             "and a larger --budget"
         )
-    if not booted.workloads and not unknown and (why := why_nothing_runs(loaded, notes, met(done.examples))):
+    if (
+        not booted.workloads
+        and not unknown
+        and (why := why_nothing_runs(loaded, notes, jobs_hit_by_faults(done.examples)))
+    ):
         reasons.append(why)
         unknown = True
     return unknown, reasons
 
 
-def _explain(request: Question, variants: Variants, shown: Sequence[Shown], found: Found, interrupted: bool) -> Told:
+def _explain(
+    request: RunRequest,
+    variants: Variants,
+    shown: Sequence[FindingWithExample],
+    found: CampaignOutput,
+    interrupted: bool,
+) -> Stories:
     """Shrink the findings and build their stories. Shrinking may take an extra half of the budget."""
     budget = request.budget
     tries = TRIES if budget.examples is None else int(budget.examples * SHRINKING)
     until = found.began + budget.seconds * (1 + SHRINKING) if budget.seconds is not None else None
-    return tell(
+    return build_stories(
         variants,
         shown,
         fail_on=request.fail_on,
@@ -447,7 +479,12 @@ def _explain(request: Question, variants: Variants, shown: Sequence[Shown], foun
 
 
 def _flips(
-    request: Question, variants: Variants, shown: Sequence[Shown], stories: Told, found: Found, verdict: Verdict
+    request: RunRequest,
+    variants: Variants,
+    shown: Sequence[FindingWithExample],
+    stories: Stories,
+    found: CampaignOutput,
+    verdict: Verdict,
 ) -> Flips:
     """Change one assumption at a time. This may take an extra tenth of the budget, after shrinking."""
     budget, done = request.budget, found.done
@@ -464,7 +501,7 @@ def _flips(
     )
 
 
-def _inputs(request: Question) -> dict[str, str]:
+def _inputs(request: RunRequest) -> dict[str, str]:
     """Return the hash of each input file."""
     found = {text.name: hashlib.sha256(text.data).hexdigest() for text in (*request.texts, *request.context)}
     settings = request.settings

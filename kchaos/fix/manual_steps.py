@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from kchaos.engine.campaign.examples import Case, Variants, call_of, example
+from kchaos.engine.campaign.examples import Case, Variants, describe_step, example
 from kchaos.engine.results.suggested_change import CommandResult
 from kchaos.engine.simulation.session import Outcome
 from kchaos.fix.trial import Attempt, Lab
@@ -131,7 +131,7 @@ def _first_that_works(
                 finding=weakness.fingerprint,
                 rule=weakness.rule,
                 object=weakness.object,
-                fault=call_of(case.scenario.steps[0]),
+                fault=describe_step(case.scenario.steps[0]),
                 commands=remedy.commands,
                 after_s=AFTER_S,
                 serves_s=round(serves, 1),

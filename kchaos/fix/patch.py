@@ -43,7 +43,7 @@ def changed_lines(diff: bytes) -> int:
     return sum(row[:1] in (b"+", b"-") and not row.startswith((b"+++ ", b"--- ")) for row in diff.split(b"\n"))
 
 
-def placed(names: Mapping[str, str], here: str) -> tuple[str, dict[str, str]]:
+def diff_paths(names: Mapping[str, str], here: str) -> tuple[str, dict[str, str]]:
     """Return the root folder of a diff, and each file's path relative to it.
 
     The root is "" if all files are below the current folder ``here``, otherwise their nearest common parent. ``names``

@@ -10,7 +10,7 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
-from kchaos.engine.pipeline import Answer, Prepared, Question
+from kchaos.engine.pipeline import Prepared, RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.engine.support.signals import Terminated
 from kchaos.errors import HarnessError
@@ -33,7 +33,7 @@ MAX_COMMANDS = 6
 """How many operator commands are listed."""
 
 
-class Places(NamedTuple):
+class FixLocations(NamedTuple):
     """Where the fix goes: ``root`` is the folder of the diff, and ``names`` are the files' paths in it.
 
     Texts that are ``rendered`` get a kustomization instead: ``base`` is its resource, ``says`` its usage lines.
@@ -47,7 +47,7 @@ class Places(NamedTuple):
 
 
 def suggest(
-    question: Question, answer: Answer, places: Places, tick: Callable[[int], None] = lambda count: None
+    question: RunRequest, answer: RunOutput, places: FixLocations, tick: Callable[[int], None] = lambda count: None
 ) -> ChangeResult:
     """Search for a fix. ``tick`` is called with the number of examples run so far."""
     budget = question.budget
@@ -78,7 +78,7 @@ def suggest(
     )
 
 
-def _left(base: Attempt, found: Outcome, lab: Lab, question: Question) -> ChangeResult:
+def _left(base: Attempt, found: Outcome, lab: Lab, question: RunRequest) -> ChangeResult:
     """Return how far the search got, and what is left."""
     best = found.best
     advice = {one.fingerprint: one.advice for one in best.findings}
@@ -136,7 +136,7 @@ def _why_no_second_pod(one: Weakness, draft: Draft) -> str:
     return ""
 
 
-def _changed(question: Question, base: Attempt, found: Outcome, places: Places) -> dict[str, Any]:
+def _changed(question: RunRequest, base: Attempt, found: Outcome, places: FixLocations) -> dict[str, Any]:
     """Return the result fields for the change itself: its description, diff and cost."""
     best, draft = found.best, found.best.draft
     diffs = [
@@ -158,7 +158,7 @@ def _changed(question: Question, base: Attempt, found: Outcome, places: Places) 
         "lines": changed_lines(diff),
         "pods": _pods(best.prepared) - _pods(base.prepared),
         "patches": kustomization(base.draft, draft, rendered, places.base, places.says) if rendered else {},
-        "nodes": len(best.prepared.machines.topology.nodes) - len(base.prepared.machines.topology.nodes),
+        "nodes": len(best.prepared.cluster_nodes.topology.nodes) - len(base.prepared.cluster_nodes.topology.nodes),
         "needs": tuple(dict.fromkeys(one.needs for one in options if one.needs)),
         "gives_up": tuple(
             dict.fromkeys(one.gives_up for one in options if one.gives_up and not _only_reverts(one, base.draft))
@@ -187,7 +187,7 @@ def _pods(prepared: Prepared) -> int:
     return sum(one.replicas for one in prepared.booted.workloads.values())
 
 
-def _check(question: Question, before: Draft, after: Draft) -> None:
+def _check(question: RunRequest, before: Draft, after: Draft) -> None:
     """Check that the edited texts hold the objects that were simulated. Raises HarnessError."""
     if after.edits and before.texts:
         customs = question.settings.custom_resources

@@ -7,13 +7,13 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import Finding, fingerprint, prints
+from kchaos.check.verdict import Finding, fingerprint, fingerprints_of
 from kchaos.engine.campaign.examples import Case, Example, Variants, example
-from kchaos.engine.campaign.rounds import Done, campaign
-from kchaos.engine.campaign.sweep import Sweep, choose, sweep
-from kchaos.engine.findings.grouping import accepted, of_examples, of_notes
+from kchaos.engine.campaign.rounds import CampaignRun, campaign
+from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
+from kchaos.engine.findings.grouping import accepted, findings_from_examples, findings_from_notes
 from kchaos.engine.findings.order import order
-from kchaos.engine.pipeline import Prepared, Question, assemble, remarks
+from kchaos.engine.pipeline import Prepared, RunRequest, assemble, input_notes
 from kchaos.engine.simulation.boot import Boot
 from kchaos.engine.support.signals import Terminated
 from kchaos.fix.files import Draft
@@ -62,7 +62,7 @@ class Attempt(NamedTuple):
 
     draft: Draft
     prepared: Prepared
-    done: Done
+    done: CampaignRun
     findings: tuple[Finding, ...]
     """Errors and warnings that are neither accepted nor known."""
     weak: tuple[Weakness, ...]
@@ -82,7 +82,7 @@ class Attempt(NamedTuple):
 class Lab:
     """Simulates drafts of one campaign's files."""
 
-    def __init__(self, question: Question, prepared: Prepared, meter: Meter) -> None:
+    def __init__(self, question: RunRequest, prepared: Prepared, meter: Meter) -> None:
         self.question = question
         self.meter = meter
         self._prepared = prepared
@@ -120,7 +120,7 @@ class Lab:
         """Run all of level 1. Raises KeyboardInterrupt, or Terminated, if that was interrupted."""
         prepared = self.boot(draft)
         prepared = prepared._replace(loaded=prepared.loaded._replace(notes=self._read_again(draft)))
-        chosen = choose(self.question.faults, catalog())
+        chosen = parse_faults(self.question.faults, catalog())
         plan = sweep(prepared.system, prepared.booted, chosen, self.question.seed)
 
         def ran(one: Example) -> None:
@@ -147,20 +147,20 @@ class Lab:
             draft.written(self.question.texts), self.question.namespace, self.question.kubernetes, customs
         ).notes
 
-    def attempt(self, draft: Draft, prepared: Prepared, done: Done) -> Attempt:
+    def attempt(self, draft: Draft, prepared: Prepared, done: CampaignRun) -> Attempt:
         """Collect the findings and weaknesses of a finished campaign."""
         accepts = self.question.settings.accept
         shown = order(
             [
-                *of_examples(done, draft.objects, accepts, prepared.system.properties),
-                *of_notes(self._notes(prepared, done), accepts),
+                *findings_from_examples(done, draft.objects, accepts, prepared.system.properties),
+                *findings_from_notes(self._notes(prepared, done), accepts),
             ]
         )
         found = [one.finding for one in shown if self._counts(one.finding)]
         return Attempt(draft, prepared, done, tuple(found), tuple(self.weaknesses(done.examples)))
 
-    def _notes(self, prepared: Prepared, done: Done) -> list[Note]:
-        return remarks(self.question, prepared, done)
+    def _notes(self, prepared: Prepared, done: CampaignRun) -> list[Note]:
+        return input_notes(self.question, prepared, done)
 
     def _counts(self, one: Finding) -> bool:
         return one.severity is not Severity.INFO and not one.accepted and not one.among(self._known)
@@ -171,7 +171,7 @@ class Lab:
         for one in examples:
             for rule, violation in one.violations:
                 root = violation.root or violation.object
-                known_as = prints(rule, violation)
+                known_as = fingerprints_of(rule, violation)
                 if violation.severity is Severity.INFO or not self._known.isdisjoint(known_as):
                     continue
                 if accepted(self.question.settings.accept, rule, known_as, (violation.object,)):

@@ -195,6 +195,6 @@ class Catalog(Generic[C]):
         return found
 
 
-def bit(evidence: Evidence) -> bool:
+def had_effect(evidence: Evidence) -> bool:
     """Return whether the evidence shows that a fault had an effect."""
     return any(bool(value) for value in evidence.values())

@@ -16,7 +16,7 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind, Together, bit
+from kchaos.nemesis.fault import Active, Catalog, Evidence, Kind, Together, had_effect
 from kchaos.scenario import At, Nth, Step
 
 C = TypeVar("C")
@@ -190,7 +190,7 @@ class Nemesis(Generic[C]):
             }
             if one is not None:
                 evidence = one.active.evidence()
-                line |= {"status": "bit" if bit(evidence) else "inert", "evidence": evidence}
+                line |= {"status": "bit" if had_effect(evidence) else "inert", "evidence": evidence}
                 if not one.targets:
                     line["why"] = one.why
                 elif one.targets != [step.args.get("target", "")]:

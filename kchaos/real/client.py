@@ -18,7 +18,6 @@ import grpc.aio
 from kchaos.real import etcd_pb2 as pb
 from kchaos.real.failures import CallError
 from kchaos.real.messages import (
-    Answer,
     Compare,
     Delete,
     Get,
@@ -26,8 +25,9 @@ from kchaos.real.messages import (
     MemberInfo,
     Put,
     Request,
+    Response,
     Status,
-    WatchAnswer,
+    WatchResponse,
     before,
     compare_of,
     delete_request,
@@ -103,20 +103,20 @@ class Client:
         """Close the connection; calls under way end with CANCELLED."""
         await self._channel.close()
 
-    async def get(self, request: Get, *, timeout_s: float | None = None) -> Answer:
+    async def get(self, request: Get, *, timeout_s: float | None = None) -> Response:
         """Read one key or a range. Raises CallError, like all calls below."""
         found = await self._call(self._range, range_request(request), timeout_s)
-        return Answer(found.header.revision, found.header.raft_term, (pairs(found.kvs),))
+        return Response(found.header.revision, found.header.raft_term, (pairs(found.kvs),))
 
-    async def put(self, request: Put, *, timeout_s: float | None = None) -> Answer:
+    async def put(self, request: Put, *, timeout_s: float | None = None) -> Response:
         """Write one key."""
         done = await self._call(self._put, put_request(request), timeout_s)
-        return Answer(done.header.revision, done.header.raft_term, (before(done),))
+        return Response(done.header.revision, done.header.raft_term, (before(done),))
 
-    async def delete(self, request: Delete, *, timeout_s: float | None = None) -> Answer:
+    async def delete(self, request: Delete, *, timeout_s: float | None = None) -> Response:
         """Delete one key or a range."""
         done = await self._call(self._delete, delete_request(request), timeout_s)
-        return Answer(done.header.revision, done.header.raft_term, (pairs(done.prev_kvs),), done.deleted)
+        return Response(done.header.revision, done.header.raft_term, (pairs(done.prev_kvs),), done.deleted)
 
     async def txn(
         self,
@@ -125,7 +125,7 @@ class Client:
         otherwise: Sequence[Request] = (),
         *,
         timeout_s: float | None = None,
-    ) -> Answer:
+    ) -> Response:
         """Do ``then`` if all compares hold, else ``otherwise``, as one change."""
         request = pb.TxnRequest(
             compare=[compare_of(one) for one in compares],
@@ -144,7 +144,7 @@ class Client:
             else:
                 found.append(pairs(part.response_delete_range.prev_kvs))
                 deleted += part.response_delete_range.deleted
-        return Answer(done.header.revision, done.header.raft_term, tuple(found), deleted, done.succeeded)
+        return Response(done.header.revision, done.header.raft_term, tuple(found), deleted, done.succeeded)
 
     def watch(
         self, key: str, end: str = "", *, from_revision: int = 0, progress_notify: bool = True, previous: bool = False
@@ -186,7 +186,7 @@ class Client:
 
 
 class Watch:
-    """A watch stream. Yields :class:`WatchAnswer` until the server ends it, and raises CallError if it breaks."""
+    """A watch stream. Yields :class:`WatchResponse` until the server ends it, and raises CallError if it breaks."""
 
     def __init__(self, method: Any, create: pb.WatchCreateRequest, timeout_s: float) -> None:
         """``method`` opens the stream, and ``timeout_s`` limits the sending of the ``create`` request."""
@@ -208,7 +208,7 @@ class Watch:
     def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> WatchAnswer:
+    async def __anext__(self) -> WatchResponse:
         if self._create is not None:
             create, self._create = self._create, None
             try:
@@ -227,7 +227,7 @@ class Watch:
         if got.created:
             self._id = got.watch_id
         events = tuple(map(event_of, got.events))
-        return WatchAnswer(
+        return WatchResponse(
             got.header.revision, got.created, got.canceled, got.compact_revision, got.cancel_reason, events
         )
 

@@ -80,7 +80,7 @@ class Delete(NamedTuple):
 Request = Get | Put | Delete
 
 
-class Answer(NamedTuple):
+class Response(NamedTuple):
     """etcd's response to a get, put, delete or transaction.
 
     ``found`` has one entry per executed request, in order: the keys that a get found, or the old values of a put or
@@ -105,7 +105,7 @@ class Event(NamedTuple):
     previous: KeyValue | None = None
 
 
-class WatchAnswer(NamedTuple):
+class WatchResponse(NamedTuple):
     """One WatchResponse.
 
     If it has no events and is neither created nor cancelled, it is a progress notification: all events up to

@@ -42,7 +42,7 @@ def counters(text: str, names: tuple[str, ...] = PEER_TROUBLE) -> Mapping[str, f
     return found
 
 
-def peer_trouble(endpoint: str, timeout_s: float = TIMEOUT_S) -> float | None:
+def peer_failures(endpoint: str, timeout_s: float = TIMEOUT_S) -> float | None:
     """Return how often a member's peer connections broke or failed since it started; None if it does not respond."""
     try:
         with _OPENER.open(f"http://{endpoint}/metrics", timeout=timeout_s) as response:

@@ -14,17 +14,17 @@ import msgspec
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.engine.findings.replays import name_of
 from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace
-from kchaos.engine.pipeline import Answer, NothingToRun, Question, execute, prepare
-from kchaos.engine.results.corpus import Kept
+from kchaos.engine.pipeline import NothingToRun, RunOutput, RunRequest, execute, prepare
+from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.corpus import read as read_corpus
-from kchaos.engine.results.replay_command import again
+from kchaos.engine.results.replay_command import replay_options
 from kchaos.engine.results.result import Result
-from kchaos.engine.results.saved_failure import Saved, test_name_of, write
+from kchaos.engine.results.saved_failure import FailureToSave, test_name_of, write
 from kchaos.engine.simulation.session import run
-from kchaos.engine.support.signals import listening
+from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Run
 from kchaos.models.api.tree import Obj
@@ -59,13 +59,13 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
     question, config = _question(args, options, place, files, kept)
     began = time.monotonic()
     try:
-        with listening():
+        with handling_signals():
             answer = execute(question)
     except NothingToRun as error:
         details = [f"{note.file}:{note.line}: {note.message}" for note in error.notes]
         raise InvalidScenario("; ".join([error.message, *details]), hint=error.hint) from error
     interrupts: list[KeyboardInterrupt] = []
-    with listening(interrupts):  # an interrupt must not keep the findings from being saved
+    with handling_signals(interrupts):  # an interrupt must not keep the findings from being saved
         result = msgspec.structs.replace(answer.result, duration_s=round(time.monotonic() - began, 3))
         for file, why in result.corpus.get("why", {}).items():
             if options.replay is not None:
@@ -85,17 +85,17 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
     return ChaosRun(result, answer.replays, partial(_healthy, question), tuple(saved), (*problems, *more), stopped)
 
 
-def _saved_scenarios(folder: Path, options: Options) -> tuple[list[Kept], list[str]]:
+def _saved_scenarios(folder: Path, options: Options) -> tuple[list[CorpusEntry], list[str]]:
     if options.replay is None:
         found, problems = read_corpus(folder)
         return [one._replace(file=display_path(Path(one.file))) for one in found], problems
     named = re.search(r"-([0-9a-f]{8})\.scenario\.json$", options.replay.name)
-    return [Kept(display_path(options.replay), named[1] if named else "", load_scenario(options.replay))], []
+    return [CorpusEntry(display_path(options.replay), named[1] if named else "", load_scenario(options.replay))], []
 
 
 def _question(
-    args: ChaosArgs, options: Options, place: Origin, files: Files, kept: list[Kept]
-) -> tuple[Question, Path | None]:
+    args: ChaosArgs, options: Options, place: Origin, files: Files, kept: list[CorpusEntry]
+) -> tuple[RunRequest, Path | None]:
     check_namespace(args.namespace)
     for_charts = [name for name in ("values", "sets") if getattr(args, name)]
     check_chart_options(for_charts, (files.find(one) for one in (*args.manifests, *args.context) if "\n" not in one))
@@ -109,14 +109,14 @@ def _question(
     )
     if args.fail_on not in list(Severity):
         raise InvalidScenario(f"fail_on is {args.fail_on!r}", hint=f"write {', '.join(Severity)}")
-    given = of_file(files.find(args.topology)) if args.topology else None
+    given = nodes_from_file(files.find(args.topology)) if args.topology else None
     budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(args.examples)
-    question = Question(
+    question = RunRequest(
         texts=files.texts(args.manifests, helm),
         context=files.texts(args.context, helm, "context"),
         settings=settings,
         faults=args.faults,
-        machines=partial(_nodes, args, given),
+        cluster_nodes=partial(_nodes, args, given),
         budget=budget._replace(level1=True),
         seed=args.seed if options.seed is None else options.seed,
         fail_on=Severity(args.fail_on),
@@ -132,11 +132,11 @@ def _question(
     return question, config
 
 
-def _nodes(args: ChaosArgs, given: Machines | None, objects: Sequence[Obj]) -> Machines:
+def _nodes(args: ChaosArgs, given: ClusterNodes | None, objects: Sequence[Obj]) -> ClusterNodes:
     """Return the nodes of the topology file or of the given counts, without the hint about command-line flags."""
     if given is not None:
         return given
-    found = of_numbers(args.nodes, args.zones, objects)
+    found = nodes_from_counts(args.nodes, args.zones, objects)
     return found._replace(words=found.words.replace(" (--nodes, --zones or --topology change it)", ""))
 
 
@@ -146,7 +146,7 @@ def _replay_arguments(args: ChaosArgs, files: Files, config: Path | None) -> str
     def found(names: Sequence[str]) -> tuple[str, ...]:
         return tuple(one if "\n" in one else display_path(files.find(one)) for one in names)
 
-    return again(
+    return replay_options(
         found(args.manifests),
         {
             "nodes": args.nodes,
@@ -177,10 +177,10 @@ def _case(
     config: Path | None,
     args: ChaosArgs,
     claims: dict[str, str],
-) -> Saved:
+) -> FailureToSave:
     title = f"{place.name}: {finding.id} {finding.property}: {finding.summary}"
     problem = name_of(finding)
-    return Saved(
+    return FailureToSave(
         who=place.name,
         scenario=msgspec.structs.replace(scenario, name=title[:300]),
         prop=f"{finding.id} {finding.property}",
@@ -195,7 +195,9 @@ def _case(
     )
 
 
-def _save(answer: Answer, result: Result, folder: Path, case: partial[Saved]) -> tuple[list[SavedFailure], list[str]]:
+def _save(
+    answer: RunOutput, result: Result, folder: Path, case: partial[FailureToSave]
+) -> tuple[list[SavedFailure], list[str]]:
     """Save the worst failures to the corpus with the current manifests. Return their files, and any problems."""
     out: list[SavedFailure] = []
     problems: dict[str, None] = {}
@@ -204,7 +206,7 @@ def _save(answer: Answer, result: Result, folder: Path, case: partial[Saved]) ->
         scenario = replay.scenario if replay is not None else answer.scenarios.get(name_of(finding))
         if scenario is None or not finding.fails(Severity(result.fail_on)) or len(out) >= MAX_SAVED:
             continue
-        saved: Saved = case(scenario, finding)
+        saved: FailureToSave = case(scenario, finding)
         places, more = write(saved, folder)
         problems |= dict.fromkeys(more)
         if places:
@@ -212,7 +214,7 @@ def _save(answer: Answer, result: Result, folder: Path, case: partial[Saved]) ->
     return out, list(problems)
 
 
-def _healthy(question: Question) -> Run:
+def _healthy(question: RunRequest) -> Run:
     """Return a run without faults."""
     prepared = prepare(question)
     return run(prepared.system, prepared.booted, Scenario(seed=question.seed)).run

@@ -17,17 +17,17 @@ import msgspec
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.simulation.boot import System
-from kchaos.engine.simulation.cluster_view import Seen
+from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.scenario_checks import check_now, scope_of
 from kchaos.engine.simulation.session import Session
 from kchaos.engine.story.sentences import story
-from kchaos.engine.support.output import harmless, whole
+from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import as_target
-from kchaos.nemesis.fault import Evidence, bit
+from kchaos.nemesis.fault import Evidence, had_effect
 from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
 from kchaos.testing.arguments import check_condition, check_durations, check_name, format_seconds, is_number, json_tree
@@ -83,7 +83,7 @@ class Fault:
     @property
     def bit(self) -> bool:
         """Return whether the fault had any effect."""
-        return bit(self.evidence)
+        return had_effect(self.evidence)
 
     def __enter__(self) -> Fault:
         return self
@@ -374,11 +374,11 @@ class SimulatedCluster:
         place = self._out / f"{stem_of(self._name)}.scenario.json"
         try:
             place.parent.mkdir(parents=True, exist_ok=True)
-            whole(place, self.scenario.save)
+            write_atomically(place, self.scenario.save)
             lines += ["to replay these steps:", f"  {replay_command(display_path(place))}"]
         except OSError as error:
             lines.append(f"warning: can't write {display_path(place)}: {error.strerror or error}")
-        return harmless("\n".join(lines))
+        return terminal_safe("\n".join(lines))
 
     def __repr__(self) -> str:
         return f"<cluster at {self.now:g} s>" if self._started is not None else "<cluster, not started>"
@@ -396,8 +396,8 @@ class SimulatedCluster:
         return self._started
 
     @property
-    def _view(self) -> Seen:
-        return Seen(self._running.session.cluster)
+    def _view(self) -> ClusterView:
+        return ClusterView(self._running.session.cluster)
 
     def _do(self, step: Step) -> int:
         running = self._running

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.canonical import digest
-from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.engine.inputs.files import check_namespace
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
@@ -49,15 +49,17 @@ def boot_image(setup: Setup, files: Files, deployed: Sequence[Obj], images: Imag
     )
     if key not in images:
         settings = _settings(setup, files)
-        machines: Machines = (
-            of_file(files.find(setup.topology)) if setup.topology else of_numbers(setup.nodes, setup.zones, [])
+        cluster_nodes: ClusterNodes = (
+            nodes_from_file(files.find(setup.topology))
+            if setup.topology
+            else nodes_from_counts(setup.nodes, setup.zones, [])
         )
         topology = (
-            msgspec.structs.replace(machines.topology, masters=setup.masters)
+            msgspec.structs.replace(cluster_nodes.topology, masters=setup.masters)
             if setup.masters > 1
-            else machines.topology
+            else cluster_nodes.topology
         )
-        inputs = inputs_of(deployed, list(machines.objects), settings, settings.kubernetes or DEFAULT)
+        inputs = inputs_of(deployed, list(cluster_nodes.objects), settings, settings.kubernetes or DEFAULT)
         system = build(msgspec.to_builtins(topology), inputs)
         booted = boot(system, setup.seed)
         refuse_unknown_keys(settings.declared(), booted)

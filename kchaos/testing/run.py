@@ -12,7 +12,7 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.findings.replays import Replay
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
-from kchaos.engine.support.output import harmless
+from kchaos.engine.support.output import terminal_safe
 from kchaos.history.record import Run
 from kchaos.reports.summary import headline, what_ran
 
@@ -118,10 +118,10 @@ class ChaosRun:
         return {"result": self._result.to_json().decode("utf-8"), "problems": list(self.problems)}
 
     def __repr__(self) -> str:
-        return f"<run: {harmless(headline(self._result))}>"
+        return f"<run: {terminal_safe(headline(self._result))}>"
 
     def __str__(self) -> str:
-        return harmless("\n".join(self._lines()))
+        return terminal_safe("\n".join(self._lines()))
 
     def _lines(self) -> list[str]:
         result, bad = self._result, self._failures()

@@ -106,13 +106,13 @@ class Session:
         """Write the report, if there was any campaign."""
         if not self._entries and not self._lost:
             return
-        from kchaos.engine.support.output import whole
+        from kchaos.engine.support.output import write_atomically
         from kchaos.reports.session import render
 
         for path in self._options.reports:
             try:
                 path.parent.mkdir(parents=True, exist_ok=True)
-                whole(path, partial(Path.write_bytes, data=render(self.document(), path.suffix)))
+                write_atomically(path, partial(Path.write_bytes, data=render(self.document(), path.suffix)))
                 self._written.append(path)
             except OSError as error:
                 self._problems[f"can't write the report {path}: {error.strerror or error}"] = None

@@ -7,18 +7,18 @@ from pathlib import Path
 from typing import Any
 
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.statemachine.search import Failed, Stopped, Wish
+from kchaos.engine.statemachine.search import Failed, Overrides, Stopped
 from kchaos.testing.options import Options
 
 
-def machine_options(options: Options) -> Wish:
+def machine_options(options: Options) -> Overrides:
     """Return a state machine's run options."""
     budget = BudgetOption.of(options.budget)
     corpus = Path(os.path.relpath(options.corpus)) if options.corpus.is_relative_to(Path.cwd()) else options.corpus
-    return Wish(options.seed, budget.examples, budget.seconds, corpus, options.replay)
+    return Overrides(options.seed, budget.examples, budget.seconds, corpus, options.replay)
 
 
-def plain(nodeid: str, error: BaseException | None, idle: str = "") -> dict[str, Any]:
+def report_entry(nodeid: str, error: BaseException | None, idle: str = "") -> dict[str, Any]:
     """Return a state machine's entry for the session report: verdict, one sentence, and the full failure text.
 
     ``idle`` says why nothing was tested, if that is the case.

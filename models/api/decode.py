@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from kchaos.models.api.decode_quantities import unreadable
+from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.gotypes import members, struct_of
-from kchaos.models.api.schema import misfits, shape_of
+from kchaos.models.api.schema import schema_errors, shape_of
 from kchaos.models.api.tree import Obj
 
 _QUANTITY = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
@@ -27,7 +27,7 @@ _NUMBERS = ("int", "int32", "int64", "uint8")
 
 def decode_error(obj: Obj) -> str:
     """Return the server's decoding error for a built-in object, or an empty string. Unknown fields are ignored."""
-    wrong = [one for one in misfits(obj) if not one.unknown] or unreadable(obj)
+    wrong = [one for one in schema_errors(obj) if not one.unknown] or invalid_quantities(obj)
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
     return _error_message(obj, wrong[0].path, struct) if wrong and struct is not None else ""
 
@@ -35,7 +35,7 @@ def decode_error(obj: Obj) -> str:
 def without_null_items(obj: Obj) -> Obj:
     """Replace nulls in the lists and maps of a well-typed object with zero values, as Go's decoder does."""
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
-    if struct is None or obj["kind"] == "CustomResourceDefinition":  # schema.misfits does not check these
+    if struct is None or obj["kind"] == "CustomResourceDefinition":  # schema.schema_errors does not check these
         return obj
     out: Obj = _filled(obj, struct)
     return out

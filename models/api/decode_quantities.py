@@ -14,7 +14,7 @@ from kchaos.models.api.tree import Obj
 _QUANTITY = "api/resource.Quantity"
 
 
-def unreadable(obj: Obj) -> list[SchemaError]:
+def invalid_quantities(obj: Obj) -> list[SchemaError]:
     """Return the invalid quantities of a well-typed object, with their paths."""
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
     return list(_walk(obj, struct, "")) if struct is not None else []

@@ -35,7 +35,7 @@ def labels(obj: Obj) -> dict[str, str]:
     return obj["metadata"].get("labels") or {}
 
 
-def notes_of(obj: Obj) -> dict[str, str]:
+def annotations_of(obj: Obj) -> dict[str, str]:
     """Return the annotations, empty if none."""
     return obj["metadata"].get("annotations") or {}
 

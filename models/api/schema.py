@@ -68,7 +68,7 @@ def shape_of(type_: str) -> tuple[str, str]:
     return ("scalar", name) if name in _SCALARS else ("free", name)
 
 
-def misfits(obj: dict[str, Any]) -> list[SchemaError]:
+def schema_errors(obj: dict[str, Any]) -> list[SchemaError]:
     """Return an object's schema errors. Kinds that are not built in are not checked."""
     struct = struct_of(str(obj.get("apiVersion")), str(obj.get("kind")))
     if struct is None or obj.get("kind") == "CustomResourceDefinition":

@@ -58,7 +58,7 @@ class Hooks:
     def __init__(self) -> None:
         self.on_request: list[Callable[[Request], None]] = []
         """Called with each request before it is executed."""
-        self.on_answer: list[Callable[[Request, int], None]] = []
+        self.on_response: list[Callable[[Request, int], None]] = []
         """Called with each request and its status code."""
         self.on_audit: list[Audit] = []
         """Called after each request from an ordinary user, like the real server's audit log."""
@@ -166,7 +166,7 @@ class ApiServer:
         except ApiError as error:
             code = error.code
             response = ("resp", payload[1], None, error.status())
-        for hook in self._hooks.on_answer:
+        for hook in self._hooks.on_response:
             hook(payload[2], code)
         if not code:  # a fault drops the response
             return

@@ -237,7 +237,7 @@ class Client:
         return close
 
 
-class PatientClient(Client):
+class RetryingClient(Client):
     """The client of a person or pipeline, which retries while no server responds.
 
     Otherwise a fault could swallow the very step that would reveal its effect.

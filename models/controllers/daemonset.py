@@ -9,13 +9,13 @@ from __future__ import annotations
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.hash import pod_template_hash, revision_data
 from kchaos.models.api.pods import (
+    annotations_of,
     available,
     controller_of,
     ended,
     labels,
     name,
     namespace,
-    notes_of,
     owner_reference,
     phase,
     ready,
@@ -42,7 +42,7 @@ from kchaos.models.controllers.daemonset_decide import (
 )
 from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.ownership import claim
-from kchaos.models.controllers.podcontrol import Answer, pod_from_template, send_all, slow_start
+from kchaos.models.controllers.podcontrol import Response, pod_from_template, send_all, slow_start
 from kchaos.models.controllers.revisions import LABEL, ordered
 
 BURST = 250
@@ -242,7 +242,7 @@ class DaemonSetController(Controller):
         self._expect.expect_creations(key, len(nodes))
         self._expect.expect_deletions(key, [uid(pod) for pod in to_delete])
         template = put(owner["spec"]["template"], self._template(owner), "spec")
-        extra_labels = {GENERATION_LABEL: notes_of(owner).get(GENERATION_ANNOTATION, "1"), LABEL: digest}
+        extra_labels = {GENERATION_LABEL: annotations_of(owner).get(GENERATION_ANNOTATION, "1"), LABEL: digest}
         template = put(
             template, {**(get(template, "metadata", "labels", default={})), **extra_labels}, "metadata", "labels"
         )
@@ -256,7 +256,7 @@ class DaemonSetController(Controller):
         ]
         answered = 0
 
-        def created(_: int, response: Answer) -> None:
+        def created(_: int, response: Response) -> None:
             nonlocal answered
             answered += 1
             obj, error = response
@@ -279,7 +279,7 @@ class DaemonSetController(Controller):
             failure = None
         failures = [failure] if failure is not None else []
 
-        def deleted(index: int, response: Answer) -> None:
+        def deleted(index: int, response: Response) -> None:
             pod, error = to_delete[index], response[1]
             if error is None:
                 self.event(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {name(pod)}")
@@ -326,7 +326,7 @@ class DaemonSetController(Controller):
             "namespace": namespace(owner),
             "ownerReferences": [owner_reference(owner)],
             "labels": {**get(owner, "spec", "template", "metadata", "labels", default={}), LABEL: digest},
-            "annotations": dict(notes_of(owner)),
+            "annotations": dict(annotations_of(owner)),
         }
         body = {
             "apiVersion": "apps/v1",

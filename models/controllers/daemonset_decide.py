@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
 from kchaos.models.api.intstr import scaled
-from kchaos.models.api.pods import available, labels, name, notes_of, phase, ready, terminating
+from kchaos.models.api.pods import annotations_of, available, labels, name, phase, ready, terminating
 from kchaos.models.api.selectors import requirement
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.revisions import LABEL
@@ -100,7 +100,7 @@ def by_age(pods: Iterable[Obj]) -> list[Obj]:
 
 def updated(pod: Obj, digest: str, owner: Obj) -> bool:
     """Return whether a pod was created from the current template."""
-    generation = notes_of(owner).get(GENERATION_ANNOTATION)
+    generation = annotations_of(owner).get(GENERATION_ANNOTATION)
     return labels(pod).get(LABEL) == digest or (
         generation is not None and labels(pod).get(GENERATION_LABEL) == generation
     )

@@ -55,7 +55,7 @@ from kchaos.models.controllers.job_decide import (
 )
 from kchaos.models.controllers.job_status import JobSync, count_freed_pods, record_finished_pods
 from kchaos.models.controllers.ownership import claim
-from kchaos.models.controllers.podcontrol import BURST, Answer, pod_from_template, send_all, slow_start
+from kchaos.models.controllers.podcontrol import BURST, Response, pod_from_template, send_all, slow_start
 from kchaos.runtime import Timer
 
 BATCH_S = 1.0
@@ -287,7 +287,7 @@ class JobController(Controller):
         self._expect.expect_deletions(key, [uid(pod) for pod in pods])
         gone: list[Obj] = []
 
-        def on_response(index: int, response: Answer) -> None:
+        def on_response(index: int, response: Response) -> None:
             pod, error = pods[index], response[1]
             if error is None:
                 gone.append(pod)
@@ -321,7 +321,7 @@ class JobController(Controller):
         freed: list[Obj] = []
         failures: list[ApiError] = []
 
-        def on_response(index: int, response: Answer) -> None:
+        def on_response(index: int, response: Response) -> None:
             error = response[1]
             if error is None or error.reason == "NotFound":
                 freed.append(pods[index])
@@ -397,7 +397,7 @@ class JobController(Controller):
             )
         answered = 0
 
-        def on_response(_: int, response: Answer) -> None:
+        def on_response(_: int, response: Response) -> None:
             nonlocal answered
             answered += 1
             obj, error = response

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from kchaos.models.api.pods import active, condition, ended, notes_of, phase, ready, terminating, uid
+from kchaos.models.api.pods import active, annotations_of, condition, ended, phase, ready, terminating, uid
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
@@ -52,7 +52,7 @@ def per_index(job: Obj) -> bool:
 
 def index_of(job: Obj, pod: Obj) -> int | None:
     """Return a pod's completion index, or None if it is missing or out of range."""
-    text = notes_of(pod).get(INDEX, "")
+    text = annotations_of(pod).get(INDEX, "")
     return int(text) if text.isdecimal() and int(text) < int(job["spec"].get("completions") or 0) else None
 
 
@@ -124,7 +124,7 @@ def failed_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
         if index is None or not tracked(pod) or not pod_failed(job, pod):
             continue
         action = policy_match(job, pod)
-        if (action is not None and action[0] == "FailIndex") or int(notes_of(pod).get(FAILURES, "0")) >= limit:
+        if (action is not None and action[0] == "FailIndex") or int(annotations_of(pod).get(FAILURES, "0")) >= limit:
             done[index] = None
     return done
 
@@ -140,17 +140,17 @@ def delayed(job: Obj, pods: Iterable[Obj], failed: dict[int, None], skip: dict[s
         index = index_of(job, pod)
         if index is None:
             continue
-        count = int(notes_of(pod).get(FAILURES, "0"))
+        count = int(annotations_of(pod).get(FAILURES, "0"))
         if active(pod) or phase(pod) == "Succeeded" or not tracked(pod) or uid(pod) in skip:
             replaced[index] = max(replaced.get(index, -1), count)
         elif pod_failed(job, pod) and index not in failed:
             before = out.get(index)
-            if before is None or int(notes_of(before).get(FAILURES, "0")) < count:
+            if before is None or int(annotations_of(before).get(FAILURES, "0")) < count:
                 out[index] = pod
     return {
         i: pod
         for i, pod in out.items()
-        if replaced.get(i, -1) <= int(notes_of(pod).get(FAILURES, "0")) and i not in replaced
+        if replaced.get(i, -1) <= int(annotations_of(pod).get(FAILURES, "0")) and i not in replaced
     }
 
 
@@ -249,7 +249,7 @@ class Backoff(NamedTuple):
 
 def index_wait_s(pod: Obj, now_s: float) -> float:
     """Return the seconds until a failed pod's index may be retried."""
-    failures = int(notes_of(pod).get(FAILURES, "0")) + int(notes_of(pod).get(IGNORED, "0")) + 1
+    failures = int(annotations_of(pod).get(FAILURES, "0")) + int(annotations_of(pod).get(IGNORED, "0")) + 1
     return Backoff(failures, finish_s(pod, now_s)).left_s(now_s)
 
 
@@ -257,8 +257,8 @@ def inherited_failures(job: Obj, before: Obj | None) -> dict[str, str]:
     """Return the failure-count annotations for a new pod that replaces ``before``."""
     if not per_index(job):
         return {}
-    failures = int(notes_of(before).get(FAILURES, "0")) if before is not None else 0
-    ignored = int(notes_of(before).get(IGNORED, "0")) if before is not None else 0
+    failures = int(annotations_of(before).get(FAILURES, "0")) if before is not None else 0
+    ignored = int(annotations_of(before).get(IGNORED, "0")) if before is not None else 0
     if before is not None and counts_as_failure(job, before):
         failures += 1
     elif before is not None:

@@ -16,11 +16,11 @@ from kchaos.runtime import Runtime
 BURST = 500
 """The maximum number of creations or deletions per sync (replica_set.go: BurstReplicas)."""
 
-Answer = tuple[Obj | None, ApiError | None]
+Response = tuple[Obj | None, ApiError | None]
 
 
 async def send_all(
-    rt: Runtime, api: Session, requests: Sequence[Request], on_response: Callable[[int, Answer], None]
+    rt: Runtime, api: Session, requests: Sequence[Request], on_response: Callable[[int, Response], None]
 ) -> None:
     """Send ``requests`` in parallel, call ``on_response(index, response)`` for each, and wait for all of them."""
     if not requests:
@@ -44,7 +44,7 @@ async def send_all(
 
 
 async def slow_start(
-    rt: Runtime, api: Session, requests: Sequence[Request], on_response: Callable[[int, Answer], None]
+    rt: Runtime, api: Session, requests: Sequence[Request], on_response: Callable[[int, Response], None]
 ) -> tuple[int, ApiError | None]:
     """Send requests in batches of 1, 2, 4 … until one fails. Return (number of successes, first error)."""
     done, size, at = 0, 1, 0
@@ -53,7 +53,7 @@ async def slow_start(
         batch = requests[at : at + size]
         before = at
 
-        def callback(index: int, response: Answer, before: int = before) -> None:
+        def callback(index: int, response: Response, before: int = before) -> None:
             nonlocal done
             if response[1] is None:
                 done += 1

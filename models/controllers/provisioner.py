@@ -8,7 +8,7 @@ to create a disk (``PROVISION_S``) is an assumption.
 from __future__ import annotations
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import labels, name, notes_of, terminating
+from kchaos.models.api.pods import annotations_of, labels, name, terminating
 from kchaos.models.api.tree import Obj, drop, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
@@ -54,17 +54,17 @@ class Provisioner(Controller):
 
     def _should_provision(self, claim: Obj) -> bool:
         """Return whether a disk should be created now (shouldProvision)."""
-        provisioner = notes_of(claim).get(STORAGE_PROVISIONER)
+        provisioner = annotations_of(claim).get(STORAGE_PROVISIONER)
         if not provisioner or provisioner == NO_PROVISIONER or claim["spec"].get("volumeName") or terminating(claim):
             return False
         found = self._classes.get(class_of(claim))
         if found is None or found["provisioner"] != provisioner:
             return False
-        return found.get("volumeBindingMode") != "WaitForFirstConsumer" or SELECTED_NODE in notes_of(claim)
+        return found.get("volumeBindingMode") != "WaitForFirstConsumer" or SELECTED_NODE in annotations_of(claim)
 
     @staticmethod
     def _released(volume: Obj) -> bool:
-        if PROVISIONED_BY not in notes_of(volume) or get(volume, "status", "phase") != "Released":
+        if PROVISIONED_BY not in annotations_of(volume) or get(volume, "status", "phase") != "Released":
             return False
         return bool(volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete") and not terminating(volume)
 
@@ -77,11 +77,11 @@ class Provisioner(Controller):
         self.event(claim, "Normal", "Provisioning", f'External provisioner is provisioning volume for claim "{key}"')
         await self.rt.sleep(PROVISION_S)
         node = None
-        if SELECTED_NODE in notes_of(claim) and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer":
-            node = self._nodes.get(notes_of(claim)[SELECTED_NODE])
+        if SELECTED_NODE in annotations_of(claim) and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer":
+            node = self._nodes.get(annotations_of(claim)[SELECTED_NODE])
             if node is None:
                 await self._reschedule(
-                    claim, f'failed to get target node: nodes "{notes_of(claim)[SELECTED_NODE]}" not found'
+                    claim, f'failed to get target node: nodes "{annotations_of(claim)[SELECTED_NODE]}" not found'
                 )
                 return
         zones = sorted({zone for zone in (labels(one).get(ZONE) for one in self._nodes.values()) if zone})

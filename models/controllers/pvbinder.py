@@ -10,7 +10,7 @@ Not modelled: expansion, the Recycle policy, VolumeAttributesClass changes.
 from __future__ import annotations
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import name, notes_of, terminating, uid
+from kchaos.models.api.pods import annotations_of, name, terminating, uid
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.apiserver.admission import newest_default_class
 from kchaos.models.apiserver.store import key_of
@@ -31,8 +31,8 @@ from kchaos.models.controllers.volumes_decide import (
     claim_key,
     claims_of,
     class_of,
+    mismatch_reason,
     reserved_for,
-    unfit,
 )
 
 DEFAULT_PROVISIONER = "kchaos.io/zonal-disk"
@@ -52,7 +52,7 @@ def default_storage_class() -> Obj:
 
 def waits_for_consumer(claim: Obj, storage_class: Obj | None) -> bool:
     """Return whether binding must wait until a pod is scheduled (IsDelayBindingMode, shouldDelayBinding)."""
-    if SELECTED_NODE in notes_of(claim):
+    if SELECTED_NODE in annotations_of(claim):
         return False
     return storage_class is not None and storage_class.get("volumeBindingMode") == "WaitForFirstConsumer"
 
@@ -65,7 +65,7 @@ class PersistentVolumeBinder(Controller):
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
         self._claims = ctx.informer("persistentvolumeclaims")
-        self._claims.add_index("unbound", lambda claim: ("",) if BIND_COMPLETED not in notes_of(claim) else ())
+        self._claims.add_index("unbound", lambda claim: ("",) if BIND_COMPLETED not in annotations_of(claim) else ())
         self._volumes = ctx.informer("persistentvolumes")
         self._volumes.add_index("free", lambda volume: (class_of(volume),) if not claim_key(volume) else ())
         self._volumes.add_index("claim", lambda volume: (claim_key(volume),) if claim_key(volume) else ())
@@ -139,7 +139,7 @@ class PersistentVolumeBinder(Controller):
         claim = self._claims.get(key)
         if claim is None:
             return
-        if BIND_COMPLETED in notes_of(claim):
+        if BIND_COMPLETED in annotations_of(claim):
             await self._sync_bound(claim)
         elif claim["spec"].get("volumeName"):
             await self._sync_named(claim)
@@ -147,7 +147,7 @@ class PersistentVolumeBinder(Controller):
             await self._sync_unbound(claim)
 
     async def _sync_unbound(self, claim: Obj) -> None:
-        if claim["spec"].get("storageClassName") is None and BETA_CLASS not in notes_of(claim):
+        if claim["spec"].get("storageClassName") is None and BETA_CLASS not in annotations_of(claim):
             chosen = newest_default_class(self._classes.values())
             if chosen is not None:  # assignDefaultStorageClass: a default that appears later counts too
                 await self.api.update("persistentvolumeclaims", put(claim, name(chosen), "spec", "storageClassName"))
@@ -191,7 +191,7 @@ class PersistentVolumeBinder(Controller):
         if provisioner == NO_PROVISIONER:
             self.event(claim, "Warning", "ProvisioningFailed", f"no volume plugin matched name: {provisioner}")
             return
-        notes = notes_of(claim)
+        notes = annotations_of(claim)
         if notes.get(STORAGE_PROVISIONER) != provisioner:
             annotated = {**notes, STORAGE_PROVISIONER: provisioner, BETA_STORAGE_PROVISIONER: provisioner}
             await self.api.update("persistentvolumeclaims", put(claim, annotated, "metadata", "annotations"))
@@ -208,7 +208,7 @@ class PersistentVolumeBinder(Controller):
         if volume is None:
             return
         if not volume["spec"].get("claimRef"):
-            why = unfit(volume, claim)
+            why = mismatch_reason(volume, claim)
             if why:
                 self.event(
                     claim, "Warning", "VolumeMismatch", f'Cannot bind to requested volume "{name(volume)}": {why}'
@@ -217,7 +217,7 @@ class PersistentVolumeBinder(Controller):
             await self._bind(volume, claim)
         elif reserved_for(volume, claim):
             await self._bind(volume, claim)
-        elif BOUND_BY_CONTROLLER not in notes_of(claim):
+        elif BOUND_BY_CONTROLLER not in annotations_of(claim):
             self.event(
                 claim, "Warning", "FailedBinding", f'volume "{name(volume)}" already bound to a different claim.'
             )
@@ -276,9 +276,11 @@ class PersistentVolumeBinder(Controller):
             self._claim_queue.add(key_of(claim))
         elif claim["spec"]["volumeName"] == name(volume):
             await self._set_phase(volume, "Bound")
-        elif PROVISIONED_BY in notes_of(volume) and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete":
+        elif (
+            PROVISIONED_BY in annotations_of(volume) and volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete"
+        ):
             await self._reclaim(await self._set_phase(volume, "Released"))
-        elif BOUND_BY_CONTROLLER in notes_of(volume):
+        elif BOUND_BY_CONTROLLER in annotations_of(volume):
             free = drop(drop(volume, "spec", "claimRef"), "metadata", "annotations", BOUND_BY_CONTROLLER)
             await self._set_phase(await self._write(free), "Available")
 
@@ -303,7 +305,7 @@ class PersistentVolumeBinder(Controller):
         """Apply the reclaim policy. A volume that no provisioner created cannot be deleted (reclaimVolume)."""
         if volume["spec"].get("persistentVolumeReclaimPolicy") != "Delete" or terminating(volume):
             return
-        if PROVISIONED_BY in notes_of(volume):
+        if PROVISIONED_BY in annotations_of(volume):
             return  # its provisioner deletes it
         if get(volume, "status", "phase") != "Failed":
             await self._set_phase(volume, "Failed")

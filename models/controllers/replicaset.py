@@ -30,7 +30,7 @@ from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.ownership import claim
-from kchaos.models.controllers.podcontrol import BURST, Answer, pod_from_template, send_all, slow_start
+from kchaos.models.controllers.podcontrol import BURST, Response, pod_from_template, send_all, slow_start
 from kchaos.models.controllers.replicaset_victims import rank
 
 Counts = tuple[int, int]
@@ -186,7 +186,7 @@ class ReplicaSetController(Controller):
         request = Request("create", "pods", namespace(owner), body=pod, identity=self.api.identity)
         answered = 0
 
-        def on_response(_: int, response: Answer) -> None:
+        def on_response(_: int, response: Response) -> None:
             nonlocal answered
             answered += 1
             obj, error = response
@@ -225,7 +225,7 @@ class ReplicaSetController(Controller):
         ]
         failures: list[ApiError] = []
 
-        def on_response(index: int, response: Answer) -> None:
+        def on_response(index: int, response: Response) -> None:
             pod, error = victims[index], response[1]
             if error is None:
                 self.event(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {name(pod)}")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.hash import revision_data, revision_hash
-from kchaos.models.api.pods import controller_of, labels, name, namespace, notes_of, owner_reference, uid
+from kchaos.models.api.pods import annotations_of, controller_of, labels, name, namespace, owner_reference, uid
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, put
 from kchaos.models.client.client import Session
@@ -55,8 +55,8 @@ def new_revision(owner: Obj, number: int, collisions: int) -> Obj:
         "labels": revision_labels,
         "ownerReferences": [owner_reference(owner)],
     }
-    if notes_of(owner):
-        meta["annotations"] = dict(notes_of(owner))
+    if annotations_of(owner):
+        meta["annotations"] = dict(annotations_of(owner))
     return {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": meta, "data": data, "revision": number}
 
 

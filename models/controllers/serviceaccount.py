@@ -9,7 +9,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import name, namespace, notes_of, terminating
+from kchaos.models.api.pods import annotations_of, name, namespace, terminating
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.base import Context, Controller
 
@@ -94,6 +94,6 @@ class RootCaPublisher(_PerNamespace):
         if found is None:
             meta = {"name": self.wanted, "namespace": key, "annotations": dict(_ANNOTATIONS)}
             await self._create(key, {"kind": "ConfigMap", "metadata": meta, "data": dict(_DATA)})
-        elif found.get("data") != _DATA or not notes_of(found).get("kubernetes.io/description"):
-            meta = {**found["metadata"], "annotations": {**notes_of(found), **_ANNOTATIONS}}
+        elif found.get("data") != _DATA or not annotations_of(found).get("kubernetes.io/description"):
+            meta = {**found["metadata"], "annotations": {**annotations_of(found), **_ANNOTATIONS}}
             await self.api.update(self.resource, {**found, "metadata": meta, "data": dict(_DATA)})

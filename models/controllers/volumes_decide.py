@@ -9,12 +9,12 @@ from __future__ import annotations
 import zlib
 from collections.abc import Iterable
 
-from kchaos.models.api.pods import labels, name, namespace, notes_of, owner_reference, terminating, uid
+from kchaos.models.api.pods import annotations_of, labels, name, namespace, owner_reference, terminating, uid
 from kchaos.models.api.quantity import compare
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.client.informer import Informer
-from kchaos.models.storageclasses import Sort, sort_given, sort_of
+from kchaos.models.storageclasses import VolumeType, volume_type_of_class, volume_type_of_name
 
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
@@ -31,7 +31,7 @@ _MULTI_NODE_MODES = ("ReadWriteMany", "ReadOnlyMany")
 
 def class_of(obj: Obj) -> str:
     """Return the storage class of a claim or volume; the beta annotation wins (GetPersistentVolumeClaimClass)."""
-    return str(notes_of(obj).get(BETA_CLASS) or obj["spec"].get("storageClassName") or "")
+    return str(annotations_of(obj).get(BETA_CLASS) or obj["spec"].get("storageClassName") or "")
 
 
 def claims_of(pod: Obj) -> list[str]:
@@ -65,7 +65,7 @@ def size_of(volume: Obj) -> str:
     return str(get(volume, "spec", "capacity", "storage", default="0"))
 
 
-def asked(claim: Obj) -> str:
+def requested_size(claim: Obj) -> str:
     """Return the size that a PVC requests."""
     return str(get(claim, "spec", "resources", "requests", "storage", default="0"))
 
@@ -81,7 +81,7 @@ def best_match(claim: Obj, volumes: Iterable[Obj], delayed: bool) -> Obj | None:
     ``delayed``, the PVC waits for a pod, so only a reserved volume matches.
     """
     wanted = set(claim["spec"].get("accessModes") or ())
-    size, kind = asked(claim), class_of(claim)
+    size, kind = requested_size(claim), class_of(claim)
     selector = claim["spec"].get("selector")
     fits = compile_selector(selector) if selector else None
     best: Obj | None = None
@@ -108,9 +108,9 @@ def best_match(claim: Obj, volumes: Iterable[Obj], delayed: bool) -> Obj | None:
     return best
 
 
-def unfit(volume: Obj, claim: Obj) -> str:
+def mismatch_reason(volume: Obj, claim: Obj) -> str:
     """Return why a volume does not satisfy the PVC that names it, or an empty string (checkVolumeSatisfyClaim)."""
-    if compare(size_of(volume), asked(claim)) < 0:
+    if compare(size_of(volume), requested_size(claim)) < 0:
         return "requested PV is too small"
     if class_of(volume) != class_of(claim):
         return "storageClassName does not match"
@@ -135,7 +135,7 @@ def bound_volume(volume: Obj, claim: Obj) -> Obj:
         return volume
     out = volume
     if not ref:
-        out = put(out, {**notes_of(out), BOUND_BY_CONTROLLER: "yes"}, "metadata", "annotations")
+        out = put(out, {**annotations_of(out), BOUND_BY_CONTROLLER: "yes"}, "metadata", "annotations")
     new = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -149,14 +149,14 @@ def bound_volume(volume: Obj, claim: Obj) -> Obj:
 
 def bound_claim(claim: Obj, volume: Obj) -> Obj:
     """Return ``claim`` bound to ``volume``, or the same object if it already is."""
-    notes = dict(notes_of(claim))
+    notes = dict(annotations_of(claim))
     out = claim
     if claim["spec"].get("volumeName") != name(volume):
         out = put(out, name(volume), "spec", "volumeName")
         notes[BOUND_BY_CONTROLLER] = "yes"
     if BIND_COMPLETED not in notes:
         notes[BIND_COMPLETED] = "yes"
-    return put(out, notes, "metadata", "annotations") if notes != notes_of(claim) else out
+    return put(out, notes, "metadata", "annotations") if notes != annotations_of(claim) else out
 
 
 def bound_status(claim: Obj, volume: Obj) -> Obj:
@@ -202,10 +202,10 @@ def topology_of(claim: Obj, storage_class: Obj, node: Obj | None, zones: list[st
     Return None if every node can reach it, and False if the class does not allow ``node``. ``node`` is the scheduler's
     choice, or None with immediate binding. ``zones`` are the cluster's zones.
     """
-    storage_type = sort_given(storage_class)
-    if storage_type in (Sort.SHARED, Sort.NETWORK) or many_nodes(claim):
+    storage_type = volume_type_of_class(storage_class)
+    if storage_type in (VolumeType.SHARED, VolumeType.NETWORK) or many_nodes(claim):
         return None
-    if storage_type is Sort.NODE:
+    if storage_type is VolumeType.NODE:
         return (HOSTNAME, labels(node).get(HOSTNAME, name(node))) if node is not None else None
     allowed = allowed_zones(storage_class)
     if node is not None:
@@ -230,7 +230,7 @@ def provisioned(claim: Obj, storage_class: Obj, topology: tuple[str, str] | None
         "uid": uid(claim),
     }
     spec: Obj = {
-        "capacity": {"storage": asked(claim)},
+        "capacity": {"storage": requested_size(claim)},
         "accessModes": list(claim["spec"].get("accessModes") or ()),
         "claimRef": ref,
         "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy", "Delete"),
@@ -288,7 +288,7 @@ def driver_of(volume: Obj) -> str:
 def needs_attachment(volume: Obj) -> bool:
     """Return whether a volume must be attached to a node: it is a CSI disk, not a network file system."""
     driver = driver_of(volume)
-    if not driver or sort_of(driver) in (Sort.SHARED, Sort.NODE):
+    if not driver or volume_type_of_name(driver) in (VolumeType.SHARED, VolumeType.NODE):
         return False
     return "ReadWriteMany" not in (volume["spec"].get("accessModes") or ())
 

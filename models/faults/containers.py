@@ -13,12 +13,12 @@ from kchaos.models.api.workloads import ROLLED
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import pods_of, restart, selects
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.pod_state import PodMachine
+from kchaos.models.node.pod_state import PodState
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Active, Evidence, Kind, Needs, Once, Trait
 
 
-def _running_pods(cluster: Cluster, target: str) -> list[tuple[Kubelet, PodMachine]]:
+def _running_pods(cluster: Cluster, target: str) -> list[tuple[Kubelet, PodState]]:
     out = []
     for pod in pods_of(cluster, target):
         kubelet = cluster.kubelets.get(pod["spec"].get("nodeName", ""))

@@ -28,7 +28,7 @@ from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Event, Key, Store
 from kchaos.models.cluster import Cluster
 from kchaos.models.controllers.volumes_decide import claims_of
-from kchaos.models.faults.targets import parts
+from kchaos.models.faults.targets import parse_workload_target
 from kchaos.nemesis.fault import Evidence, Kind
 
 Path = tuple[str | int, ...]
@@ -82,7 +82,7 @@ def value_at(obj: Obj | None, path: Path) -> Any:
 
 
 def _pods(store: Store, target: str) -> list[tuple[Key, Obj]]:
-    space = parts(target)[1] + "/"
+    space = parse_workload_target(target)[1] + "/"
     table = sorted(store.table("pods").items())
     return [
         (key, pod)
@@ -141,7 +141,7 @@ def _claim(store: Store, target: str) -> Iterable[Field]:
 
 def _workload_field(*path: str | int) -> Callable[[Store, str], Iterable[Field]]:
     def fields(store: Store, target: str) -> Iterable[Field]:
-        kind, space, name = parts(target)
+        kind, space, name = parse_workload_target(target)
         if isinstance(value_at(store.get(_plural(kind), f"{space}/{name}"), path), int):
             yield Field(_plural(kind), f"{space}/{name}", path)
 

@@ -31,7 +31,7 @@ class _DiskFull:
     def _filler(self) -> str:
         """Attribute all used space to the first evictable running pod, by name, and return its uid."""
         kubelet = self._cluster.kubelets[self._node]
-        running = [one for one in kubelet.machines.values() if one.running and not critical(one.pod)]
+        running = [one for one in kubelet.pod_states.values() if one.running and not critical(one.pod)]
         best = min(running, key=lambda one: one.key, default=None)
         if best is None:
             return ""

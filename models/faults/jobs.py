@@ -12,7 +12,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.cluster import Cluster
-from kchaos.models.faults.targets import parts
+from kchaos.models.faults.targets import parse_workload_target
 from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 
 RUN = "run-job"
@@ -30,7 +30,7 @@ def job_of(target: str) -> str:
 
 def job_from(target: str, given: Obj, stored: Obj | None) -> Obj:
     """Return the Job to create, from its manifest or a CronJob's template. ``stored`` is the live CronJob."""
-    _, space, name = parts(job_of(target))
+    _, space, name = parse_workload_target(job_of(target))
     if given["kind"] == "Job":
         return given
     template = given["spec"]["jobTemplate"]
@@ -64,7 +64,7 @@ class _Run:
             self._rt.spawn(self._run(), f"{RUN} {target}")
 
     async def _run(self) -> None:
-        user, (_, space, name) = self._cluster.user, parts(job_of(self._target))
+        user, (_, space, name) = self._cluster.user, parse_workload_target(job_of(self._target))
         try:
             await user.delete("jobs", space, name, propagation_policy="Foreground")
         except ApiError as error:
@@ -73,7 +73,7 @@ class _Run:
                 return
         while self._cluster.control.store.get("jobs", f"{space}/{name}") is not None:
             await self._rt.sleep(0.5)
-        stored = self._cluster.control.store.get("cronjobs", f"{space}/{parts(self._target)[2]}")
+        stored = self._cluster.control.store.get("cronjobs", f"{space}/{parse_workload_target(self._target)[2]}")
         try:
             await user.create("jobs", space, job_from(self._target, self._cluster.jobs[self._target], stored))
             self._created += 1
@@ -111,7 +111,7 @@ KINDS = (
 )
 
 
-def runs(objects: list[Obj]) -> dict[str, Obj]:
+def rerunnable_jobs(objects: list[Obj]) -> dict[str, Obj]:
     """Return the Jobs and CronJobs that can be run again, by target: those that have a name and are not suspended."""
     out = {}
     for obj in objects:

@@ -14,7 +14,7 @@ class _Power:
         self._cluster = cluster
         self._nodes = nodes
         up = [node for node in nodes if cluster.world.hosts[node].up]
-        self._pods = sum(1 for node in up for m in cluster.kubelets[node].machines.values() if m.running)
+        self._pods = sum(1 for node in up for m in cluster.kubelets[node].pod_states.values() if m.running)
         self._off = len(up)
         for node in nodes:
             cluster.world.power_off(node)
@@ -39,7 +39,7 @@ class _Pause:
     def __init__(self, cluster: Cluster, node: str) -> None:
         self._cluster = cluster
         self._node = node
-        self._pods = sum(1 for m in cluster.kubelets[node].machines.values() if m.running)
+        self._pods = sum(1 for m in cluster.kubelets[node].pod_states.values() if m.running)
         cluster.world.pause(node)
         cluster.disturbed()
         cluster.traffic_changed()

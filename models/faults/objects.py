@@ -32,7 +32,7 @@ def as_target(obj: Obj) -> str:
     return f"{obj['kind']}/{space}{meta['name']}"
 
 
-def place(target: str) -> tuple[Resource, str, str]:
+def parse_object_target(target: str) -> tuple[Resource, str, str]:
     """Return (resource, namespace, name) of a target. Raises InvalidScenario for text of another form."""
     kind, _, rest = target.partition("/")
     resource = by_kind(None, kind)
@@ -47,14 +47,14 @@ def place(target: str) -> tuple[Resource, str, str]:
     return resource, space, name
 
 
-class Asked:
+class ObjectOperation:
     """A user operation on one object. ``answered`` is set once the last response arrives, even if it is an error."""
 
     def __init__(self, cluster: Cluster, what: str, target: str) -> None:
         self.cluster = cluster
         self.what = what
         self.target = target
-        self.resource, self.space, self.name = place(target)
+        self.resource, self.space, self.name = parse_object_target(target)
         self.changed = 0
         self.answered = False
 
@@ -80,7 +80,7 @@ class Asked:
         return {"objects_changed": self.changed}
 
 
-class _Apply(Asked):
+class _Apply(ObjectOperation):
     """`kubectl apply`: create the object, or patch the existing one to match the manifest."""
 
     def __init__(self, cluster: Cluster, target: str, obj: Obj) -> None:
@@ -129,7 +129,7 @@ def _with_removals(patch: Mapping[str, Any], removals: Mapping[str, Any]) -> dic
     return out
 
 
-class _Patch(Asked):
+class _Patch(ObjectOperation):
     """`kubectl patch --type=merge`."""
 
     def __init__(self, cluster: Cluster, target: str, body: Obj) -> None:
@@ -142,7 +142,7 @@ class _Patch(Asked):
         return True
 
 
-class _ScaleTo(Asked):
+class _ScaleTo(ObjectOperation):
     """`kubectl scale --replicas`."""
 
     def __init__(self, cluster: Cluster, target: str, replicas: int) -> None:
@@ -158,7 +158,7 @@ class _ScaleTo(Asked):
         return True
 
 
-class _Delete(Asked):
+class _Delete(ObjectOperation):
     """`kubectl delete` with background propagation. ``grace_s`` applies to pods; -1 uses the pod's grace period."""
 
     def __init__(self, cluster: Cluster, target: str, grace_s: int) -> None:
@@ -171,7 +171,7 @@ class _Delete(Asked):
         return True
 
 
-class _Taint(Asked):
+class _Taint(ObjectOperation):
     """`kubectl taint nodes`: add a taint, replacing any that has the same key and effect."""
 
     def __init__(self, cluster: Cluster, target: str, taint: Obj) -> None:

@@ -12,7 +12,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import ROLLED
 from kchaos.models.cluster import Cluster
-from kchaos.models.faults.targets import parts, plural_of, restart
+from kchaos.models.faults.targets import parse_workload_target, plural_of, restart
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 
@@ -25,7 +25,7 @@ class _Restart:
     def __init__(self, cluster: Cluster, target: str) -> None:
         self._cluster = cluster
         self._target = target
-        _, space, owner = parts(target)
+        _, space, owner = parse_workload_target(target)
         self._key = f"{space}/{owner}"
         self._resource = plural_of(target)
         self._before = self._generation()
@@ -49,7 +49,7 @@ class _BadRollout:
     def __init__(self, cluster: Cluster, target: str, after_s: float) -> None:
         self._cluster = cluster
         self._target = target
-        _, space, owner = parts(target)
+        _, space, owner = parse_workload_target(target)
         self._space, self._owner, self._resource = space, owner, plural_of(target)
         self._changed = 0
         self._ended = self._reverted = False

@@ -13,7 +13,7 @@ from typing import Any
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.cluster import Cluster
-from kchaos.models.faults.targets import parts, plural_of
+from kchaos.models.faults.targets import parse_workload_target, plural_of
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 
@@ -24,7 +24,7 @@ class _Replicas:
     def __init__(self, cluster: Cluster, target: str) -> None:
         self._cluster = cluster
         self._target = target
-        _, self._space, self._owner = parts(target)
+        _, self._space, self._owner = parse_workload_target(target)
         self._resource = plural_of(target)
         self._baseline = self._requested = self._stored()
         self._deltas: dict[Scale, int] = {}

@@ -16,7 +16,7 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.cluster import KUBELET, Cluster
 from kchaos.models.controllers.catalog import CONTROLLERS
 from kchaos.models.controlplane import MANAGER, SCHEDULER
-from kchaos.models.faults.targets import owner_of, parts, pods_of
+from kchaos.models.faults.targets import owner_of, parse_workload_target, pods_of
 from kchaos.nemesis.fault import Kind
 from kchaos.nemesis.targets import Call, Resolved
 
@@ -233,7 +233,7 @@ def resolve(cluster: Cluster, kind: Kind[Cluster], target_type: str, text: str, 
     return symbol.resolve(cluster, call.argument or of, target_type)
 
 
-def words_for(kind: Kind[Any], target_type: str) -> list[str]:
+def symbols_for(kind: Kind[Any], target_type: str) -> list[str]:
     """Return the symbols that fit a target type."""
     target_types = (target_type, "pod") if target_type == "workload" and kind.one_pod else (target_type,)
     return [
@@ -253,10 +253,10 @@ def check(kind: Kind[Any], target_type: str, text: str, scope: Scope, own: bool 
     elif "(" in text:
         raise InvalidScenario(
             f"not a symbolic target: {text}",
-            hint=f"write one word with brackets: {_forms(words_for(kind, target_type))}",
+            hint=f"write one word with brackets: {_forms(symbols_for(kind, target_type))}",
         )
     elif target_type == "workload":
-        parts(text)
+        parse_workload_target(text)
         if not any(text.startswith(one) for one in scope["generated"]):
             _one_of(target_type, text, scope[target_type])
     elif target_type != "actor":
@@ -268,7 +268,7 @@ def _forms(words: Iterable[str]) -> str:
 
 
 def _check_call(kind: Kind[Any], target_type: str, call: Call, scope: Scope, own: bool) -> None:
-    fitting = words_for(kind, target_type)
+    fitting = symbols_for(kind, target_type)
     if call.word not in SYMBOLS:
         raise InvalidScenario(f"no symbolic target {call.word}(…)", hint=did_you_mean(call.word, fitting or SYMBOLS))
     if call.word not in fitting:

@@ -16,7 +16,7 @@ from kchaos.models.cluster import Cluster
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
 
 
-def parts(target: str) -> tuple[str, str, str]:
+def parse_workload_target(target: str) -> tuple[str, str, str]:
     """Return (kind, namespace, name). Raises InvalidScenario for text of another form."""
     found = target.split("/")
     if len(found) != 3 or by_kind(None, found[0]) is None:
@@ -28,7 +28,7 @@ def parts(target: str) -> tuple[str, str, str]:
 
 def plural_of(target: str) -> str:
     """Return the resource of a target's kind."""
-    resource = by_kind(None, parts(target)[0])
+    resource = by_kind(None, parse_workload_target(target)[0])
     assert resource is not None
     return resource.plural
 
@@ -47,7 +47,7 @@ def selects(cluster: Cluster, target: str) -> Callable[[Obj], bool]:
 
 def pods_of(cluster: Cluster, target: str) -> list[Obj]:
     """Return the workload's pods, sorted by name."""
-    space = parts(target)[1] + "/"
+    space = parse_workload_target(target)[1] + "/"
     matches = selects(cluster, target)
     return [
         pod
@@ -58,7 +58,7 @@ def pods_of(cluster: Cluster, target: str) -> list[Obj]:
 
 def restart(cluster: Cluster, target: str, why: str) -> None:
     """Begin a rolling restart, as `kubectl rollout restart` does; a bare pod or Job's pod is left alone."""
-    kind, space, owner = parts(target)
+    kind, space, owner = parse_workload_target(target)
     if kind not in ("Deployment", "StatefulSet", "DaemonSet"):
         return
     rt = cluster.user.client._rt

@@ -152,23 +152,23 @@ core.oam.dev                       Application                              kube
 """
 
 
-class Maker(NamedTuple):
+class PodCreator(NamedTuple):
     """A custom kind that leads to pods. ``deploys``: it names a chart or folder whose objects are applied."""
 
     source: str
     deploys: bool = False
 
 
-def _table() -> dict[str, Maker]:
-    out: dict[str, Maker] = {}
+def _table() -> dict[str, PodCreator]:
+    out: dict[str, PodCreator] = {}
     for rows, deploys in ((_MAKERS, False), (_DEPLOYERS, True)):
         for row in rows.strip().splitlines():
             group, *kinds, source = row.split()
-            out.update({f"{group}/{kind}": Maker(f"https://github.com/{source}", deploys) for kind in kinds})
+            out.update({f"{group}/{kind}": PodCreator(f"https://github.com/{source}", deploys) for kind in kinds})
     return out
 
 
-MAKERS: Mapping[str, Maker] = _table()
+POD_CREATORS: Mapping[str, PodCreator] = _table()
 """The kinds that lead to pods, by ``group/Kind`` or ``group/*``."""
 BUILT_IN = frozenset(one.group for one in RESOURCES)
 
@@ -178,15 +178,15 @@ def group_of(api_version: str) -> str:
     return api_version.rpartition("/")[0]
 
 
-def maker(api_version: str, kind: str) -> Maker | None:
+def pod_creator(api_version: str, kind: str) -> PodCreator | None:
     """Return the table entry of a custom kind, or None if it creates no pods."""
     group = group_of(api_version)
-    return MAKERS.get(f"{group}/{kind}") or MAKERS.get(f"{group}/*")
+    return POD_CREATORS.get(f"{group}/{kind}") or POD_CREATORS.get(f"{group}/*")
 
 
-def harmless(api_version: str, kind: str) -> bool:
+def creates_no_pods(api_version: str, kind: str) -> bool:
     """Return whether objects of this kind create no pods."""
-    return maker(api_version, kind) is None
+    return pod_creator(api_version, kind) is None
 
 
 _GROUPS_WITHOUT_PODS = (
@@ -226,13 +226,13 @@ _GROUPS_WITHOUT_PODS = (
 """Groups, with their subgroups, in which only the kinds in the table create pods."""
 
 
-def may_make(api_version: str, kind: str) -> bool:
+def may_create_pods(api_version: str, kind: str) -> bool:
     """Return whether an operator may create pods for a kind: it is in the table, or its group is unknown."""
     group = group_of(api_version)
-    known = any(one.partition("/")[0] == group for one in MAKERS) or any(
+    known = any(one.partition("/")[0] == group for one in POD_CREATORS) or any(
         f".{group}".endswith(f".{one}") for one in _GROUPS_WITHOUT_PODS
     )
-    return maker(api_version, kind) is not None or not known
+    return pod_creator(api_version, kind) is not None or not known
 
 
 def is_custom(api_version: str, kind: str = "") -> bool:
@@ -277,7 +277,7 @@ def _generated(tree: Any) -> list[Any]:
     ]
 
 
-def among(paths: Iterable[str], files: Iterable[str]) -> bool:
+def folders_were_read(paths: Iterable[str], files: Iterable[str]) -> bool:
     """Return whether each folder contains one of the files that were read."""
     names = [f"/{name}/" for name in files]  # rendered output is named after its folder
     wanted = list(paths)

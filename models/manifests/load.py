@@ -13,13 +13,13 @@ from typing import Any, NamedTuple
 
 from kchaos.hints import closest
 from kchaos.models.api.decode import without_null_items
-from kchaos.models.api.decode_quantities import unreadable
+from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
-from kchaos.models.api.schema import misfits
+from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.autoscalers import is_scaled_object
-from kchaos.models.manifests.custom_resources import among, folders, group_of, is_custom, maker
+from kchaos.models.manifests.custom_resources import folders, folders_were_read, group_of, is_custom, pod_creator
 from kchaos.models.manifests.edits import with_namespace, without_field
 from kchaos.models.manifests.encrypted import SOPS, as_decrypted, encryption_tool, is_opaque
 from kchaos.models.manifests.lookalikes import in_row, instead_of, name_of, odd_values
@@ -146,7 +146,7 @@ class _Loader:
         )
 
     def _note(self, rule: str, level: str, file: str, line: int, message: str, hint: str = "", obj: str = "") -> None:
-        self._notes.append(Note(rule, level, file, line, visible(message), visible(hint), obj))
+        self._notes.append(Note(rule, level, file, line, replace_controls(message), replace_controls(hint), obj))
 
     # -- text ----------------------------------------------------------------------------------------------------------
 
@@ -297,10 +297,10 @@ class _Loader:
         if not isinstance(meta, dict):
             self._no_metadata(file, line, obj, node)
             return
-        found = misfits(obj)
+        found = schema_errors(obj)
         wrong = [one for one in found if not one.unknown]
         if not wrong:
-            wrong = unreadable(obj)
+            wrong = invalid_quantities(obj)
             found += wrong
         for one in found:
             at = line_of(node, one.path)
@@ -424,9 +424,9 @@ class _Loader:
     def _with_pods_flag(self, one: Manifest) -> Manifest:
         """Return a custom resource with ``pods`` set."""
         kind, api_version = one.obj["kind"], one.obj["apiVersion"]
-        known = maker(api_version, kind)
+        known = pod_creator(api_version, kind)
         pods = self._customs.get(f"{group_of(api_version)}/{kind}", known is not None)
-        if pods and known is not None and known.deploys and among(folders(one.obj), self._files):
+        if pods and known is not None and known.deploys and folders_were_read(folders(one.obj), self._files):
             self._podless.setdefault("what it deploys is among these files", []).append(one)
             pods = False
         elif not pods:
@@ -479,7 +479,7 @@ class _Loader:
         self._found[manifest.id] = manifest
 
 
-def visible(text: str) -> str:
+def replace_controls(text: str) -> str:
     """Replace control characters, so that text from files is safe to print."""
     return _CONTROL.sub("\ufffd", text)
 

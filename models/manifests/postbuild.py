@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 from kchaos.models.api.tree import get
-from kchaos.models.manifests.custom_resources import among, folders
+from kchaos.models.manifests.custom_resources import folders, folders_were_read
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, parse
 
@@ -27,7 +27,7 @@ class PostBuild(NamedTuple):
 
     def covers(self, name: str) -> bool:
         """Return whether this Kustomization deploys a file."""
-        return any(among([path], [name]) for path in self.paths if path)
+        return any(folders_were_read([path], [name]) for path in self.paths if path)
 
     def fill(self, text: str) -> str:
         """Substitute the variables in a text, keeping its line numbers."""

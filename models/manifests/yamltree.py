@@ -112,9 +112,8 @@ def _without(text: str, read: int, place: int) -> str:
     """Return a text without what was read and without the broken document; empty if nothing follows."""
     marks = [found.span() for found in _MARK.finditer(text, read)]
     begin = behind = read
-    while marks and (
-        marks[0][0] <= place or (not place and _NO_CONTENT.fullmatch(text, behind, marks[0][0]))
-    ):  # the broken document's own markers
+    # the broken document's own markers
+    while marks and (marks[0][0] <= place or (not place and _NO_CONTENT.fullmatch(text, behind, marks[0][0]))):
         begin = marks[0][0] if place else read
         behind = marks.pop(0)[1]
     end = marks[0][0] if marks else len(text)
@@ -142,9 +141,8 @@ def _read(text: str) -> Iterator[Document | Problem | _Broken]:
             refused.place,
         )
     except yaml.reader.ReaderError as error:
-        place = (
-            max(0, text.find(chr(error.character))) if isinstance(error.character, int) else 0
-        )  # its position counts bytes
+        # its position counts bytes
+        place = max(0, text.find(chr(error.character))) if isinstance(error.character, int) else 0
         summary = "a control character", "remove it, or write it as an escape between double quotes"
         yield _Broken(Problem(text.count("\n", 0, place) + 1, *summary), place)
     except yaml.YAMLError as error:

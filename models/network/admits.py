@@ -66,7 +66,7 @@ def covers_port(rule: Obj, port: Port) -> bool:
     return False
 
 
-def may_be(peer: Obj, pod: Subject, space: str, spaces: Spaces) -> bool:
+def may_match_peer(peer: Obj, pod: Subject, space: str, spaces: Spaces) -> bool:
     """Return whether a pod may match a peer of a policy in namespace ``space``."""
     if "ipBlock" in peer:
         return True
@@ -98,7 +98,10 @@ def blocks(policies: list[Obj], client: Subject, server: Subject, ports: Iterabl
             if not selecting
             or any(
                 covers_port(rule, port)
-                and (not rule.get(side) or any(may_be(peer, other, bound.namespace, spaces) for peer in rule[side]))
+                and (
+                    not rule.get(side)
+                    or any(may_match_peer(peer, other, bound.namespace, spaces) for peer in rule[side])
+                )
                 for one in selecting
                 for rule in one["spec"].get(direction.lower()) or ()
             )
@@ -126,7 +129,7 @@ def admits(policies: Iterable[Obj], server: Subject, ports: Iterable[Port]) -> l
     return peers
 
 
-def looks_up(policies: Iterable[Obj], client: Subject, spaces: Spaces = MappingProxyType({})) -> list[Obj]:
+def policies_blocking_dns(policies: Iterable[Obj], client: Subject, spaces: Spaces = MappingProxyType({})) -> list[Obj]:
     """Return the policies that certainly block a pod from the cluster's DNS servers; empty if it may reach them.
 
     A rule allows DNS if it covers a DNS port over UDP and its peers may be DNS servers.
@@ -155,10 +158,10 @@ def _may_serve_dns(peer: Obj, client: Subject, spaces: Spaces) -> bool:
         return client.namespace == DNS_SPACE
     name = str((peer["namespaceSelector"].get("matchLabels") or {}).get(NAME, DNS_SPACE))
     # OpenShift runs DNS in the namespace openshift-dns.
-    return missing(peer["namespaceSelector"], spaces) is None and (name == DNS_SPACE or "dns" in name)
+    return missing_namespace_label(peer["namespaceSelector"], spaces) is None and (name == DNS_SPACE or "dns" in name)
 
 
-def missing(selector: Obj, spaces: Spaces) -> tuple[str, str] | None:
+def missing_namespace_label(selector: Obj, spaces: Spaces) -> tuple[str, str] | None:
     """Return a label (key, value) that a namespaceSelector requires but no namespace has; None if one may have it.
 
     The usual mistakes are selecting by ``name: kube-system``, as old tutorials do, and using a pod label.

@@ -16,7 +16,7 @@ from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.client import Client
 from kchaos.models.node.apicall import READS, ApiCall
-from kchaos.models.node.pod_state import PodMachine
+from kchaos.models.node.pod_state import PodState
 from kchaos.models.security.authentication import ServiceAccountToken
 from kchaos.runtime import Runtime
 
@@ -34,13 +34,13 @@ Mark = Callable[..., None]
 TokenOf = Callable[[Obj], ServiceAccountToken]
 Stored = Callable[[str, str], Obj | None]
 """Takes (plural, key) and returns the object as the application last read it."""
-Held = Callable[[PodMachine, bool], None]
+Held = Callable[[PodState, bool], None]
 
 
 class _Caller:
     """The calls of one running pod, and the last outcome of each."""
 
-    def __init__(self, pod_state: PodMachine, token: ServiceAccountToken, held: Held, assume_success: bool) -> None:
+    def __init__(self, pod_state: PodState, token: ServiceAccountToken, held: Held, assume_success: bool) -> None:
         self.pod_state = pod_state
         self.calls: tuple[ApiCall, ...] = pod_state.assumptions.calls
         self.token = token
@@ -73,7 +73,7 @@ class PodCalls:
 
     # -- life ----------------------------------------------------------------------------------------------------------
 
-    def begin(self, pod_state: PodMachine, held: Held, adopted: bool = False) -> None:
+    def begin(self, pod_state: PodState, held: Held, adopted: bool = False) -> None:
         """Start a pod's calls. For an ``adopted`` pod, needed calls count as successful unless it was blocked."""
         if pod_state.uid in self._callers:
             return
@@ -84,7 +84,7 @@ class PodCalls:
         for index in range(len(caller.calls)):
             self._rt.call_soon(self._send, caller, index)
 
-    def changed(self, pod_state: PodMachine) -> None:
+    def changed(self, pod_state: PodState) -> None:
         """Stop a pod's calls if its last container has exited."""
         caller = self._callers.get(pod_state.uid)
         if caller is None or any(c.state == "running" for c in pod_state.app):

@@ -23,7 +23,7 @@ from kchaos.models.node.api_callers import PodCalls
 from kchaos.models.node.assumptions import Assumptions
 from kchaos.models.node.eviction import GRACE_S, REJECTED, Eviction, Termination, critical
 from kchaos.models.node.node_status import NodeStatus
-from kchaos.models.node.pod_state import PodMachine, grace_s
+from kchaos.models.node.pod_state import PodState, grace_s
 from kchaos.models.node.runtime import LONG_S, ContainerRuntime, Mark
 from kchaos.models.node.static_pods import StaticPods
 from kchaos.runtime import Runtime
@@ -63,7 +63,7 @@ class Kubelet:
         size = int(exact(get(node, "status", "capacity", "ephemeral-storage", default="100Gi")))
         self._node_status = NodeStatus(rt, self.client, self.identity, node, constants, self._under_pressure)
         self.eviction = Eviction(rt, size, self._running, self._evict, self._node_status.set_pressure, self._reclaim)
-        self.machines: dict[str, PodMachine] = {}
+        self.pod_states: dict[str, PodState] = {}
         self._by_key: dict[str, str] = {}
         self._pods = Informer(rt, self.client, "pods", self.identity, fields=f"spec.nodeName={self.node}")
         self._dirty: dict[str, None] = {}
@@ -73,10 +73,10 @@ class Kubelet:
 
     # -- life ----------------------------------------------------------------------------------------------------------
 
-    def start(self, adopted: dict[str, PodMachine] | None = None) -> None:
+    def start(self, adopted: dict[str, PodState] | None = None) -> None:
         """Register and start. ``adopted`` pods are already running, after a kubelet restart or from a boot image."""
         for key, state in (adopted or {}).items():
-            self.machines[key] = state
+            self.pod_states[key] = state
             self._by_key[state.key] = key
             self._addresses = max(self._addresses, int(state.ip.rpartition(".")[2] or 0) if state.ip else 0)
             self.runtime.adopt(state)
@@ -105,7 +105,7 @@ class Kubelet:
             self._removed(old)
             return
         key = uid(new)
-        state = self.machines.get(key)
+        state = self.pod_states.get(key)
         if state is None:
             self._add_pod(new)
             return
@@ -122,18 +122,18 @@ class Kubelet:
         other = self._by_key.get(key_of(pod))
         self.static.remember(pod)
         # If a mirror pod was recreated, its containers keep running.
-        if other in self.machines and self.static.has(key_of(pod)):
-            state = self.machines[key] = self.machines.pop(other)
+        if other in self.pod_states and self.static.has(key_of(pod)):
+            state = self.pod_states[key] = self.pod_states.pop(other)
             state.pod, state.uid, self._by_key[state.key] = pod, key, key
             self._changed(state)
             return
-        if other is not None and other in self.machines:
+        if other is not None and other in self.pod_states:
             # a pod of the same name was force-deleted: its containers must end first
             self.rt.call_later(1.0, self._retry_add, key_of(pod))
             return
-        state = PodMachine.of(pod, key_of(pod), self._assume(pod))
+        state = PodState.of(pod, key_of(pod), self._assume(pod))
         self._by_key[state.key] = key
-        self.machines[key] = state
+        self.pod_states[key] = state
         if terminating(pod):
             state.stopping = True
             state.finished = True
@@ -162,10 +162,10 @@ class Kubelet:
 
     def _retry_add(self, key: str) -> None:
         pod = self._pods.get(key)
-        if pod is not None and uid(pod) not in self.machines:
+        if pod is not None and uid(pod) not in self.pod_states:
             self._add_pod(pod)
 
-    def _admit(self, state: PodMachine) -> None:
+    def _admit(self, state: PodState) -> None:
         self._addresses += 1
         state.ip = (
             f"{self._subnet}.{1 + self._addresses % 253}"
@@ -176,21 +176,21 @@ class Kubelet:
         self.runtime.begin(state)
         self._arm_deadline(state)
 
-    def _arm_deadline(self, state: PodMachine) -> None:
+    def _arm_deadline(self, state: PodState) -> None:
         """Schedule the pod's termination at its activeDeadlineSeconds (activeDeadlineHandler)."""
         deadline_s = state.pod["spec"].get("activeDeadlineSeconds")
         if deadline_s is not None and state.running:
             left = max(0.0, state.started_s + float(deadline_s) - self.rt.now())
             self.rt.call_later(left, self._expire, state, background=left > LONG_S)
 
-    def _expire(self, state: PodMachine) -> None:
-        if state.uid in self.machines and state.running and not state.stopping:
+    def _expire(self, state: PodState) -> None:
+        if state.uid in self.pod_states and state.running and not state.stopping:
             self._end(state, EXPIRED, int(state.pod["spec"].get("terminationGracePeriodSeconds", 30)))
 
-    async def _wait_for_volumes(self, state: PodMachine) -> None:
+    async def _wait_for_volumes(self, state: PodState) -> None:
         """Wait until every claim is bound and every volume that needs it is attached here."""
         bound: dict[str, Obj] = {}
-        while not state.stopping and uid(state.pod) in self.machines:
+        while not state.stopping and uid(state.pod) in self.pod_states:
             why = await self._missing_volume(state.pod, bound)
             if why is None:
                 if not state.stopping:
@@ -221,7 +221,7 @@ class Kubelet:
         return None
 
     def _removed(self, pod: Obj) -> None:
-        state = self.machines.get(uid(pod))
+        state = self.pod_states.get(uid(pod))
         if state is None:
             return
         if state.running and not state.stopping:  # force-deleted: stop without a grace period
@@ -230,13 +230,13 @@ class Kubelet:
         elif not state.running:
             self._forget(state)
 
-    def _forget(self, state: PodMachine) -> None:
-        self.machines.pop(state.uid, None)
+    def _forget(self, state: PodState) -> None:
+        self.pod_states.pop(state.uid, None)
         if self._by_key.get(state.key) == state.uid:
             del self._by_key[state.key]
         self._containers_changed(state.key)
 
-    def _gone(self, state: PodMachine) -> None:
+    def _gone(self, state: PodState) -> None:
         """Report that all containers have exited, then delete the pod. An evicted pod stays, in phase Failed."""
         if self._pods.get(state.key) is None:
             self._forget(state)
@@ -246,7 +246,7 @@ class Kubelet:
             return
         self.rt.spawn(self._finish(state), f"finish {state.key}")
 
-    async def _finish(self, state: PodMachine) -> None:
+    async def _finish(self, state: PodState) -> None:
         pod = state.pod
         while True:
             try:
@@ -269,12 +269,12 @@ class Kubelet:
         return self.eviction.pressure
 
     def _running(self) -> list[Obj]:
-        return [one.pod for one in self.machines.values() if one.running and not one.stopping]
+        return [one.pod for one in self.pod_states.values() if one.running and not one.stopping]
 
     def _evict(self, pod: Obj, end: Termination) -> None:
-        self._end(self.machines[uid(pod)], end, GRACE_S)
+        self._end(self.pod_states[uid(pod)], end, GRACE_S)
 
-    def _end(self, state: PodMachine, end: Termination, grace: int) -> None:
+    def _end(self, state: PodState, end: Termination, grace: int) -> None:
         pod = state.pod
         state.ended_by = end
         metadata = {**pod["metadata"], "deletionGracePeriodSeconds": grace}
@@ -282,8 +282,8 @@ class Kubelet:
         self.runtime.stop(state)
         state.pod = pod
 
-    async def _write_end(self, state: PodMachine) -> None:
-        while state.uid in self.machines:
+    async def _write_end(self, state: PodState) -> None:
+        while state.uid in self.pod_states:
             try:
                 await self.client.request(self._status_request(state))
                 return
@@ -295,13 +295,13 @@ class Kubelet:
 
     def _reclaim(self) -> None:
         self.runtime.forget_images(
-            {c.image: None for one in self.machines.values() if one.running for c in one.containers}
+            {c.image: None for one in self.pod_states.values() if one.running for c in one.containers}
         )
 
     # -- status --------------------------------------------------------------------------------------------------------
 
-    def _changed(self, state: PodMachine) -> None:
-        if state.uid not in self.machines or state.finished:
+    def _changed(self, state: PodState) -> None:
+        if state.uid not in self.pod_states or state.finished:
             return
         if state.uid in self._writing:
             self._dirty[state.uid] = None
@@ -309,14 +309,14 @@ class Kubelet:
         self._writing[state.uid] = None
         self.rt.call_soon(self._send, state)
 
-    def _send(self, state: PodMachine) -> None:
+    def _send(self, state: PodState) -> None:
         """Write the status without a task of its own: this is the hot path of a large rollout."""
         if self._status_is_current(state):
             self._writing.pop(state.uid, None)
             return
         self.client.call(self._status_request(state), lambda obj, error: self._sent(state, obj, error))
 
-    def _status_request(self, state: PodMachine) -> Request:
+    def _status_request(self, state: PodState) -> Request:
         pod = self._pods.get(state.key)
         current = pod if pod is not None and uid(pod) == state.uid else state.pod
         status = self._merged(state, current)
@@ -328,7 +328,7 @@ class Kubelet:
         body["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"]
         return Request("update", "pods", namespace(current), name(current), "status", body, identity=self.identity)
 
-    def _merged(self, state: PodMachine, current: Obj) -> Obj:
+    def _merged(self, state: PodState, current: Obj) -> Obj:
         """Merge the kubelet's status with the parts others own (PodScheduled, DisruptionTarget, readiness gates)."""
         old = current.get("status") or {}
         ours = state.status(self.runtime.epoch_s, "10.0.0." + str(abs(len(self.node)) % 250 + 1))
@@ -340,7 +340,7 @@ class Kubelet:
             conditions = set_condition(conditions, {"lastProbeTime": None, **one}, now)
         return {**old, **ours, "conditions": conditions}
 
-    def _status_is_current(self, state: PodMachine) -> bool:
+    def _status_is_current(self, state: PodState) -> bool:
         pod = self._pods.get(state.key)
         if pod is None or uid(pod) != state.uid:
             return True
@@ -348,7 +348,7 @@ class Kubelet:
             return not state.waiting or get(pod, "status", "containerStatuses") is not None
         return bool(self._merged(state, pod) == pod.get("status"))
 
-    def _sent(self, state: PodMachine, obj: Obj | None, error: ApiError | None) -> None:
+    def _sent(self, state: PodState, obj: Obj | None, error: ApiError | None) -> None:
         self._writing.pop(state.uid, None)
         if error is not None:
             if error.reason == "NotFound":
@@ -356,13 +356,13 @@ class Kubelet:
             wait = 0.01 if error.reason == "Conflict" else 2.0
             self.rt.call_later(wait, self._changed, state)
             return
-        if obj is not None and state.uid in self.machines:
+        if obj is not None and state.uid in self.pod_states:
             state.pod = obj if not terminating(obj) or state.stopping else state.pod
         if state.uid in self._dirty:
             del self._dirty[state.uid]
             self._changed(state)
 
-    async def _write(self, state: PodMachine) -> None:
+    async def _write(self, state: PodState) -> None:
         for _ in range(5):
             try:
                 await self.client.request(self._status_request(state))
@@ -374,10 +374,10 @@ class Kubelet:
 
     # -- ground truth --------------------------------------------------------------------------------------------------
 
-    def pod_state(self, key: str) -> PodMachine | None:
+    def pod_state(self, key: str) -> PodState | None:
         """Return the state of the pod ``namespace/name``."""
         found = self._by_key.get(key)
-        return self.machines.get(found) if found is not None else None
+        return self.pod_states.get(found) if found is not None else None
 
     def serving(self, key: str, ports: Collection[tuple[str, int]] = ()) -> bool:
         """Return whether the pod would serve a request now, on the given (protocol, number) ports or as a whole."""

@@ -75,7 +75,7 @@ class Container:
 
 
 @dataclass(slots=True)
-class PodMachine:
+class PodState:
     """The kubelet's state for one pod. ``pod`` is the latest known API object."""
 
     pod: Obj
@@ -102,7 +102,7 @@ class PodMachine:
     """Counts changes of ``held``: timers of an earlier one are stale."""
 
     @classmethod
-    def of(cls, pod: Obj, key: str, assumptions: Assumptions) -> PodMachine:
+    def of(cls, pod: Obj, key: str, assumptions: Assumptions) -> PodState:
         """Return the initial state for a pod that this kubelet has not handled yet."""
         spec = pod["spec"]
         containers = [

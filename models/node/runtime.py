@@ -16,7 +16,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
 from kchaos.models.node.api_callers import PodCalls
 from kchaos.models.node.assumptions import prestop_s, probe_times, uses_too_much
-from kchaos.models.node.pod_state import NEVER, Container, PodMachine, ended_state, grace_s, owner_kind
+from kchaos.models.node.pod_state import NEVER, Container, PodState, ended_state, grace_s, owner_kind
 from kchaos.runtime import Runtime
 
 LONG_S = 600.0
@@ -36,8 +36,8 @@ class ContainerRuntime:
         node: str,
         constants: Constants,
         mark: Mark,
-        changed: Callable[[PodMachine], None],
-        gone: Callable[[PodMachine], None],
+        changed: Callable[[PodState], None],
+        gone: Callable[[PodState], None],
         containers_changed: Callable[[str], None],
         calls: PodCalls | None = None,
     ) -> None:
@@ -62,7 +62,7 @@ class ContainerRuntime:
         self.slow_starts, self.bad_images, self.evidence = before.slow_starts, before.bad_images, before.evidence
         self.unattended = before.unattended
 
-    def attend(self, states: Iterable[PodMachine]) -> None:
+    def attend(self, states: Iterable[PodState]) -> None:
         """Start the pods that wait for a manual start."""
         for state in states:
             if state.awaits_manual_start:
@@ -80,7 +80,7 @@ class ContainerRuntime:
         """Delete unused images (DeleteUnusedImages). They are pulled again when needed."""
         self._images = {image: None for image in self._images if image in used}
 
-    def adopt(self, state: PodMachine) -> None:
+    def adopt(self, state: PodState) -> None:
         """Adopt a pod whose containers are already running."""
         for c in state.containers:
             self.add_image(c.image)
@@ -91,13 +91,13 @@ class ContainerRuntime:
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
-    def begin(self, state: PodMachine) -> None:
+    def begin(self, state: PodState) -> None:
         """Start a pod: its images, its init containers, then its containers."""
         state.started_s = self._rt.now()
         self._mark("pod", pod=state.key, uid=state.uid, node=self._node, event="started", owner=owner_kind(state.pod))
         self.start_next(state)
 
-    def start_next(self, state: PodMachine) -> None:
+    def start_next(self, state: PodState) -> None:
         """Start the containers that may start now."""
         if state.stopping or state.finished:
             return
@@ -110,7 +110,7 @@ class ContainerRuntime:
                 if one.state == "waiting" and one.reason in ("ContainerCreating", "PodInitializing"):
                     self._pull(state, one)
 
-    def _pull(self, state: PodMachine, c: Container) -> None:
+    def _pull(self, state: PodState, c: Container) -> None:
         if c.reason == "Pulling":
             return
         if any(matches(state.pod) for matches in self.bad_images) or (
@@ -129,17 +129,17 @@ class ContainerRuntime:
         c.reason = "Pulling"
         self._rt.call_later(state.assumptions.image_pull_s, self._pulled, state, c, c.epoch)
 
-    def _pull_again(self, state: PodMachine, c: Container, epoch: int) -> None:
+    def _pull_again(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch == epoch and c.state == "waiting" and not state.stopping:
             self._pull(state, c)
 
-    def _pulled(self, state: PodMachine, c: Container, epoch: int) -> None:
+    def _pulled(self, state: PodState, c: Container, epoch: int) -> None:
         self._images[c.image] = None
         if c.epoch == epoch and c.state == "waiting" and not state.stopping:
             c.reason = "ContainerCreating"
             self._start(state, c)
 
-    def _start(self, state: PodMachine, c: Container) -> None:
+    def _start(self, state: PodState, c: Container) -> None:
         now = self._rt.now()
         c.epoch += 1
         if c.found is not None:
@@ -170,7 +170,7 @@ class ContainerRuntime:
         if c.sidecar:
             self.start_next(state)
 
-    def _schedule_exit(self, state: PodMachine, c: Container) -> None:
+    def _schedule_exit(self, state: PodState, c: Container) -> None:
         """Schedule the exit of a container that runs to completion."""
         if c.sidecar or (not c.init and state.policy == "Always"):
             return
@@ -178,16 +178,16 @@ class ContainerRuntime:
         left = max(0.0, c.begun_s + run_s - self._rt.now())
         self._rt.call_later(left, self._exited, state, c, c.epoch, 0, background=run_s > LONG_S)
 
-    def _out_of_memory(self, state: PodMachine, c: Container, epoch: int) -> None:
+    def _out_of_memory(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch == epoch and c.state == "running":
             c.reason = "OOMKilled"
             self._exited(state, c, epoch, 137)
 
-    def _serves(self, state: PodMachine, c: Container, epoch: int) -> None:
+    def _serves(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch == epoch and c.state == "running":
             self._containers_changed(state.key)
 
-    def _set_held(self, state: PodMachine, held: bool) -> None:
+    def _set_held(self, state: PodState, held: bool) -> None:
         """Set whether a pod waits for the API server or a manual start, and schedule the change of its readiness."""
         held = held or state.awaits_manual_start
         if state.held == held:
@@ -208,13 +208,13 @@ class ContainerRuntime:
             times = int(probe.get("failureThreshold") or 3) if held else int(probe.get("successThreshold") or 1)
             self._at(next_s + (times - 1) * period, self._probed, state, c, c.epoch, state.held_epoch, not held)
 
-    def _probed(self, state: PodMachine, c: Container, epoch: int, turn: int, ready: bool) -> None:
+    def _probed(self, state: PodState, c: Container, epoch: int, turn: int, ready: bool) -> None:
         if state.held_epoch == turn:
             self._set_ready(state, c, epoch, ready)
 
     # -- probes --------------------------------------------------------------------------------------------------------
 
-    def _arm_probes(self, state: PodMachine, c: Container) -> None:
+    def _arm_probes(self, state: PodState, c: Container) -> None:
         spec = state.spec_of(c)
         startup, begin = spec.get("startupProbe"), c.begun_s
         if startup:
@@ -248,7 +248,7 @@ class ContainerRuntime:
     def _at(self, when_s: float, callback: Callable[..., None], *args: Any) -> None:
         self._rt.call_later(max(0.0, when_s - self._rt.now()), callback, *args)
 
-    def _started(self, state: PodMachine, c: Container, epoch: int) -> None:
+    def _started(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch != epoch or c.state != "running":
             return
         c.started = True
@@ -258,7 +258,7 @@ class ContainerRuntime:
         if c.sidecar:
             self.start_next(state)
 
-    def _set_ready(self, state: PodMachine, c: Container, epoch: int, ready: bool) -> None:
+    def _set_ready(self, state: PodState, c: Container, epoch: int, ready: bool) -> None:
         if (
             c.epoch != epoch
             or c.state != "running"
@@ -269,7 +269,7 @@ class ContainerRuntime:
         c.ready = ready
         self._changed(state)
 
-    def _probe_killed(self, state: PodMachine, c: Container, epoch: int, probe: str) -> None:
+    def _probe_killed(self, state: PodState, c: Container, epoch: int, probe: str) -> None:
         """Stop a container whose probe failed too often, with preStop, SIGTERM and grace period (killContainer)."""
         if c.epoch == epoch and c.state == "running" and not state.stopping and not c.probe_failed:
             self._mark("probe", pod=state.key, container=c.name, probe=probe, node=self._node)
@@ -280,7 +280,7 @@ class ContainerRuntime:
             )
             self._stop_one(state, c, self._rt.now(), float(grace))
 
-    def flap(self, state: PodMachine, for_s: float) -> bool:
+    def flap(self, state: PodState, for_s: float) -> bool:
         """Fail all probes of a pod for ``for_s`` seconds. Return whether any reaches its failure threshold."""
         noticed = False
         now = self._rt.now()
@@ -311,7 +311,7 @@ class ContainerRuntime:
 
     # -- ends ----------------------------------------------------------------------------------------------------------
 
-    def kill(self, state: PodMachine, container: str = "", exit_code: int = 137, reason: str = "Error") -> int:
+    def kill(self, state: PodState, container: str = "", exit_code: int = 137, reason: str = "Error") -> int:
         """Kill the pod's containers, or the named one. Return how many were running."""
         count = 0
         for c in state.app:
@@ -321,7 +321,7 @@ class ContainerRuntime:
                 count += 1
         return count
 
-    def _exited(self, state: PodMachine, c: Container, epoch: int, code: int) -> None:
+    def _exited(self, state: PodState, c: Container, epoch: int, code: int) -> None:
         if c.epoch != epoch or c.state != "running":
             return
         now = self._rt.now()
@@ -362,13 +362,13 @@ class ContainerRuntime:
             self._rt.call_later(0.0, self._backing_off, state, c, c.epoch)
         self._rt.call_later(max(wait, 0.1), self._restart, state, c, c.epoch)
 
-    def _backing_off(self, state: PodMachine, c: Container, epoch: int) -> None:
+    def _backing_off(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch == epoch and c.state == "terminated" and not state.stopping:
             c.last = ended_state(c, self.epoch_s)
             c.state, c.reason = "waiting", "CrashLoopBackOff"
             self._changed(state)
 
-    def _restart(self, state: PodMachine, c: Container, epoch: int) -> None:
+    def _restart(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch != epoch or c.state == "running" or state.stopping or state.finished:
             return
         if c.state == "terminated":
@@ -377,7 +377,7 @@ class ContainerRuntime:
         c.state, c.reason = "waiting", "ContainerCreating"
         self._pull(state, c)
 
-    def stop(self, state: PodMachine) -> None:
+    def stop(self, state: PodState) -> None:
         """Stop a deleted pod: preStop, SIGTERM, the remaining grace period, SIGKILL. Sidecars stop last."""
         now, grace = self._rt.now(), grace_s(state.pod)
         state.stopping, state.grace_s = True, grace
@@ -394,7 +394,7 @@ class ContainerRuntime:
         for c in reversed(sidecars):
             self._stop_one(state, c, last, grace)
 
-    def _stop_one(self, state: PodMachine, c: Container, begin: float, grace: float) -> float:
+    def _stop_one(self, state: PodState, c: Container, begin: float, grace: float) -> float:
         hook = prestop_s(state.spec_of(c), state.assumptions) if begin == self._rt.now() else 0.0
         left = max(0.0, grace - (begin - self._rt.now()))
         if hook and grace > 0:
@@ -410,12 +410,12 @@ class ContainerRuntime:
         self._at(end, self._stopped, state, c, c.epoch, code, grace)
         return end
 
-    def _mark_stop(self, state: PodMachine, c: Container, event: str, grace: float) -> None:
+    def _mark_stop(self, state: PodState, c: Container, event: str, grace: float) -> None:
         self._mark(
             "container", pod=state.key, uid=state.uid, node=self._node, container=c.name, event=event, grace_s=grace
         )
 
-    def _sigterm(self, state: PodMachine, c: Container, epoch: int, grace: float, hooked: bool) -> None:
+    def _sigterm(self, state: PodState, c: Container, epoch: int, grace: float, hooked: bool) -> None:
         if c.epoch != epoch or c.state != "running":
             return
         if hooked:  # a hook that outlasts the grace period is cut off
@@ -426,7 +426,7 @@ class ContainerRuntime:
         if state.assumptions.accepts_after_sigterm_s:
             self._at(c.refuses_from_s, self._containers_changed, state.key)
 
-    def _stopped(self, state: PodMachine, c: Container, epoch: int, code: int, grace: float) -> None:
+    def _stopped(self, state: PodState, c: Container, epoch: int, code: int, grace: float) -> None:
         if c.epoch != epoch or c.state != "running":
             return
         if code == 137:
@@ -434,7 +434,7 @@ class ContainerRuntime:
         c.reason = "Completed" if code == 0 else "Error"
         self._exited(state, c, epoch, code)
 
-    def _maybe_gone(self, state: PodMachine) -> None:
+    def _maybe_gone(self, state: PodState) -> None:
         if not state.running and not state.finished:
             state.finished = True
             self._mark(

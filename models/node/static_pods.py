@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import controller_of, name, namespace, notes_of, terminating
+from kchaos.models.api.pods import annotations_of, controller_of, name, namespace, terminating
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.client.client import Session
@@ -35,10 +35,10 @@ def is_static(obj: Obj) -> bool:
     if obj["kind"] != "Pod":
         return False
     owner = controller_of(obj)
-    source = notes_of(obj).get(SOURCE, "")
+    source = annotations_of(obj).get(SOURCE, "")
     if source:
         return source != "api"
-    if MIRROR in notes_of(obj) or (owner is not None and owner.get("kind") == "Node"):
+    if MIRROR in annotations_of(obj) or (owner is not None and owner.get("kind") == "Node"):
         return True
     return (
         owner is None and obj["metadata"].get("namespace") == "kube-system" and get(obj, "spec", "hostNetwork") is True
@@ -47,7 +47,7 @@ def is_static(obj: Obj) -> bool:
 
 def is_mirror(pod: Obj | None) -> bool:
     """Return whether a stored pod is the mirror of a static pod."""
-    return pod is not None and MIRROR in notes_of(pod)
+    return pod is not None and MIRROR in annotations_of(pod)
 
 
 def mirror(obj: Obj, nodes: Mapping[str, Obj]) -> Obj:
@@ -71,7 +71,7 @@ def mirror(obj: Obj, nodes: Mapping[str, Obj]) -> Obj:
         "kind": "Pod",
         "metadata": {
             **kept,
-            "annotations": {MIRROR: "file", SOURCE: "file", **notes_of(obj)},
+            "annotations": {MIRROR: "file", SOURCE: "file", **annotations_of(obj)},
             "ownerReferences": [owner],
         },
         "spec": {**spec, "nodeName": node_name, "tolerations": [*others, toleration]},
@@ -88,7 +88,7 @@ class StaticPods:
 
     def remember(self, pod: Obj) -> None:
         """Remember a pod if it is static."""
-        if MIRROR in notes_of(pod):
+        if MIRROR in annotations_of(pod):
             self._pods[key_of(pod)] = pod
 
     def inherit(self, before: StaticPods) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from kchaos.canonical import encode
-from kchaos.models.api.pods import name, notes_of, terminating, uid
+from kchaos.models.api.pods import annotations_of, name, terminating, uid
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.client.informer import Informers
 from kchaos.models.controllers.volumes_decide import SELECTED_NODE
@@ -272,7 +272,7 @@ class Engine:
                 del self._volumes[key]
         for key in list(self._claims):
             claim = claims.get(key)
-            if claim is None or claim["spec"].get("volumeName") or SELECTED_NODE in notes_of(claim):
+            if claim is None or claim["spec"].get("volumeName") or SELECTED_NODE in annotations_of(claim):
                 del self._claims[key]
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from kchaos.models.api.pods import labels, name, namespace, notes_of, terminating
+from kchaos.models.api.pods import annotations_of, labels, name, namespace, terminating
 from kchaos.models.api.quantity import compare, exact
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get, put
@@ -17,9 +17,9 @@ from kchaos.models.controllers.volumes_decide import (
     NO_PROVISIONER,
     SELECTED_NODE,
     ZONE,
-    asked,
     bound_volume,
     class_of,
+    requested_size,
     reserved_for,
     size_of,
 )
@@ -104,7 +104,7 @@ class VolumeCheck:
             if "ReadWriteOncePod" in (claim["spec"].get("accessModes") or ()) and users.get(key, 0):
                 self._exclusive = True
             volume = claim["spec"].get("volumeName")
-            if volume and BIND_COMPLETED in notes_of(claim):
+            if volume and BIND_COMPLETED in annotations_of(claim):
                 self._bound.append(claim)
                 continue
             storage_class = self._classes.get(class_of(claim)) if class_of(claim) else None
@@ -113,7 +113,7 @@ class VolumeCheck:
                 self._waiting.append(claim)
             else:
                 immediate = True
-        self._waiting.sort(key=lambda claim: exact(asked(claim)))
+        self._waiting.sort(key=lambda claim: exact(requested_size(claim)))
         return "pod has unbound immediate PersistentVolumeClaims" if immediate else ""
 
     def refused(self, node: NodeInfo) -> Refusal | None:
@@ -147,7 +147,8 @@ class VolumeCheck:
         taken: dict[str, None] = {}
         for claim in self._waiting:
             chosen = (
-                notes_of(claim).get(SELECTED_NODE) or self._claims.get(f"{namespace(claim)}/{name(claim)}", ("", ""))[0]
+                annotations_of(claim).get(SELECTED_NODE)
+                or self._claims.get(f"{namespace(claim)}/{name(claim)}", ("", ""))[0]
             )
             if chosen:
                 if chosen != node.name:
@@ -174,7 +175,7 @@ class VolumeCheck:
 
         Source: component-helpers/storage/volume (FindMatchingVolume).
         """
-        size, kind, modes = asked(claim), class_of(claim), claim["spec"].get("accessModes") or ()
+        size, kind, modes = requested_size(claim), class_of(claim), claim["spec"].get("accessModes") or ()
         selector = claim["spec"].get("selector")
         fits = compile_selector(selector) if selector else None
         key = f"{namespace(claim)}/{name(claim)}"

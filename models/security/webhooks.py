@@ -67,7 +67,7 @@ class Service:
         return 0.0 if not self.listens else timeout_s if self.hung else min(self.delay_s, timeout_s)
 
 
-def place_of(hook: Obj) -> str:
+def webhook_address(hook: Obj) -> str:
     """Return the service behind a webhook as ``namespace/name``, or its URL."""
     config = hook.get("clientConfig") or {}
     service = config.get("service")
@@ -80,7 +80,7 @@ def timeout_s(hook: Obj) -> float:
 
 
 ResponseMode = Literal["allow", "deny", "timeout"]
-ANSWERS: tuple[str, ...] = get_args(ResponseMode)
+RESPONSE_MODES: tuple[str, ...] = get_args(ResponseMode)
 DENIAL = "denied, as kchaos.yaml says"
 
 
@@ -181,7 +181,7 @@ class Webhooks:
 
     def _service(self, hook: Hook) -> Service | None:
         """Return the server behind a webhook with active faults applied, or None if it is unknown."""
-        place = place_of(hook.spec)
+        place = webhook_address(hook.spec)
         known, found = self.services.get(place), self._backing(place, hook.table)
         if known is None or found is None:
             return found if known is None else known
@@ -207,7 +207,7 @@ class Webhooks:
 
     def _ask(self, hook: Hook, obj: Obj) -> WebhookResponse | None:
         """Call a webhook and return its response, if any. Raises 500 if the call fails with failurePolicy Fail."""
-        spec, place = hook.spec, place_of(hook.spec)
+        spec, place = hook.spec, webhook_address(hook.spec)
         known = self._service(hook)
         if known is None:
             return None
@@ -237,7 +237,7 @@ class Webhooks:
         """Return the services behind all webhooks of the store."""
         tables = (self._tables("mutatingwebhookconfigurations"), self._tables("validatingwebhookconfigurations"))
         hooks = (hook for table in tables for _, one in sorted(table.items()) for hook in one.get("webhooks") or ())
-        return list(dict.fromkeys(place_of(hook) for hook in hooks))
+        return list(dict.fromkeys(webhook_address(hook) for hook in hooks))
 
     def wait_s(self, request: Request) -> float:
         """Return how long webhooks delay a request. Mutating ones run in sequence, validating ones in parallel.

@@ -20,8 +20,8 @@ from kchaos.check.property import Context, Guarantee, Monitor, Property, Severit
 from kchaos.history.record import Entry, Mark, Write
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.disruption import FELT_S, fault_words
-from kchaos.properties.user.expression import Watch, compiled
+from kchaos.properties.disruption import AFTER_EFFECT_S, describe_faults
+from kchaos.properties.user.expression import ExpressionPredicate, compiled
 from kchaos.properties.user.functions import Function, FunctionPredicate
 from kchaos.properties.user.state import MARKS, SOURCES, State, Undecided, Value
 
@@ -142,11 +142,11 @@ class _Faults:
         if data["action"] == "injected":
             self.injected.append(data)
             self._effect_ends[step, data["name"]] = (
-                mark.t + FELT_S if data["name"] in faults_with(Trait.AT_ONCE) else math.inf
+                mark.t + AFTER_EFFECT_S if data["name"] in faults_with(Trait.AT_ONCE) else math.inf
             )
             self.most = max(self.most, sum(until > mark.t for until in self._effect_ends.values()))
         elif data["action"] == "healed" and self._effect_ends.get((step, data["name"])) == math.inf:
-            self._effect_ends[step, data["name"]] = mark.t + FELT_S
+            self._effect_ends[step, data["name"]] = mark.t + AFTER_EFFECT_S
 
     def excepted_until(self) -> float:
         """Return when the effect of the excepted faults ends; minus infinity if none was injected."""
@@ -179,9 +179,9 @@ class _Monitor(ABC):
         return self._violated or (self._judged and self._undecided is None)
 
     def _predicate(self, one: str | Function) -> Predicate:
-        found: Watch | FunctionPredicate
+        found: ExpressionPredicate | FunctionPredicate
         if isinstance(one, str):
-            found = Watch(compiled(one), self._state)
+            found = ExpressionPredicate(compiled(one), self._state)
             self._tables |= dict.fromkeys(compiled(one).reads.tables)
         else:
             found = FunctionPredicate(one, self._state)
@@ -233,7 +233,7 @@ class _Monitor(ABC):
         self._violated = True
         declared, most = self.declared, self.declared.faults_at_once
         beyond = most is not None and self._faults.most > most
-        during = fault_words(self._faults.injected)
+        during = describe_faults(self._faults.injected)
         text = f"{declared.title}: {how}, during {during}" + (f" ({details})" if details else "")
         return Violation(
             t=t,

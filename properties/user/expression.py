@@ -183,7 +183,7 @@ def _part(text: str) -> Any:
         return None
 
 
-class Watch:
+class ExpressionPredicate:
     """An expression over the state of one run, evaluated again only when something that it reads has changed."""
 
     def __init__(self, expression: Compiled, state: State) -> None:

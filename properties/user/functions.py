@@ -16,7 +16,7 @@ from kchaos.canonical import digest
 from kchaos.errors import InvalidScenario, Location
 from kchaos.properties.user.state import ROWS, Claim, Endpoints, Fault, Node, Pod, State, Undecided, Value, Workload
 
-WAYS = 'write `def web_is_up(cluster): return cluster.workloads["shop/web"].ready >= 2`'
+FUNCTION_HINT = 'write `def web_is_up(cluster): return cluster.workloads["shop/web"].ready >= 2`'
 
 
 class Function(msgspec.Struct, frozen=True):
@@ -90,7 +90,7 @@ def load(function: Function) -> Callable[[Cluster], object]:
         found = getattr(found, part, None)
     found = getattr(found, "function", found)  # decorated
     if not callable(found):
-        raise InvalidScenario(f"no function {function.name}", location=Location(function.file), hint=WAYS)
+        raise InvalidScenario(f"no function {function.name}", location=Location(function.file), hint=FUNCTION_HINT)
     called: Callable[[Cluster], object] = found
     return called
 

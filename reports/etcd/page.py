@@ -22,7 +22,7 @@ from kchaos.reports.etcd.verdict import (
 from kchaos.reports.etcd.witness import WIDTH as DRAWN
 from kchaos.reports.etcd.witness import NumberedOperation, WitnessDiagram, between, draw_witnesses, witnesses
 from kchaos.reports.etcd.words import count, format_values, frequent, shortened
-from kchaos.reports.offline import MOST, fill
+from kchaos.reports.offline import MAX_PAGE_BYTES, render_page
 
 
 class Limits(NamedTuple):
@@ -92,12 +92,12 @@ GLOSSARY = (
 
 
 def html(result: EtcdResult, run: Run) -> str:
-    """Return the page, of at most :data:`kchaos.reports.offline.MOST` bytes."""
+    """Return the page, of at most :data:`kchaos.reports.offline.MAX_PAGE_BYTES` bytes."""
     found = facts(run)
     page = ""
     for share in (1.0, 0.5, 0.2, 0.05):
         page = _page(result, found, draw_timeline(result, found, GRAIN / share), Limits().times(share))
-        if len(page.encode("utf-8")) <= MOST:
+        if len(page.encode("utf-8")) <= MAX_PAGE_BYTES:
             break
     return page
 
@@ -134,7 +134,7 @@ def _page(result: EtcdResult, found: Facts, diagram: Timeline, limits: Limits) -
         "frame": (WIDTH, LEFT, RIGHT),
         "drawn_width": DRAWN,
     }
-    return fill("etcd.html.j2", helpers, values, package=__package__)
+    return render_page("etcd.html.j2", helpers, values, package=__package__)
 
 
 def listed(faults: Sequence[FaultLine], most: int) -> tuple[list[FaultLine], list[str]]:

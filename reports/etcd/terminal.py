@@ -11,7 +11,7 @@ from rich.console import Console
 from rich.text import Text
 
 from kchaos.engine.etcd.result import EtcdFinding, EtcdResult
-from kchaos.models.manifests.load import visible
+from kchaos.models.manifests.load import replace_controls
 from kchaos.reports.etcd.verdict import faults_around, figures, headline, properties_with
 from kchaos.reports.etcd.words import format_values
 from kchaos.reports.terminal import STYLE
@@ -56,7 +56,7 @@ def show(result: EtcdResult, console: Console, report: str = "", quiet: bool = F
 def harmless(value: Any) -> Any:
     """Return nested values with the control characters in all strings escaped."""
     if isinstance(value, str):
-        return visible(value)
+        return replace_controls(value)
     if isinstance(value, dict):
         return {harmless(key): harmless(below) for key, below in value.items()}
     return [harmless(below) for below in value] if isinstance(value, list | tuple) else value

@@ -8,7 +8,7 @@ from math import ceil, floor, log10
 from typing import NamedTuple
 
 from kchaos.engine.etcd.result import EtcdResult, FaultLine
-from kchaos.reports.diagram import HEAD, LEFT, LETTER, RIGHT, WIDTH, Label, Line, Rect, cut, step_of
+from kchaos.reports.diagram import CHAR_WIDTH, HEAD, LEFT, RIGHT, WIDTH, Label, Line, Rect, cut, tick_interval
 from kchaos.reports.etcd.facts import Facts, Interval, Lane
 from kchaos.reports.etcd.merging import Merged, between, columns, spans, times
 from kchaos.reports.etcd.words import count
@@ -130,7 +130,7 @@ class _Drawing:
                     x, self._y, max(1.0, end - x - 1), 13, "phase", f"{one.what}, {one.start:.1f} s to {one.end:.1f} s"
                 )
             )
-            room = int((end - x - 6) / LETTER)
+            room = int((end - x - 6) / CHAR_WIDTH)
             if room >= len(one.what):
                 self._labels.append(Label(x + 4, self._y + 10.5, one.what, "small", at=x))
         self._y += 20
@@ -282,9 +282,9 @@ class _Drawing:
         for one in self._facts.terms:
             text = f"{one.term}: {cut(one.leader or 'nobody', 12)}"
             x = self.x(one.t)
-            if x >= before and x + len(text) * LETTER < WIDTH:
+            if x >= before and x + len(text) * CHAR_WIDTH < WIDTH:
                 self._labels.append(Label(x + 3, self._y + 11, text, "small term", at=x))
-                before = x + (len(text) + 1) * LETTER
+                before = x + (len(text) + 1) * CHAR_WIDTH
         self._y += 20
 
     def _elections(self, top: float) -> None:
@@ -363,7 +363,7 @@ class _Drawing:
 
     def _axis(self, top: float) -> None:
         self._rule()
-        gap = step_of(self._end)
+        gap = tick_interval(self._end)
         for number in range(int(self._end / gap) + 1):
             t = number * gap
             self._lines.append(Line(self.x(t), top, self.x(t), self._y + 4, "grid"))
@@ -378,7 +378,7 @@ class _Drawing:
             line = x
             self._lines.append(Line(x, HEAD - 6, x, self._y, "violation"))
             text = f"✗ {one.id} at {one.t:.1f} s"
-            if x - before >= len(text) * LETTER:
+            if x - before >= len(text) * CHAR_WIDTH:
                 right = x > WIDTH * 0.7
                 self._labels.append(
                     Label(
@@ -393,7 +393,7 @@ def _text(one: FaultLine) -> str:
 
 
 def _text_width(text: str) -> float:
-    return min(len(text), 30) * LETTER
+    return min(len(text), 30) * CHAR_WIDTH
 
 
 def _room(x: float) -> float:

@@ -16,7 +16,7 @@ import msgspec
 from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.campaign.write_sweep import sweep_writes
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
@@ -140,7 +140,7 @@ def marginal() -> list[Figure]:
 def _application(name: str, nodes: int, zones: int, masters: int = 1) -> tuple[list[dict], object]:
     texts = [Text(path.name, path.read_bytes()) for path in sorted((APPLICATIONS / name).glob("*.yaml"))]
     objects = [one.obj for one in load(texts).manifests]
-    topology = msgspec.structs.replace(of_numbers(nodes, zones, objects).topology, masters=masters)
+    topology = msgspec.structs.replace(nodes_from_counts(nodes, zones, objects).topology, masters=masters)
     return objects, build(msgspec.to_builtins(topology), inputs_of(objects, [], Settings(), "1.34"))
 
 

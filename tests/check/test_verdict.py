@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.check.verdict import Verdict, compose, fingerprint
 from kchaos.errors import ExitCode, InvalidScenario, worst
-from kchaos.nemesis.fault import bit
+from kchaos.nemesis.fault import had_effect
 from kchaos.scenario import At, Nth, Scenario, Step, load
 
 
@@ -36,7 +36,7 @@ def test_fingerprints() -> None:
 
 def test_evidence() -> None:
     """All zero or nothing at all is inert."""
-    assert not bit({}) and not bit({"pods": 0}) and bit({"pods": 1})
+    assert not had_effect({}) and not had_effect({"pods": 0}) and had_effect({"pods": 1})
 
 
 def test_scenarios_round_trip(tmp_path: Path) -> None:

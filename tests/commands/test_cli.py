@@ -291,7 +291,7 @@ def test_a_killed_run_leaves_its_result(cli: Cli, tmp_path: Path, monkeypatch: p
 
     with monkeypatch.context() as patch:
         patch.setattr("kchaos.engine.pipeline.WORTH_KEEPING_S", 0)
-        patch.setattr("kchaos.engine.pipeline.tell", killed)
+        patch.setattr("kchaos.engine.pipeline.build_stories", killed)
         with pytest.raises(Killed):
             cli("run", BAD, *ROLLOUT, "--out", "out")
     unfinished = json.loads((tmp_path / "out" / "unfinished.json").read_text(encoding="utf-8"))

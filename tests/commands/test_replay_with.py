@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.results.replay_command import again, read
+from kchaos.engine.results.replay_command import read, replay_options
 from kchaos.scenario import load
 from tests.support import SITUATIONS
 
@@ -93,12 +93,16 @@ def test_what_can_not_be_tried_is_no_pass(
 
 def test_replay_options() -> None:
     """Defaults are omitted, names are quoted, and input without a path gives no options."""
-    text = again(
+    text = replay_options(
         ["k8s dir", "*.yaml"], {"nodes": 3, "namespace": "default", "values": ("a.yaml", "b.yaml"), "config": None}
     )
     assert text == "--with 'k8s dir' --with '*.yaml' --nodes 3 --values a.yaml --values b.yaml"
     assert read(text) == {"--with": ["k8s dir", "*.yaml"], "--nodes": ["3"], "--values": ["a.yaml", "b.yaml"]}
     assert (
-        again(["-"]) == again(["k8s"], {"beside": ("-",)}) == again(["kind: Pod\n"]) == again([]) == ""
+        replay_options(["-"])
+        == replay_options(["k8s"], {"beside": ("-",)})
+        == replay_options(["kind: Pod\n"])
+        == replay_options([])
+        == ""
         and read("") == {}
     )

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kchaos.fix.patch import changed_lines, placed, unified
+from kchaos.fix.patch import changed_lines, diff_paths, unified
 
 TEXTS = st.lists(st.sampled_from(["a", "b", "é", "", "--- x", "+++ y", "\\ z"]), max_size=12)
 
@@ -55,12 +55,12 @@ def test_lines_are_counted_without_the_head() -> None:
 
 def test_paths_begin_where_kchaos_was_called() -> None:
     """Unless files are elsewhere: then in the nearest folder above all of them."""
-    assert placed({"shop/a.yaml": "/home/u/shop/a.yaml"}, "/home/u") == ("", {"shop/a.yaml": "shop/a.yaml"})
-    assert placed({"../b/a.yaml": "/home/b/a.yaml", "c.yaml": "/home/u/c.yaml"}, "/home/u") == (
+    assert diff_paths({"shop/a.yaml": "/home/u/shop/a.yaml"}, "/home/u") == ("", {"shop/a.yaml": "shop/a.yaml"})
+    assert diff_paths({"../b/a.yaml": "/home/b/a.yaml", "c.yaml": "/home/u/c.yaml"}, "/home/u") == (
         "/home",
         {"../b/a.yaml": "b/a.yaml", "c.yaml": "u/c.yaml"},
     )
-    assert placed({"/etc/x.yaml": "/etc/x.yaml"}, "/home/u") == ("/etc", {"/etc/x.yaml": "x.yaml"})
+    assert diff_paths({"/etc/x.yaml": "/etc/x.yaml"}, "/home/u") == ("/etc", {"/etc/x.yaml": "x.yaml"})
 
 
 def test_a_patch_is_applied_in_a_folder_of_a_repository(repository: Path) -> None:

@@ -8,11 +8,11 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Accept, Settings
-from kchaos.engine.pipeline import Answer, Question, execute
+from kchaos.engine.pipeline import RunOutput, RunRequest, execute
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.fix.suggest import Places, suggest
+from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.fix.trial import Attempt, Lab
 from kchaos.models.manifests.load import Text
 from tests.support import SITUATIONS
@@ -21,27 +21,27 @@ RACE = (SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8")
 ALONE = (SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8")
 
 
-def campaign_of(text: str, faults: str = "rollout,drain", **more: Any) -> tuple[Question, Answer]:
+def campaign_of(text: str, faults: str = "rollout,drain", **more: Any) -> tuple[RunRequest, RunOutput]:
     """Return a question about a text, and its answer: level 1 of a few faults."""
-    question = Question(
+    question = RunRequest(
         texts=[Text("a.yaml", text.encode())],
-        machines=lambda objects: of_numbers(None, None, objects),
+        cluster_nodes=lambda objects: nodes_from_counts(None, None, objects),
         faults=faults,
         **{"budget": BudgetOption(5), "fail_on": Severity.WARNING, **more},
     )
     return question, execute(question)
 
 
-def change_of(question: Question, answer: Answer, budget: int | None = None, **more: Any) -> ChangeResult:
-    return suggest(question._replace(budget=BudgetOption(budget)), answer, Places(), **more)
+def change_of(question: RunRequest, answer: RunOutput, budget: int | None = None, **more: Any) -> ChangeResult:
+    return suggest(question._replace(budget=BudgetOption(budget)), answer, FixLocations(), **more)
 
 
 @pytest.fixture(scope="module")
-def race() -> tuple[Question, Answer]:
+def race() -> tuple[RunRequest, RunOutput]:
     return campaign_of(RACE)
 
 
-def test_what_is_suggested_was_simulated(race: tuple[Question, Answer], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_is_suggested_was_simulated(race: tuple[RunRequest, RunOutput], monkeypatch: pytest.MonkeyPatch) -> None:
     """The texts behind the diff are those that level 1 ran on, to the byte."""
     ran: list[Attempt] = []
     level1 = Lab.level1
@@ -58,7 +58,7 @@ def test_what_is_suggested_was_simulated(race: tuple[Question, Answer], monkeypa
 
 
 def test_what_level_1_does_not_confirm_is_not_suggested(
-    race: tuple[Question, Answer], monkeypatch: pytest.MonkeyPatch
+    race: tuple[RunRequest, RunOutput], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Even if the cases that failed first now pass."""
     attempt, attempts = Lab.attempt, []
@@ -73,27 +73,27 @@ def test_what_level_1_does_not_confirm_is_not_suggested(
     assert change.tried > 0 and change.left
 
 
-def test_two_searches_try_the_same(race: tuple[Question, Answer]) -> None:
+def test_two_searches_try_the_same(race: tuple[RunRequest, RunOutput]) -> None:
     """With a budget of examples nothing depends on time."""
     assert change_of(*race, 40) == change_of(*race, 40)
 
 
 @pytest.mark.parametrize("budget", [1, 2, 6])
-def test_the_budget_holds(budget: int, race: tuple[Question, Answer]) -> None:
+def test_the_budget_holds(budget: int, race: tuple[RunRequest, RunOutput]) -> None:
     """What could not be confirmed within it is not suggested."""
     change = change_of(*race, budget)
     assert change.examples <= budget
     assert not change.found and change.stopped == "budget"
 
 
-def test_time_is_a_budget_too(race: tuple[Question, Answer]) -> None:
+def test_time_is_a_budget_too(race: tuple[RunRequest, RunOutput]) -> None:
     """A tiny time limit stops the search before its first example."""
     question, answer = race
-    change = suggest(question._replace(budget=BudgetOption(None, 1e-9)), answer, Places())
+    change = suggest(question._replace(budget=BudgetOption(None, 1e-9)), answer, FixLocations())
     assert (change.examples, change.stopped) == (0, "budget")
 
 
-def test_an_interruption_keeps_what_is_confirmed(race: tuple[Question, Answer]) -> None:
+def test_an_interruption_keeps_what_is_confirmed(race: tuple[RunRequest, RunOutput]) -> None:
     """Ctrl-C in the middle: no suggestion without its level 1."""
 
     def stop(count: int) -> None:

@@ -13,9 +13,9 @@ import pytest
 from kchaos.check.property import Severity
 from kchaos.cli import run_cli
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.environment.nodes import of_numbers
-from kchaos.engine.pipeline import Question, execute
-from kchaos.fix.suggest import Places, suggest
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.pipeline import RunRequest, execute
+from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.models.manifests.load import Text
 from tests.support import SITUATIONS
 
@@ -35,12 +35,12 @@ OPERATED = {
 }
 
 
-def question(name: str, budget: BudgetOption) -> Question:
+def question(name: str, budget: BudgetOption) -> RunRequest:
     """Return the campaign for a situation."""
     text = Text(f"{name}.yaml", (SITUATIONS / f"{name}.yaml").read_bytes())
-    return Question(
+    return RunRequest(
         texts=[text],
-        machines=lambda objects: of_numbers(None, None, objects),
+        cluster_nodes=lambda objects: nodes_from_counts(None, None, objects),
         budget=budget,
         fail_on=Severity.WARNING,
         smaller=False,
@@ -52,7 +52,7 @@ def test_a_small_diff_fixes_it(name: str, tmp_path: Path, monkeypatch: pytest.Mo
     """After `git apply` the same campaign passes, and the comments are unchanged."""
     asked = question(name, BudgetOption(LEVEL1[name]))
     answer = execute(asked)
-    change = suggest(asked._replace(budget=BudgetOption()), answer, Places())
+    change = suggest(asked._replace(budget=BudgetOption()), answer, FixLocations())
     assert change.after == (0, 0) and change.passes and not change.left and not change.stopped
     assert 0 < change.lines <= 10
     assert change.level1[0] == change.level1[1] > 15
@@ -79,7 +79,7 @@ def test_where_no_edit_helps_an_operator_does(name: str) -> None:
     """The command is given in the simulation, and all pods serve again after it."""
     asked = question(name, BudgetOption(LEVEL1[name]))
     answer = execute(asked)
-    change = suggest(asked._replace(budget=BudgetOption()), answer, Places())
+    change = suggest(asked._replace(budget=BudgetOption()), answer, FixLocations())
     assert not change.diff and not change.edits and not change.passes
     (command,) = change.commands
     assert command.commands == (OPERATED[name],)

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.files import HelmOptions, read_paths
 from kchaos.engine.inputs.settings import FILE, Settings, load_settings
-from kchaos.engine.pipeline import Question, verdict_alone
+from kchaos.engine.pipeline import RunRequest, execute_verdict_only
 from kchaos.engine.results.result import Result
 from kchaos.models.manifests.load import Text
 from tests.support import ROOT
@@ -116,10 +116,10 @@ def settings(app: App) -> Settings:
 
 def answer(app: App, seed: int) -> Result:
     """Run a campaign on it with the default budget."""
-    return verdict_alone(
-        Question(
+    return execute_verdict_only(
+        RunRequest(
             texts=texts(app),
-            machines=lambda objects: of_numbers(app.nodes, app.zones, objects),
+            cluster_nodes=lambda objects: nodes_from_counts(app.nodes, app.zones, objects),
             settings=settings(app),
             seed=seed,
         )

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.models.autoscalers import autoscaler_of, autoscalers, contradict, made_by_keda, replicas_of
+from kchaos.models.autoscalers import autoscaler_of, autoscalers, contradict, keda_autoscalers, replicas_of
 
 WEB = "Deployment/default/web"
 
@@ -68,7 +68,7 @@ def test_two_autoscalers_on_one_workload() -> None:
 )
 def test_keda(spec: dict[str, int], minimum: int, maximum: int, scales_to_zero: bool) -> None:
     """KEDA's defaults apply. It may scale to zero, but the model assumes that there is work."""
-    found = autoscaler_of(made_by_keda([scaled(**spec)]), WEB)
+    found = autoscaler_of(keda_autoscalers([scaled(**spec)]), WEB)
     assert found is not None and (found.minimum, found.maximum, found.scales_to_zero) == (
         minimum,
         maximum,
@@ -80,9 +80,9 @@ def test_keda(spec: dict[str, int], minimum: int, maximum: int, scales_to_zero: 
 
 def test_keda_paused() -> None:
     """Paused, KEDA leaves the count alone. Paused at a count, it keeps that count, even zero."""
-    assert made_by_keda([scaled({"autoscaling.keda.sh/paused": "true"}, minReplicaCount=3)]) == []
+    assert keda_autoscalers([scaled({"autoscaling.keda.sh/paused": "true"}, minReplicaCount=3)]) == []
     for count in (0, 4):
         found = autoscaler_of(
-            made_by_keda([scaled({"autoscaling.keda.sh/paused-replicas": str(count)}, minReplicaCount=2)]), WEB
+            keda_autoscalers([scaled({"autoscaling.keda.sh/paused-replicas": str(count)}, minReplicaCount=2)]), WEB
         )
         assert found is not None and found.wanted(1) == found.wanted(9) == count

@@ -3,8 +3,8 @@
 import pytest
 
 from kchaos.models.data_programs import PROGRAMS, program_of
-from kchaos.models.datastores import Lasts, Worth, store, stores
-from kchaos.models.datavolume import words
+from kchaos.models.datastores import Importance, Lifetime, store, stores
+from kchaos.models.datavolume import volume_advice
 from kchaos.models.manifests.redact import hashed
 
 
@@ -88,7 +88,7 @@ def test_data_without_a_volume_is_in_the_container():
     found = store(workload("mongo:7"))
     assert (found.path, found.lasts, found.volume, found.single, found.lost) == (
         "/data/db",
-        Lasts.CONTAINER,
+        Lifetime.CONTAINER,
         "",
         True,
         True,
@@ -98,15 +98,15 @@ def test_data_without_a_volume_is_in_the_container():
 @pytest.mark.parametrize(
     ("volume", "lasts"),
     [
-        ({"emptyDir": {}}, Lasts.POD),
-        ({"ephemeral": {"volumeClaimTemplate": {}}}, Lasts.POD),
-        ({}, Lasts.POD),
-        ({"hostPath": {"path": "/mnt"}}, Lasts.NODE),
-        ({"persistentVolumeClaim": {"claimName": "x"}}, Lasts.PERSISTENT),
-        ({"nfs": {"server": "a", "path": "/"}}, Lasts.PERSISTENT),
-        ({"csi": {"driver": "nfs.csi.k8s.io"}}, Lasts.PERSISTENT),
-        ({"csi": {"driver": "secrets-store.csi.k8s.io"}}, Lasts.POD),
-        ({"gcePersistentDisk": {"pdName": "x"}}, Lasts.PERSISTENT),
+        ({"emptyDir": {}}, Lifetime.POD),
+        ({"ephemeral": {"volumeClaimTemplate": {}}}, Lifetime.POD),
+        ({}, Lifetime.POD),
+        ({"hostPath": {"path": "/mnt"}}, Lifetime.NODE),
+        ({"persistentVolumeClaim": {"claimName": "x"}}, Lifetime.PERSISTENT),
+        ({"nfs": {"server": "a", "path": "/"}}, Lifetime.PERSISTENT),
+        ({"csi": {"driver": "nfs.csi.k8s.io"}}, Lifetime.PERSISTENT),
+        ({"csi": {"driver": "secrets-store.csi.k8s.io"}}, Lifetime.POD),
+        ({"gcePersistentDisk": {"pdName": "x"}}, Lifetime.PERSISTENT),
     ],
 )
 def test_lifetime_of_each_volume_type(volume, lasts):
@@ -119,7 +119,7 @@ def test_lifetime_of_each_volume_type(volume, lasts):
 def test_the_volume_that_is_replaced_is_named(volume):
     """The advice names the volume, whatever its type."""
     obj = workload("mysql:8", mounts={"/var/lib/mysql": "data"}, volumes=[{"name": "data", **volume}])
-    assert "in place of the volume data, mounted at /var/lib/mysql" in words(obj, store(obj))
+    assert "in place of the volume data, mounted at /var/lib/mysql" in volume_advice(obj, store(obj))
 
 
 def test_a_claim_template_of_a_statefulset_lasts():
@@ -171,17 +171,17 @@ def test_the_folder_may_be_named_in_variables_and_arguments(more):
 @pytest.mark.parametrize(
     ("image", "args", "worth"),
     [
-        ("redis:7", [], Worth.AGAIN),
-        ("redis:7", ["--appendonly", "yes"], Worth.DATA),
-        ("redis:7", ["redis-server", "--save", "", "--appendonly", "no"], Worth.NOTHING),
-        ("redis:7", ["redis-server", "/etc/s.conf", "--sentinel"], Worth.NOTHING),
-        ("memcached", [], Worth.NOTHING),
-        ("nats:2", [], Worth.NOTHING),
-        ("nats:2", ["-js"], Worth.DATA),
-        ("hashicorp/consul", [], Worth.NOTHING),
-        ("hashicorp/consul", ["agent", "-server", "-bootstrap"], Worth.DATA),
-        ("hashicorp/vault", [], Worth.NOTHING),
-        ("mongo:7", ["mongos", "--configdb", "c/a:27019"], Worth.NOTHING),
+        ("redis:7", [], Importance.AGAIN),
+        ("redis:7", ["--appendonly", "yes"], Importance.DATA),
+        ("redis:7", ["redis-server", "--save", "", "--appendonly", "no"], Importance.NOTHING),
+        ("redis:7", ["redis-server", "/etc/s.conf", "--sentinel"], Importance.NOTHING),
+        ("memcached", [], Importance.NOTHING),
+        ("nats:2", [], Importance.NOTHING),
+        ("nats:2", ["-js"], Importance.DATA),
+        ("hashicorp/consul", [], Importance.NOTHING),
+        ("hashicorp/consul", ["agent", "-server", "-bootstrap"], Importance.DATA),
+        ("hashicorp/vault", [], Importance.NOTHING),
+        ("mongo:7", ["mongos", "--configdb", "c/a:27019"], Importance.NOTHING),
     ],
 )
 def test_what_a_program_keeps_depends_on_how_it_is_started(image, args, worth):
@@ -230,7 +230,7 @@ def test_an_unknown_program_has_no_store():
 def test_variables_are_understood_by_their_hashes():
     """The loader keeps only hashes of variable values, so values are recognised by comparing hashes."""
     arbiter = {"env": [{"name": "MONGODB_REPLICA_SET_MODE", "value": hashed("arbiter")}]}
-    assert store(workload("bitnami/mongodb:8", "StatefulSet", **arbiter)).worth is Worth.NOTHING
+    assert store(workload("bitnami/mongodb:8", "StatefulSet", **arbiter)).worth is Importance.NOTHING
     folder = {"env": [{"name": "PGDATA", "value": hashed("/pg/data")}]}
     assert store(workload("postgres:16", mounts={"/pg": "data"}, volumes=[CLAIM], **folder)).path == "/pg/data"
     elsewhere = {"env": [{"name": "PGDATA", "value": hashed("/pg/of/ours")}]}

@@ -8,7 +8,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver import deletion, registry
 from kchaos.models.apiserver.registry import Registry
 from kchaos.models.apiserver.watchcache import WatchCache
-from kchaos.models.node.pod_state import PodMachine
+from kchaos.models.node.pod_state import PodState
 from kchaos.scenario import At, Step
 from tests.mutants.applications import BATCH, CONSTANT, SLOW_MEMBERS, STORE, WEB
 from tests.mutants.mutant import Mutants, Patch
@@ -145,9 +145,9 @@ def watch_misses_what_came_while_it_was_closed(patch: Patch) -> None:
 @MUTANTS.caught_by("KC012", WEB, "container-kill")
 def kubelet_reports_a_phase_that_is_over(patch: Patch) -> None:
     """The phase of a pod only advances."""
-    phase = PodMachine.phase
+    phase = PodState.phase
     patch.setattr(
-        PodMachine,
+        PodState,
         "phase",
         lambda self: "Pending" if self.app and self.app[0].state == "terminated" and not self.stopping else phase(self),
     )

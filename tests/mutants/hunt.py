@@ -13,8 +13,8 @@ import pytest
 from kchaos.check.property import Severity, Violation
 from kchaos.engine.campaign.examples import Example, Variants, label_of
 from kchaos.engine.campaign.rounds import BudgetOption, campaign
-from kchaos.engine.campaign.sweep import Sweep, choose, space, sweep
-from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
+from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
+from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build, inputs_of
@@ -75,7 +75,7 @@ def system_of(application: Application) -> System:
 
 def plan_of(search: Search, system: System, booted: Boot) -> Sweep:
     """Return the scenarios of a search."""
-    chosen = choose(search.faults or None, catalog())
+    chosen = parse_faults(search.faults or None, catalog())
     if search.triggers:
         return Sweep(((), *search.situations), (), triggers=True, at_events=tuple(chosen))
     plan = sweep(system, booted, chosen)
@@ -116,14 +116,14 @@ def _campaign(
     plan = plan_of(search, system, booted)
     if not search.triggers:
         plan = plan._replace(level1=(*plan.level1[first - 1 : first], *plan.level1))
-    names = choose(search.faults or None, catalog())
+    names = parse_faults(search.faults or None, catalog())
     done = campaign(
         system,
         booted,
         plan,
         budget=BudgetOption(examples=len(plan.level1) + search.more),
         progress=look,
-        space=space(system, booted, names, 0),
+        space=search_space(system, booted, names, 0),
     )
     return list(done.examples)
 
@@ -132,9 +132,9 @@ def _shrunk(mutant: Mutant, system: System, booted: Boot, found: _Found, enough:
     one = found.example
     variants = Variants(system, booted, 0)
     scenario = variants.whole(one.case)
-    systems = Systems()
+    systems = SystemCache()
     systems.add(scenario, *variants.of(one.case))
-    wanted = Wanted.of(CATALOG[mutant.caught_by], found.violation)
+    wanted = ShrinkGoal.of(CATALOG[mutant.caught_by], found.violation)
     tries = TRIES if len(one.steps) > enough else 0
     small = shrink_scenario(scenario, wanted, systems, tries=tries, whole=False).scenario
     return Killed(one.number + 1, label_of(one.steps), len(small.steps), found.violation, small)
@@ -148,7 +148,7 @@ def without(application: Application, search: Search) -> list[Example]:
 
 def silent(mutant: Mutant, scenario: Scenario) -> bool:
     """Return whether a scenario satisfies the property without any mutant."""
-    system, booted = Systems().of(scenario)
+    system, booted = SystemCache().of(scenario)
     return not any(
         prop.id == mutant.caught_by and violation.severity is not Severity.INFO
         for prop, violation in run(system, booted, scenario).violations

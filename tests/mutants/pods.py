@@ -5,7 +5,7 @@ from __future__ import annotations
 from kchaos.models.api.tree import Obj
 from kchaos.models.node import runtime
 from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.pod_state import Container, PodMachine
+from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.node.runtime import ContainerRuntime
 from kchaos.scenario import At, Step
 from tests.mutants.applications import ROBUST, SLOW_MEMBERS, WEB
@@ -21,7 +21,7 @@ KILLS = tuple(
 def kubelet_skips_grace(patch: Patch) -> None:
     """A process gets its grace period."""
 
-    def stop_one(self: ContainerRuntime, one: PodMachine, c: Container, begin: float, grace: float) -> float:
+    def stop_one(self: ContainerRuntime, one: PodState, c: Container, begin: float, grace: float) -> float:
         self._at(begin, self._sigterm, one, c, c.epoch, grace, False)
         self._at(begin, self._stopped, one, c, c.epoch, 137, grace)
         return begin
@@ -48,16 +48,16 @@ def kubelet_skips_the_hook(patch: Patch) -> None:
 @MUTANTS.caught_by("KC015", ROBUST)
 def kubelet_does_not_wait_for_init_containers(patch: Patch) -> None:
     """Init containers run to success before any container starts."""
-    patch.setattr(PodMachine, "next_init", lambda self: None)
-    patch.setattr(PodMachine, "initialised", lambda self: True)
+    patch.setattr(PodState, "next_init", lambda self: None)
+    patch.setattr(PodState, "initialised", lambda self: True)
 
 
 @MUTANTS.caught_by("KC016", ROBUST)
 def kubelet_takes_one_ready_container_for_all(patch: Patch) -> None:
     """A pod is ready only if all its containers are."""
-    status = PodMachine.status
+    status = PodState.status
 
-    def ready(self: PodMachine, epoch_s: float, host_ip: str) -> Obj:
+    def ready(self: PodState, epoch_s: float, host_ip: str) -> Obj:
         out = status(self, epoch_s, host_ip)
         if self.running:
             out["conditions"] = [
@@ -65,7 +65,7 @@ def kubelet_takes_one_ready_container_for_all(patch: Patch) -> None:
             ]
         return out
 
-    patch.setattr(PodMachine, "status", ready)
+    patch.setattr(PodState, "status", ready)
 
 
 @MUTANTS.caught_by("KC014", ROBUST, "none", KILLS)
@@ -73,7 +73,7 @@ def kubelet_forgets_restarts(patch: Patch) -> None:
     """restartCount never falls."""
     start = ContainerRuntime._start
 
-    def forget(self: ContainerRuntime, one: PodMachine, c: Container) -> None:
+    def forget(self: ContainerRuntime, one: PodState, c: Container) -> None:
         start(self, one, c)
         c.restarts = c.restarts % 2
 
@@ -85,7 +85,7 @@ def kubelet_does_not_back_off(patch: Patch) -> None:
     """A container that ends again and again is started after ever longer waits."""
     exited = ContainerRuntime._exited
 
-    def hasty(self: ContainerRuntime, one: PodMachine, c: Container, epoch: int, code: int) -> None:
+    def hasty(self: ContainerRuntime, one: PodState, c: Container, epoch: int, code: int) -> None:
         c.backoff_s = 0.0
         exited(self, one, c, epoch, code)
 
@@ -103,7 +103,7 @@ def kubelet_lets_pods_go_before_they_have_stopped(patch: Patch) -> None:
     """A pod's object goes after its processes have ended."""
     stop = ContainerRuntime.stop
 
-    def hasty(self: ContainerRuntime, one: PodMachine) -> None:
+    def hasty(self: ContainerRuntime, one: PodState) -> None:
         stop(self, one)
         self._gone(one)
 

@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.nemesis.etcd import target as targets
 from kchaos.nemesis.etcd.target import Target
-from kchaos.nemesis.fault import bit
+from kchaos.nemesis.fault import had_effect
 from kchaos.real.cluster import LinkBytes
 from tests.nemesis.etcd_fakes import Clock, FakeLinks, calm_down, inject, report_status
 
@@ -19,7 +19,7 @@ def test_cluster_wide_signs_are_ignored_while_faults_overlap(make: Callable[[int
     report_status(target, 1.0, "m1", term=4, leader="m2")
     second.undo()
     first.undo()
-    assert not bit(second.evidence()) and "terms" not in first.evidence()
+    assert not had_effect(second.evidence()) and "terms" not in first.evidence()
     calm_down(target, 12.0, term=4, leader="m2")
     third = inject(target, "one-way-to", target="m2")
     report_status(target, 13.0, "m1", term=5, leader="m1")
@@ -37,7 +37,7 @@ def test_an_election_caused_by_the_previous_fault_is_ignored(make: Callable[[int
     target.now.t = 0.5
     fault = inject(target, "one-way-to", target="m2")
     report_status(target, 1.0, "m1", term=4, leader="m1")
-    assert not bit(fault.evidence())
+    assert not had_effect(fault.evidence())
 
 
 def test_previously_affected_members_are_ignored_until_calm(
@@ -51,7 +51,7 @@ def test_previously_affected_members_are_ignored_until_calm(
     target.now.t = 20.0
     fault = inject(target, "isolate", target="m2")
     _moves_on(target, 20.0, "m2")
-    assert not bit(fault.evidence())
+    assert not had_effect(fault.evidence())
     fault.undo()
     calm_down(target, 40.0, applied=400)
     again = inject(target, "isolate", target="m2")
@@ -73,19 +73,19 @@ def test_the_first_known_leader_is_not_a_new_leader(make: Callable[[int], Target
     fault = inject(target, "isolate", target="m1")
     report_status(target, 3.2, "m2", leader="m1")
     report_status(target, 3.4, "m3", term=3, leader="m1")
-    assert not bit(fault.evidence())
+    assert not had_effect(fault.evidence())
     calm_down(target, 20.0, term=3)
     fault.undo()
     named = inject(target, "isolate", target="m2")
     report_status(target, 20.2, "m2", term=3, leader="8e9e05c52164694d")
-    assert not bit(named.evidence())
+    assert not had_effect(named.evidence())
 
 
 def test_an_election_among_other_members_is_ignored(make: Callable[[int], Target]) -> None:
     target = make(3)
     fault = inject(target, "bandwidth", target="m3", rate_kb_s=100_000)
     report_status(target, 1.0, "m1", term=3, leader="m2")
-    assert not bit(fault.evidence())
+    assert not had_effect(fault.evidence())
 
 
 def _moves_on(target: Target, from_s: float, *still: str) -> None:
@@ -113,7 +113,7 @@ def test_a_member_stopped_by_another_fault_is_ignored(make: Callable[[int], Targ
     stopped.undo()
     _moves_on(target, 2.0, "m2")
     fault.undo()
-    assert not bit(fault.evidence())
+    assert not had_effect(fault.evidence())
 
 
 def test_evidence_from_before_an_overlap_is_kept(make: Callable[[int], Target]) -> None:

@@ -10,7 +10,7 @@ import pytest
 from kchaos.errors import HarnessError
 from kchaos.nemesis.etcd.catalog import catalog
 from kchaos.nemesis.etcd.target import Target, resolve
-from kchaos.nemesis.fault import bit
+from kchaos.nemesis.fault import had_effect
 from kchaos.real.cluster import LinkBytes, MemberExited
 from kchaos.real.probe import counters
 from tests.nemesis.etcd_fakes import Clock, FakeCluster, FakeLinks, cut, inject, report_status
@@ -110,7 +110,7 @@ def test_a_stall_while_others_advance_is_evidence(make: Callable[[int], Target])
         report_status(target, n / 4, "m2", 100 + 30 * n)
         report_status(target, n / 4, "m3", 100)
     found = fault.evidence()
-    assert found["stood_still_s"] >= 1.5 and found["applied_lag"] >= 200 and bit(found)
+    assert found["stood_still_s"] >= 1.5 and found["applied_lag"] >= 200 and had_effect(found)
 
 
 def test_an_idle_or_healthy_cluster_is_no_evidence(make: Callable[[int], Target]) -> None:
@@ -119,13 +119,13 @@ def test_an_idle_or_healthy_cluster_is_no_evidence(make: Callable[[int], Target]
     for n in range(1, 9):
         for at, member in enumerate(target.cluster.members):
             report_status(target, n / 4 + at / 50, member, 100 + 30 * n + 10 * at)
-    assert not bit(fault.evidence())
+    assert not had_effect(fault.evidence())
     idle = make(3)
     quiet = inject(idle, "isolate", target="m3")
     for n in range(1, 9):
         for member in idle.cluster.members:
             report_status(idle, n / 4, member, 100)
-    assert not bit(quiet.evidence())
+    assert not had_effect(quiet.evidence())
 
 
 def test_a_new_term_and_leader_are_evidence_and_what_comes_after_the_undo_is_not(make: Callable[[int], Target]) -> None:
@@ -146,7 +146,7 @@ def test_undelivered_bytes_are_evidence(make: Callable[[int], Target]) -> None:
     links.counts = {("m1", "m2"): LinkBytes(9500, 600)}
     assert fault.evidence()["bytes_held"] == 8900
     links.counts = {("m1", "m2"): LinkBytes(200_500, 196_500)}
-    assert not bit(fault.evidence()), "what is under way when the counters are read is not held"
+    assert not had_effect(fault.evidence()), "what is under way when the counters are read is not held"
 
 
 @pytest.mark.parametrize(
@@ -187,7 +187,7 @@ def test_a_member_that_is_down_is_not_killed_twice(make: Callable[[int], Target]
     first, second = inject(target, "kill", target="m2"), inject(target, "kill-all", target="cluster")
     assert second.evidence()["kills"] == 2
     nothing = inject(target, "kill", target="m2")
-    assert not bit(nothing.evidence())
+    assert not had_effect(nothing.evidence())
     for fault in (nothing, second, first):
         fault.undo()
     assert {target.cluster.state(name) for name in target.cluster.members} == {"running"}
@@ -207,7 +207,7 @@ def test_a_paused_member_goes_on_unless_it_was_killed_meanwhile(make: Callable[[
     target.cluster.kill("m1")
     fault.undo()
     assert target.cluster.state("m1") == "exited"
-    assert not bit({"paused_s": inject(target, "pause", target="m1").evidence()["paused_s"]})
+    assert not had_effect({"paused_s": inject(target, "pause", target="m1").evidence()["paused_s"]})
 
 
 def test_symbolic_targets_follow_the_latest_term(make: Callable[[int], Target]) -> None:

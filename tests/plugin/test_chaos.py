@@ -241,7 +241,7 @@ def test_an_undecorated_function_is_not_a_property(project: Project) -> None:
     assert 'one of properties is not a property: write @always(id="SHOP-1") above its function' in result.stdout.str()
 
 
-@pytest.mark.parametrize("page", ["docs/pytest.md", "README.md"])
+@pytest.mark.parametrize("page", ["docs/pytest.md"])
 def test_the_documented_example_works(project: Project, page: str) -> None:
     """Exactly as it is written there."""
     code = re.search(

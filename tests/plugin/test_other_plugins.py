@@ -46,9 +46,8 @@ def test_a_suite_that_does_not_use_it_loads_next_to_nothing(project: Project, te
     """Neither without any ``@chaos`` nor where none is selected."""
     project.test(text)
     (project.path / "conftest.py").write_text(SPY, encoding="utf-8")
-    others = [
-        part for name in ("xdist", "anyio", "asyncio", "hypothesispytest") for part in ("-p", f"no:{name}")
-    ]  # what these load is theirs
+    # what these load is theirs
+    others = [part for name in ("xdist", "anyio", "asyncio", "hypothesispytest") for part in ("-p", f"no:{name}")]
     result = project.run_apart(*others, "-k", "test_it")
     result.assert_outcomes(passed=1, deselected=text.count("@chaos"))
     names = loaded(project)
@@ -161,7 +160,6 @@ def test_sessions_leave_no_trace_in_the_project(project: Project) -> None:
     )
     project.run_apart("-p", "no:randomly")
     names = sorted(Path(one).name for one in project.path.iterdir())
-    ours = [
-        name for name in names if not name.startswith(("runpytest", "std", "__pycache__"))
-    ]  # the others are pytester's
+    # the others are pytester's
+    ours = [name for name in names if not name.startswith(("runpytest", "std", "__pycache__"))]
     assert ours == [".kchaos", "deploy", "test_app.py"]

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.check.property import Violation
-from kchaos.engine.environment.volume_claims import SHOWN
+from kchaos.engine.environment.volume_claims import FROM_TOPOLOGY
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.system import build, inputs_of
@@ -240,7 +240,7 @@ STRICT = {
 OTHERS: Obj = {
     "apiVersion": "scheduling.k8s.io/v1",
     "kind": "PriorityClass",
-    "metadata": {"name": "low", "annotations": {SHOWN: ""}},
+    "metadata": {"name": "low", "annotations": {FROM_TOPOLOGY: ""}},
     "value": 1,
 }
 """Marked as coming from a topology file, so no other classes are assumed to exist."""

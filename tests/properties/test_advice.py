@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.check.property import Context
 from kchaos.history.view import View
-from kchaos.models.autoscalers import made_by_keda
+from kchaos.models.autoscalers import keda_autoscalers
 from kchaos.properties.advice import (
     Spread,
     drain_advice,
@@ -267,7 +267,7 @@ def test_keda_gets_a_higher_minimum_instead_of_more_replicas() -> None:
         "apiVersion": "keda.sh/v1alpha1",
         "metadata": {"name": "queue", "namespace": "shop"},
     }
-    (scaler,) = made_by_keda([{**queue, "spec": {"scaleTargetRef": {"name": "web"}, "maxReplicaCount": 1}}])
+    (scaler,) = keda_autoscalers([{**queue, "spec": {"scaleTargetRef": {"name": "web"}, "maxReplicaCount": 1}}])
     found = Context(
         View(
             {"deployments": {"shop/web": deployment(container=PROBE)}, "horizontalpodautoscalers": {"shop/web": scaler}}

@@ -10,9 +10,9 @@ from rich.console import Console
 
 from kchaos.check.property import Severity, Violation
 from kchaos.engine.findings import grouping as findings
-from kchaos.engine.pipeline import Answer
+from kchaos.engine.pipeline import RunOutput
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.model_checks import MODEL_PROPERTIES, MODEL_ROOTS, remarked
+from kchaos.properties.model_checks import MODEL_PROPERTIES, MODEL_ROOTS, downgrade_model_bugs
 from kchaos.reports.html import html
 from kchaos.reports.terminal import show
 from kchaos.scenario import Step
@@ -24,7 +24,7 @@ from tests.support import ask, step
 def reported(ident: str, *steps: Step, root: str = "", advice: str = "", shipped: bool = True) -> tuple[Severity, bool]:
     """Return the severity and ``please_report`` that an error ends up with. ``shipped``: the models are unmodified."""
     violation = Violation(t=1.0, object="Pod/default/db-1", summary="was created", root=root, advice=advice)
-    ((_, found),) = remarked([(CATALOG[ident], violation)], steps, lambda: shipped)
+    ((_, found),) = downgrade_model_bugs([(CATALOG[ident], violation)], steps, lambda: shipped)
     return found.severity, found.please_report
 
 
@@ -49,7 +49,7 @@ def test_every_listed_property_exists() -> None:
     assert not any(ident.startswith("KC2") and ident != "KC245" for ident in MODEL_PROPERTIES)
 
 
-def run_with_model_bug(folder: Path, patch: pytest.MonkeyPatch) -> Answer:
+def run_with_model_bug(folder: Path, patch: pytest.MonkeyPatch) -> RunOutput:
     """Run a campaign on a healthy application, with models that break a rule."""
     taints_of_lost_nodes_stay(patch)
     file = folder / "app.yaml"

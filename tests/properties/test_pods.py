@@ -8,7 +8,7 @@ import pytest
 
 from kchaos.models.api.tree import put
 from kchaos.models.node import runtime
-from kchaos.models.node.pod_state import Container, PodMachine
+from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.node.runtime import ContainerRuntime
 from tests.properties.objects import condition, container, node, pod
 from tests.properties.planted import MADE, Case, Cases, Found, History, about
@@ -165,7 +165,7 @@ def the_hook_counts_as_grace(bad: bool, patch: pytest.MonkeyPatch) -> Found:
 def the_kubelet_skips_grace(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     """Through the engine: the kubelet kills a container at once despite a 40 s grace period."""
 
-    def impatient(self: ContainerRuntime, pod_state: PodMachine, c: Container, begin: float, grace: float) -> float:
+    def impatient(self: ContainerRuntime, pod_state: PodState, c: Container, begin: float, grace: float) -> float:
         self._sigterm(pod_state, c, c.epoch, grace, False)
         self._stopped(pod_state, c, c.epoch, 137, grace)
         return begin

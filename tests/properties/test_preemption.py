@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.check.property import Severity, Violation
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.preemption import one_cause
+from kchaos.properties.preemption import blame_preemption
 from tests.properties.objects import pod, replica_set
 from tests.properties.planted import Case, Cases, Found, History, about
 
@@ -57,4 +57,4 @@ def test_one_cause_is_one_finding() -> None:
 
     cause, other = found("KC212", "api", Severity.WARNING), found("KC202", "web", Severity.WARNING)
     follows, worse = found("KC202", "api", Severity.WARNING), found("KC204", "api", Severity.ERROR)
-    assert one_cause([*cause, *other, *follows, *worse]) == [*cause, *other, *worse]
+    assert blame_preemption([*cause, *other, *follows, *worse]) == [*cause, *other, *worse]

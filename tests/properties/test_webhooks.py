@@ -140,7 +140,7 @@ def test_down_with_a_workload() -> None:
     cluster = cluster_of(URL, down_with="Deployment/guard/guard")
     assert create(cluster)["metadata"]["name"] == "p"
     for kubelet in cluster.kubelets.values():
-        for state in kubelet.machines.values():
+        for state in kubelet.pod_states.values():
             kubelet.runtime.kill(state)
     cluster.execute(Request("delete", "pods", "default", "p", options={"grace_period_seconds": 0}, identity=USER))
     assert "connection refused" in create(cluster)

@@ -53,9 +53,9 @@ class Race(NamedTuple):
 
 
 async def _every_error_is_a_timeout(
-    rt: Runtime, api: Session, requests: Sequence[Request], each: Callable[[int, podcontrol.Answer], None]
+    rt: Runtime, api: Session, requests: Sequence[Request], each: Callable[[int, podcontrol.Response], None]
 ) -> tuple[int, ApiError | None]:
-    def on_response(index: int, answer: podcontrol.Answer) -> None:
+    def on_response(index: int, answer: podcontrol.Response) -> None:
         each(index, answer if answer[1] is None else (None, ApiError("Timeout", answer[1].message)))
 
     return await podcontrol.slow_start(rt, api, requests, on_response)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.pipeline import Answer
+from kchaos.engine.pipeline import RunOutput
 from kchaos.models.faults.catalog import catalog
 from tests.races.planted import RACES, Race
 from tests.support import ask
@@ -22,7 +22,7 @@ races = pytest.mark.parametrize("race", RACES, ids=[race.name for race in RACES]
 some = [pytest.param(race, id=race.name, marks=() if race.name in SOME else pytest.mark.soak) for race in RACES]
 
 
-def run_with_race(race: Race, folder: Path, patch: pytest.MonkeyPatch, faults: str | None, budget: str) -> Answer:
+def run_with_race(race: Race, folder: Path, patch: pytest.MonkeyPatch, faults: str | None, budget: str) -> RunOutput:
     """Plant a race and run the command on its application."""
     race.plant(patch)
     file = folder / "app.yaml"
@@ -30,7 +30,7 @@ def run_with_race(race: Race, folder: Path, patch: pytest.MonkeyPatch, faults: s
     return ask([file], faults=faults, triggers=True, budget=budget, nodes=6, zones=3)
 
 
-def assert_small_failure(answer: Answer) -> None:
+def assert_small_failure(answer: RunOutput) -> None:
     """Assert that the verdict is fail, and that an error shrank to at most eight steps and two faults."""
     assert answer.result.verdict == "fail", answer.result.reasons
     kinds = catalog()

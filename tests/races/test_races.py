@@ -10,8 +10,8 @@ import pytest
 
 from kchaos.engine.campaign.rounds import campaign
 from kchaos.engine.campaign.sweep import sweep
-from kchaos.engine.campaign.trigger_sweep import together, triggered, vocabulary
-from kchaos.engine.findings.shrink import Answer, shrink
+from kchaos.engine.campaign.trigger_sweep import event_patterns, triggered, triggered_pairs
+from kchaos.engine.findings.shrink import TrialResult, shrink
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.story.sentences import story
@@ -42,11 +42,11 @@ def find(race: Race, patch: pytest.MonkeyPatch, faults: Iterable[str] | None) ->
         booted = boot(system)
         alone = run(system, booted, Scenario(steps=race.operation))
     assert not caught(race, alone), "the operation alone shows it: no fault is needed"
-    words = vocabulary(alone.run)
+    words = event_patterns(alone.run)
     one_fault: Iterable[tuple[Step, ...]] = (
         (found,) for found in triggered(words, None if faults is None else list(faults))
     )
-    for steps in itertools.chain(one_fault, together(words) if faults is None else ()):
+    for steps in itertools.chain(one_fault, triggered_pairs(words) if faults is None else ()):
         scenario = Scenario(steps=(*race.operation, *steps))
         with pytest.MonkeyPatch.context() as planted:
             race.plant(planted)
@@ -61,7 +61,7 @@ def find(race: Race, patch: pytest.MonkeyPatch, faults: Iterable[str] | None) ->
 def test_a_triggered_fault_shows_it(race: Race, monkeypatch: pytest.MonkeyPatch) -> None:
     """The scenario shrinks to at most eight steps and two faults, and its story names the fault."""
     system, booted, scenario = find(race, monkeypatch, race.faults)
-    small = shrink(scenario, lambda one: Answer(caught(race, run(system, booted, one))), tries=TRIES).scenario
+    small = shrink(scenario, lambda one: TrialResult(caught(race, run(system, booted, one))), tries=TRIES).scenario
     kinds = catalog()
     assert len(small.steps) <= 8
     faults = [one.do for one in small.steps if not kinds.get(one.do).operation]

@@ -21,7 +21,7 @@ from kchaos.real.messages import (
     Put,
     Result,
     Target,
-    WatchAnswer,
+    WatchResponse,
     prefix_end,
 )
 from kchaos.real.processes import ProcessCluster
@@ -142,7 +142,7 @@ def test_every_request_is_answered_as_etcd_defines_it(one: ProcessCluster) -> No
     asyncio.run(_requests(one.endpoint("m1")))
 
 
-async def _next(watch: Watch) -> WatchAnswer:
+async def _next(watch: Watch) -> WatchResponse:
     return await anext(watch)
 
 

@@ -12,7 +12,7 @@ import pytest
 from kchaos.nemesis.shapes import Cuts, between, bridge, halves, isolate, one_way, ring
 from kchaos.real.cluster import Cluster, LinkBytes
 from kchaos.real.containers import ContainerCluster
-from kchaos.real.probe import peer_trouble
+from kchaos.real.probe import peer_failures
 from kchaos.real.processes import ProcessCluster
 from tests.conftest import tool
 from tests.real.gateway import applied, caught_up, leader, put, until, writes
@@ -252,10 +252,10 @@ def test_bandwidth_slows_a_large_value(three: Cluster) -> None:
 def test_resets_break_the_connections_of_a_member(three: Cluster) -> None:
     leads = leader(three)
     victim = others(three, leads)[0]
-    before = peer_trouble(three.endpoint(leads))
+    before = peer_failures(three.endpoint(leads))
     assert before is not None
     undo = three.links.toxic(isolate(victim, three.members), "reset_peer", timeout=50)
-    until(lambda: (peer_trouble(three.endpoint(leads)) or 0.0) > before, "broken peer connections are counted")
+    until(lambda: (peer_failures(three.endpoint(leads)) or 0.0) > before, "broken peer connections are counted")
     undo()
     write(three, leader(three))
     caught_up(three)

@@ -6,9 +6,9 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.findings.sensitivity import Flips, Tried
+from kchaos.engine.findings.sensitivity import AssumptionTrial, Flips
 from kchaos.engine.results import timelines as pictures
-from kchaos.engine.results.matrix import Judged, Matrix, Violated
+from kchaos.engine.results.matrix import Matrix, MatrixRow, Violated
 from kchaos.engine.results.result import (
     Cell,
     CellChange,
@@ -18,8 +18,8 @@ from kchaos.engine.results.result import (
     FaultResult,
     NoteResult,
     PropertyResult,
+    RemainingFinding,
     Result,
-    Still,
     WorkloadChange,
     WorkloadResult,
 )
@@ -114,7 +114,7 @@ def full_timeline(text: str) -> data.Timeline:
     ticks = tuple(data.Tick(t=n / 2, text=(f"{text} " * 8)[: pictures.MAX_TEXT]) for n in range(pictures.TICKS))
     curve = data.Curve(
         of=text,
-        label=pictures.ANSWERING,
+        label=pictures.SERVING_LABEL,
         points=tuple((n / 9, float(n % 3)) for n in range(pictures.POINTS // pictures.CURVES)),
     )
     all_moments = tuple(moment((f"{text} " * 8)[:100], float(n), 1 + 12 * n, 12) for n in range(moments_.MOMENTS))
@@ -132,7 +132,7 @@ def comparison(texts: tuple[str, ...]) -> Comparison:
         differs=texts,
         new=tuple(f"{number:016x}" for number in range(len(texts))),
         still=tuple(
-            Still(fingerprint=f"{100 + number:016x}", severity="error", summary=text)
+            RemainingFinding(fingerprint=f"{100 + number:016x}", severity="error", summary=text)
             for number, text in enumerate(texts)
         ),
         mended=tuple(finding(text, 300 + number) for number, text in enumerate(texts)),
@@ -182,8 +182,8 @@ def result(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
         matrix=Matrix(
             classes={"node": 4, **dict.fromkeys(texts, 0)},
             properties=(
-                Judged(id="KC202", name="served", violated={"node": Violated(examples=1, first=texts[0])}),
-                Judged(id="KC1", name=texts[0]),
+                MatrixRow(id="KC202", name="served", violated={"node": Violated(examples=1, first=texts[0])}),
+                MatrixRow(id="KC1", name=texts[0]),
             ),
         ),
         timelines={f"{number:016x}": timeline(text) for number, text in enumerate(texts)},
@@ -192,7 +192,7 @@ def result(texts: tuple[str, ...] = NASTY, verdict: str = "fail") -> Result:
             scenarios=texts,
             left_out=1,
             tried=tuple(
-                Tried(
+                AssumptionTrial(
                     assumption="start_s",
                     was="5",
                     value=text,
@@ -281,7 +281,7 @@ def large() -> Result:
         matrix=Matrix(
             classes=dict.fromkeys((f"class-{n}" for n in range(14)), 20000),
             properties=tuple(
-                Judged(
+                MatrixRow(
                     id=f"KC{n:03}",
                     name="a-property-with-a-name",
                     violated={"class-1": Violated(examples=3, first=names[0] * 2)},

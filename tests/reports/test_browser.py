@@ -22,7 +22,7 @@ from tests.support import GUESTBOOK, SITUATIONS, ask
 TAGS = ("wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice")
 """The axe-core rule sets: WCAG 2.2 AA and best practices."""
 ALL_OPEN = "for (const one of document.querySelectorAll('details')) one.open = true;"
-TOLD = "const told = document.createElement('pre'); told.id = 'told'; document.body.append(told);"
+OUTPUT_ELEMENT = "const told = document.createElement('pre'); told.id = 'told'; document.body.append(told);"
 
 
 @pytest.fixture(scope="module")
@@ -35,8 +35,8 @@ def report(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return page
 
 
-def told(document: str) -> Any:
-    """Return the JSON that a script wrote into the :data:`TOLD` element."""
+def script_output(document: str) -> Any:
+    """Return the JSON that a script wrote into the :data:`OUTPUT_ELEMENT` element."""
     found = re.search(r'<pre id="told">(.*?)</pre>', document, re.DOTALL)
     assert found is not None, document[-2000:]
     return json.loads(text_.unescape(found[1]))
@@ -90,8 +90,10 @@ def violations(page: Path, tmp_path: Path, before: str = "", **look: Any) -> lis
     )
     run += " + ' (' + (node.any[0]?.message ?? '') + ')').join(' | ')), passed: found.passes.length,"
     run += " dark: matchMedia('(prefers-color-scheme: dark)').matches}); });"
-    found = told(
-        Browser(tmp_path).document(page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{TOLD}{run}", **look)
+    found = script_output(
+        Browser(tmp_path).document(
+            page, f"{AXE.read_text(encoding='utf-8')};{before}{ALL_OPEN}{OUTPUT_ELEMENT}{run}", **look
+        )
     )
     assert found["passed"] > 15 and found["dark"] == look.get("dark", False)
     problems: list[str] = found["found"]
@@ -139,7 +141,7 @@ def test_time_can_be_stretched(report: Path, tmp_path: Path) -> None:
     const off = less.disabled && !more.disabled;
     told.textContent = JSON.stringify({was, now, again, wide, wider, high, higher, off});
     """
-    found = told(Browser(tmp_path).document(report, f"{TOLD}{script}"))
+    found = script_output(Browser(tmp_path).document(report, f"{OUTPUT_ELEMENT}{script}"))
     assert (
         abs(found["now"] - 2 * found["was"]) < 0.5
         and found["wider"] > 1.8 * found["wide"]

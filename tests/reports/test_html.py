@@ -15,7 +15,7 @@ from kchaos import reports
 from kchaos.cli import run_cli
 from kchaos.engine.results.result import BaselineResult
 from kchaos.reports.html import Limits, html
-from kchaos.reports.offline import MOST
+from kchaos.reports.offline import MAX_PAGE_BYTES
 from tests.reports.events import many, report
 from tests.reports.hostile import NASTY, finding, large, result, whole
 from tests.support import SITUATIONS
@@ -196,7 +196,7 @@ def test_it_loads_nothing_external(make: object) -> None:
 def test_a_large_result_stays_small() -> None:
     """Under a megabyte for a thousand workloads, a thousand findings and 5,000 files. Omissions are counted."""
     text = html(large())
-    assert len(text.encode("utf-8")) <= MOST
+    assert len(text.encode("utf-8")) <= MAX_PAGE_BYTES
     assert Page(text).open == []
     left_out = [int(one) for one in re.findall(r"… and (\d+) more", text)]
     assert sum(left_out) > 5_000 and text.count("<article") < 200 and "more workloads" in text
@@ -205,7 +205,7 @@ def test_a_large_result_stays_small() -> None:
 def test_many_events_stay_small() -> None:
     """Five findings in a run of 100,000 events stay under a megabyte, and the page says what was merged."""
     text = report(many(100_000), result(("x",)))
-    assert len(text.encode("utf-8")) < MOST
+    assert len(text.encode("utf-8")) < MAX_PAGE_BYTES
     assert Page(text).open == [] and "closer together" in text and "and 8 more nodes" in text
 
 

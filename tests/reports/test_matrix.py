@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from kchaos.engine.campaign.examples import NO_FAULT
-from kchaos.engine.results.matrix import Judged, Matrix, Violated
+from kchaos.engine.results.matrix import Matrix, MatrixRow, Violated
 from kchaos.reports.html import html
 from kchaos.reports.matrix import Held, table, wilson
 from tests.support import SITUATIONS, ask
@@ -26,9 +26,9 @@ def test_rows() -> None:
         Matrix(
             classes={"node": 4, "disk": 0},
             properties=(
-                Judged(id="A", name="a", violated=few),
-                Judged(id="B", name="b", violated=many),
-                Judged(id="C", name="c"),
+                MatrixRow(id="A", name="a", violated=few),
+                MatrixRow(id="B", name="b", violated=many),
+                MatrixRow(id="C", name="c"),
             ),
         )
     )

@@ -14,7 +14,7 @@ import pytest
 from rich.console import Console
 
 from kchaos.cli import run_cli
-from kchaos.engine.results.replay_command import again
+from kchaos.engine.results.replay_command import replay_options
 from kchaos.reports.formats import FORMATS
 from kchaos.reports.pytest_snippet import pytest_file
 from kchaos.reports.terminal import show
@@ -65,7 +65,7 @@ def test_names_of_manifests_stay_text_in_the_pytest_file() -> None:
     """A hostile name neither ends its string nor its docstring."""
     one = msgspec.structs.replace(finding("x"), object=f'"""{NASTY}\n', replay=f"out/{NASTY}.json")
     paths = [f'k8s/{name}"""' for name in NASTY if "\n" not in name]
-    asked = msgspec.structs.replace(result(), again=again(paths, {"namespace": "shop"}))
+    asked = msgspec.structs.replace(result(), again=replay_options(paths, {"namespace": "shop"}))
     (function,) = (node for node in ast.parse(pytest_file(one, asked)).body if isinstance(node, ast.FunctionDef))
     assert {one.replay, *paths} <= {node.value for node in ast.walk(function) if isinstance(node, ast.Constant)}
 
@@ -74,7 +74,7 @@ def test_each_report_has_the_command_that_replays_on_the_current_files() -> None
     """All formats show the same command, quoted for a shell."""
     sample = result(("k8s",))
     findings = tuple(msgspec.structs.replace(one, replay="a b.json") for one in sample.findings)
-    sample = msgspec.structs.replace(sample, findings=findings, again=again(["my k8s"], {"nodes": 4}))
+    sample = msgspec.structs.replace(sample, findings=findings, again=replay_options(["my k8s"], {"nodes": 4}))
     console = Console(width=200)
     with console.capture() as capture:
         show(sample, console)

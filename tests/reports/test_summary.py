@@ -19,7 +19,7 @@ from kchaos.check.verdict import Finding
 from kchaos.cli import run_cli
 from kchaos.commands.file_types import MARKDOWN, PAGE, type_of
 from kchaos.commands.report import read_result
-from kchaos.engine.results.replay_command import again
+from kchaos.engine.results.replay_command import replay_options
 from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, Result, WorkloadResult
 from kchaos.reports import session
 from kchaos.reports.html import html
@@ -55,7 +55,7 @@ def shop(*findings: Finding, **fields: Any) -> Result:
         topology="6 nodes",
         examples=examples,
         objects=1,
-        again=again(["shop"]),
+        again=replay_options(["shop"]),
         findings=findings,
     )
     return replace(result, **fields)
@@ -96,7 +96,7 @@ every_report = pytest.mark.parametrize("render", [terminal, page, markdown])
     ],
 )
 def test_the_application_is_named_after_its_paths_or_workloads(paths: list[str], name: str) -> None:
-    assert application_name(shop(again=again(paths), workloads=(WEB,))) == name
+    assert application_name(shop(again=replay_options(paths), workloads=(WEB,))) == name
 
 
 def test_without_a_path_the_namespace_names_the_application() -> None:

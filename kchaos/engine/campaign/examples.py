@@ -12,17 +12,17 @@ import msgspec
 from kchaos.canonical import encode
 from kchaos.check.property import Violation
 from kchaos.engine.campaign.coverage import transitions
-from kchaos.engine.campaign.random_scenarios import Drawn, Variant
-from kchaos.engine.campaign.trigger_sweep import Word, vocabulary
+from kchaos.engine.campaign.random_scenarios import RandomScenario, Variant
+from kchaos.engine.campaign.trigger_sweep import EventPattern, event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.figures import Figures, measure
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.simulation.system import build
-from kchaos.properties.model_checks import remarked
+from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.scenario import At, Scenario, Step
 
 
-class Sort(StrEnum):
+class CaseKind(StrEnum):
     """Why an example is run."""
 
     CORPUS = "corpus"
@@ -35,13 +35,13 @@ class Sort(StrEnum):
 class Case(NamedTuple):
     """A planned example: a scenario without topology and inputs, and the number of masters to run it on."""
 
-    sort: Sort
+    sort: CaseKind
     scenario: Scenario
     masters: int
 
-    def drawn(self) -> Drawn:
+    def drawn(self) -> RandomScenario:
         """Return the case as a random scenario that can be mutated."""
-        return Drawn(self.scenario, self.masters)
+        return RandomScenario(self.scenario, self.masters)
 
 
 class Example(NamedTuple):
@@ -55,7 +55,7 @@ class Example(NamedTuple):
     figures: Figures
     virtual_s: float
     transitions: tuple[str, ...] = ()
-    words: tuple[Word, ...] = ()
+    words: tuple[EventPattern, ...] = ()
     """The types of event that occurred, for examples of level 1."""
     exercised: tuple[str, ...] = ()
     """Ids of the user-defined properties that were checked."""
@@ -83,7 +83,7 @@ def label_of(steps: Sequence[Step]) -> str:
     return THEN.join(parts) or NO_FAULT
 
 
-def call_of(step: Step) -> str:
+def describe_step(step: Step) -> str:
     """Describe a step, such as ``at 3 s: scale of Deployment/default/web (replicas 1), for 5 s``."""
     when = (
         f"at {step.when.s:g} s"
@@ -137,8 +137,10 @@ def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outco
         error.add_note(f"in example {number} ({case.sort}, {case.masters} masters): {steps}")
         raise
     figures = measure(outcome.run, system.settings.get("rates", {}))
-    found = tuple((prop.id, violation) for prop, violation in remarked(outcome.violations, case.scenario.steps))
-    words = tuple(vocabulary(outcome.run)) if case.sort is Sort.LEVEL1 else ()
+    found = tuple(
+        (prop.id, violation) for prop, violation in downgrade_model_bugs(outcome.violations, case.scenario.steps)
+    )
+    words = tuple(event_patterns(outcome.run)) if case.sort is CaseKind.LEVEL1 else ()
     return Example(
         number,
         case,

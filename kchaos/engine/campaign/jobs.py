@@ -10,17 +10,17 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import is_true
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.faults.catalog import catalog, faults_with
-from kchaos.models.faults.jobs import RUN, job_of, runs
+from kchaos.models.faults.jobs import RUN, job_of, rerunnable_jobs
 from kchaos.nemesis.fault import Trait
 from kchaos.scenario import At, Nth, Step
 
 
-def tried(system: System, booted: Boot) -> list[str]:
+def recreatable_jobs(system: System, booted: Boot) -> list[str]:
     """Return the Jobs and CronJobs that can be recreated: they completed during the boot, or left nothing behind."""
     refused = [object_id(r.obj) for r in booted.refused]
     jobs = booted.image.store.tables.get("jobs", {})
     out = []
-    for target in runs(list(system.objects)):
+    for target in rerunnable_jobs(list(system.objects)):
         job = jobs.get(target.partition("/")[2]) if target.startswith("Job/") else None
         if target not in refused and target not in booted.workloads and (job is None or is_true(job, "Complete")):
             out.append(target)
@@ -29,9 +29,9 @@ def tried(system: System, booted: Boot) -> list[str]:
 
 def job_scenarios(system: System, booted: Boot, faults: Sequence[str]) -> Iterator[tuple[Step, ...]]:
     """Yield scenarios that recreate each Job: without a fault, and with each fault while its first pod runs."""
-    zones, given = len(system.topology.zones), runs(list(system.objects))
+    zones, given = len(system.topology.zones), rerunnable_jobs(list(system.objects))
     kinds, hit_jobs = catalog(), faults_with(Trait.TAKES_NODE | Trait.KILLS_POD | Trait.BLOCKS_NEW_PODS)
-    for target in tried(system, booted):
+    for target in recreatable_jobs(system, booted):
         run, job = Step(do=RUN, args={"target": target}), job_of(target)
         chosen = [name for name in faults if name in hit_jobs and (kinds.get(name).target != "zone" or zones > 1)]
         if chosen:
@@ -58,7 +58,7 @@ def _running_event(job: str, given: Obj) -> dict[str, str]:
     }
 
 
-def met(examples: Iterable[Example]) -> list[str]:
+def jobs_hit_by_faults(examples: Iterable[Example]) -> list[str]:
     """Return the Jobs and CronJobs that were recreated under a fault in any of these examples."""
     return list(
         dict.fromkeys(

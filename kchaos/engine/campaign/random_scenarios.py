@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import msgspec
 from hypothesis import strategies as st
 
-from kchaos.engine.campaign.trigger_sweep import Word, faults_at
+from kchaos.engine.campaign.trigger_sweep import EventPattern, faults_at
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.strategies import draw
 from kchaos.scenario import At, Scenario, Step
@@ -37,18 +37,18 @@ class Variant(NamedTuple):
     masters: int
 
 
-class Drawn(NamedTuple):
+class RandomScenario(NamedTuple):
     """A random scenario without inputs, and the number of masters to run it on."""
 
     scenario: Scenario
     masters: int
 
 
-class Space(NamedTuple):
+class SearchSpace(NamedTuple):
     """The choices for random scenarios: each fault's ``targets``, and the events that it causes alone."""
 
     targets: Mapping[str, Sequence[str]]
-    words: Mapping[str, Sequence[Word]]
+    words: Mapping[str, Sequence[EventPattern]]
     variants: Sequence[Variant]
     operations: Sequence[str]
     """The faults that are user operations."""
@@ -59,15 +59,20 @@ class Space(NamedTuple):
 class _TargetedFault(NamedTuple):
     """A fault that can matter at an event."""
 
-    event_type: Word
+    event_type: EventPattern
     name: str
     args: dict[str, Any]
     for_s: float | None
 
 
 def draw_scenarios(
-    space: Space, count: int, seed: str, *, bit: Mapping[str, int] | None = None, pool: Sequence[Drawn] = ()
-) -> list[Drawn]:
+    space: SearchSpace,
+    count: int,
+    seed: str,
+    *,
+    bit: Mapping[str, int] | None = None,
+    pool: Sequence[RandomScenario] = (),
+) -> list[RandomScenario]:
     """Return ``count`` scenarios. ``bit`` counts each kind's effects so far; ``pool`` holds scenarios to mutate."""
     usable = [name for name, targets in space.targets.items() if targets]
     if not usable:
@@ -82,9 +87,9 @@ def _weight(times: int) -> int:
     return NEVER if times == 0 else RARE if times < 3 else 1
 
 
-def _event_types(space: Space, kinds: Sequence[str]) -> list[Word]:
+def _event_types(space: SearchSpace, kinds: Sequence[str]) -> list[EventPattern]:
     """Return the types of event that these kinds caused alone, each with its highest count."""
-    found: dict[tuple[tuple[str, str], ...], Word] = {}
+    found: dict[tuple[tuple[str, str], ...], EventPattern] = {}
     for event_type in (event_type for kind in kinds for event_type in space.words.get(kind, ())):
         key = tuple(event_type.event.items())
         if key not in found or found[key].times < event_type.times:
@@ -92,7 +97,7 @@ def _event_types(space: Space, kinds: Sequence[str]) -> list[Word]:
     return list(found.values())
 
 
-def _steps(space: Space, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
+def _steps(space: SearchSpace, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
     """Return a strategy for one step: at a time, at any event of these kinds, or at an event where it matters."""
     words = _event_types(space, kinds)
     times = st.integers(0, int(SPAN_S * 10)).map(lambda tenths: At(tenths / 10))
@@ -124,7 +129,7 @@ def _steps(space: Space, kinds: Sequence[str]) -> st.SearchStrategy[Step]:
     return st.one_of(usual, st.sampled_from(targeted).flatmap(_at_event)) if targeted else usual
 
 
-def _arguments(space: Space, name: str) -> st.SearchStrategy[dict[str, Any]]:
+def _arguments(space: SearchSpace, name: str) -> st.SearchStrategy[dict[str, Any]]:
     """Return a strategy for the arguments other than the target. Half of the time it uses the defaults."""
     known = {one.name: _value(one) for one in space.arguments.get(name, ()) if not one.target}
     return st.one_of(st.just({}), st.fixed_dictionaries({}, optional=known)) if known else st.just({})
@@ -154,8 +159,8 @@ def _noise() -> st.SearchStrategy[dict[str, Any]]:
 
 @st.composite
 def _scenarios(
-    pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, swarm: st.SearchStrategy[list[str]]
-) -> Drawn:
+    pick: Callable[[st.SearchStrategy[Any]], Any], space: SearchSpace, swarm: st.SearchStrategy[list[str]]
+) -> RandomScenario:
     kinds = pick(swarm)
     operations = [name for name in space.operations if space.targets.get(name)]
     first: list[Step] = []
@@ -168,25 +173,28 @@ def _scenarios(
 
 
 def _with_variant(
-    pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, steps: Sequence[Step], noise: dict[str, Any]
-) -> Drawn:
+    pick: Callable[[st.SearchStrategy[Any]], Any], space: SearchSpace, steps: Sequence[Step], noise: dict[str, Any]
+) -> RandomScenario:
     variant = pick(st.sampled_from(list(space.variants)))
-    return Drawn(Scenario(seed=variant.seed, steps=tuple(steps), noise=noise), variant.masters)
+    return RandomScenario(Scenario(seed=variant.seed, steps=tuple(steps), noise=noise), variant.masters)
 
 
 @st.composite
 def _mutated(
-    pick: Callable[[st.SearchStrategy[Any]], Any], space: Space, pool: Sequence[Drawn], kinds: Sequence[str]
-) -> Drawn:
+    pick: Callable[[st.SearchStrategy[Any]], Any],
+    space: SearchSpace,
+    pool: Sequence[RandomScenario],
+    kinds: Sequence[str],
+) -> RandomScenario:
     """Mutate a scenario from the pool: add a step, remove one, or move one to another event."""
-    drawn: Drawn = pick(st.sampled_from(list(pool)))
+    drawn: RandomScenario = pick(st.sampled_from(list(pool)))
     steps = list(drawn.scenario.steps)
     place = pick(st.integers(0, len(steps) - 1))
     how = pick(st.sampled_from(("more", "less", "other moment")))
     if how == "less" and len(steps) > 1:
         del steps[place]
     elif how == "other moment" and (words := _event_types(space, [step.do for step in steps])):
-        event_type: Word = pick(st.sampled_from(words))
+        event_type: EventPattern = pick(st.sampled_from(words))
         steps[place] = msgspec.structs.replace(
             steps[place], when=event_type.nth(pick(st.integers(1, event_type.times)))
         )

@@ -13,12 +13,12 @@ from typing import NamedTuple
 
 from kchaos.canonical import digest
 from kchaos.engine.campaign.coverage import Coverage, Summary
-from kchaos.engine.campaign.examples import Case, Example, Sort
-from kchaos.engine.campaign.random_scenarios import Drawn, Space, draw_scenarios
+from kchaos.engine.campaign.examples import Case, CaseKind, Example
+from kchaos.engine.campaign.random_scenarios import RandomScenario, SearchSpace, draw_scenarios
 from kchaos.engine.campaign.runners import Runner, runner
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.campaign.sweep import Sweep
-from kchaos.engine.campaign.trigger_sweep import Word
+from kchaos.engine.campaign.trigger_sweep import EventPattern
 from kchaos.engine.campaign.trigger_sweep import scenarios as trigger_sweep
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.support.signals import Terminated
@@ -73,7 +73,7 @@ class BudgetOption(NamedTuple):
         )
 
 
-class Done(NamedTuple):
+class CampaignRun(NamedTuple):
     """A finished or interrupted campaign."""
 
     examples: tuple[Example, ...]
@@ -91,13 +91,13 @@ class Done(NamedTuple):
         """Return whether all of level 1 ran, or all of this shard's part of it."""
         return self.level1[0] == self.level1[1]
 
-    def count(self, sort: Sort) -> int:
+    def count(self, sort: CaseKind) -> int:
         """Return how many examples of one type ran."""
         return sum(one.case.sort is sort for one in self.examples)
 
     def digest(self) -> str:
         """Hash the digests of all examples in order, except replayed failures, which depend on the corpus folder."""
-        return digest([one.digest for one in self.examples if one.case.sort is not Sort.CORPUS])
+        return digest([one.digest for one in self.examples if one.case.sort is not CaseKind.CORPUS])
 
 
 class _Planner:
@@ -110,7 +110,7 @@ class _Planner:
         masters: int,
         budget: BudgetOption,
         corpus: Sequence[Case],
-        space: Space | None,
+        space: SearchSpace | None,
         shard: Shard,
     ) -> None:
         self._sweep = plan
@@ -118,8 +118,8 @@ class _Planner:
         self._masters = masters
         self.corpus = corpus
         self._space = space
-        self._pool: list[Drawn] = []
-        self._level1_events: list[tuple[tuple[Step, ...], Sequence[Word]]] = []
+        self._pool: list[RandomScenario] = []
+        self._level1_events: list[tuple[tuple[Step, ...], Sequence[EventPattern]]] = []
         """The steps of each example of level 1, and the events that they caused."""
         self.triggers = 0
         """How many scenarios the trigger sweep has, once level 1 has run."""
@@ -134,14 +134,14 @@ class _Planner:
         """Yield the cases of each round. Pass every finished example to :meth:`learn` before the next round."""
         if self.corpus:
             yield list(self.corpus)
-        yield [self._case(Sort.LEVEL1, steps) for steps in self.level1]
+        yield [self._case(CaseKind.LEVEL1, steps) for steps in self.level1]
         if self._sweep.triggers:
             yield from self._triggered()
         pairs = drawn = 0
         while pairs < len(self.pairs) or drawn < self.drawn:
             ahead = min(ROUND, len(self.pairs) - pairs)
             if ahead > 0:
-                yield [self._case(Sort.PAIR, self._sweep.pair(i)) for i in self.pairs[pairs : pairs + ahead]]
+                yield [self._case(CaseKind.PAIR, self._sweep.pair(i)) for i in self.pairs[pairs : pairs + ahead]]
                 pairs += ahead
             ahead = min(ROUND, self.drawn - drawn)
             if ahead > 0:
@@ -149,7 +149,7 @@ class _Planner:
                 if not found:
                     self.drawn = drawn
                     continue
-                yield [Case(Sort.DRAWN, one.scenario, one.masters) for one in found]
+                yield [Case(CaseKind.DRAWN, one.scenario, one.masters) for one in found]
                 drawn += ahead
 
     def _triggered(self) -> Iterator[list[Case]]:
@@ -158,15 +158,15 @@ class _Planner:
         left = DEFAULT_TRIGGERED if self._budget.seconds is None else len(found)
         if self._budget.examples is not None:
             left = max(0, self._budget.examples - len(self.level1))
-        yield [self._case(Sort.TRIGGERED, steps) for steps in found[:left]]
+        yield [self._case(CaseKind.TRIGGERED, steps) for steps in found[:left]]
 
-    def _case(self, sort: Sort, steps: tuple[Step, ...]) -> Case:
+    def _case(self, sort: CaseKind, steps: tuple[Step, ...]) -> Case:
         return Case(sort, Scenario(seed=self._seed, steps=steps), self._masters)
 
-    def _draw(self, count: int, number: int) -> list[Drawn]:
+    def _draw(self, count: int, number: int) -> list[RandomScenario]:
         assert self._space is not None
         words = {
-            name: [Word(dict(event), times) for event, times in known.items()]
+            name: [EventPattern(dict(event), times) for event, times in known.items()]
             for name, known in self._event_counts.items()
         }
         space = self._space._replace(words=words)
@@ -184,11 +184,11 @@ class _Planner:
             known = self._event_counts.setdefault(one.steps[0].do, {})
             key = tuple(event_type.event.items())
             known[key] = max(event_type.times, known.get(key, 0))
-        if new and one.case.sort is Sort.DRAWN:
+        if new and one.case.sort is CaseKind.DRAWN:
             self._pool = [*self._pool, one.case.drawn()][-POOL:]
 
 
-def _shares(plan: Sweep, budget: BudgetOption, space: Space | None) -> tuple[int, int]:
+def _shares(plan: Sweep, budget: BudgetOption, space: SearchSpace | None) -> tuple[int, int]:
     """Return how many pairs and how many random scenarios are planned."""
     if plan.triggers:
         return 0, 0
@@ -204,7 +204,7 @@ def _shares(plan: Sweep, budget: BudgetOption, space: Space | None) -> tuple[int
 
 
 def _planned(
-    plan: Sweep, budget: BudgetOption, space: Space | None, shard: Shard
+    plan: Sweep, budget: BudgetOption, space: SearchSpace | None, shard: Shard
 ) -> tuple[Sequence[tuple[Step, ...]], Sequence[int], int]:
     """Return a shard's part of the plan: scenarios of level 1, indexes of pairs, and the number of random ones."""
     level1 = plan.level1 if budget.examples is None or budget.level1 else plan.level1[: budget.examples]
@@ -212,7 +212,7 @@ def _planned(
     return shard.part(level1), shard.part(range(pairs)), len(shard.part(range(drawn)))
 
 
-def planned(plan: Sweep, budget: BudgetOption, space: Space | None, shard: Shard = Shard()) -> int:  # noqa: B008  # immutable
+def planned(plan: Sweep, budget: BudgetOption, space: SearchSpace | None, shard: Shard = Shard()) -> int:  # noqa: B008  # immutable
     """Return how many examples are planned. With a time budget, only level 1 is known in advance."""
     level1, pairs, drawn = _planned(plan, budget, space, shard)
     if budget.seconds is not None:
@@ -232,10 +232,10 @@ def campaign(
     jobs: int = 1,
     progress: Callable[[Example], None] | None = None,
     corpus: Sequence[Case] = (),
-    space: Space | None = None,
+    space: SearchSpace | None = None,
     shard: Shard = Shard(),  # noqa: B008  # immutable
-    keep: Callable[[Done], None] | None = None,
-) -> Done:
+    keep: Callable[[CampaignRun], None] | None = None,
+) -> CampaignRun:
     """Run the corpus, level 1, then pairs and (with a ``space``) random scenarios, within the budget.
 
     Ctrl-C or SIGTERM returns what has run so far. ``corpus`` does not count towards the budget. ``keep`` periodically
@@ -251,11 +251,11 @@ def campaign(
     def left() -> tuple[float, float]:
         return (math.inf, until - time.monotonic()) if until is not None else (total - len(found), math.inf)
 
-    def done(interrupted: bool, terminated: bool = False) -> Done:
-        ran = {sort: sum(one.case.sort is sort for one in found) for sort in Sort}
-        level1, pairs = (ran[Sort.LEVEL1], len(shard.part(plan.level1))), (ran[Sort.PAIR], len(plan.pairs))
-        triggers = (ran[Sort.TRIGGERED], planner.triggers)
-        return Done(tuple(found), level1, pairs, interrupted, terminated, planner.coverage.summary(), triggers)
+    def done(interrupted: bool, terminated: bool = False) -> CampaignRun:
+        ran = {sort: sum(one.case.sort is sort for one in found) for sort in CaseKind}
+        level1, pairs = (ran[CaseKind.LEVEL1], len(shard.part(plan.level1))), (ran[CaseKind.PAIR], len(plan.pairs))
+        triggers = (ran[CaseKind.TRIGGERED], planner.triggers)
+        return CampaignRun(tuple(found), level1, pairs, interrupted, terminated, planner.coverage.summary(), triggers)
 
     runs = runner(system, booted, seed, jobs, left)
     kept, wait_s = time.monotonic(), KEEP_S

@@ -15,7 +15,7 @@ from typing import Protocol
 from kchaos.engine.campaign.examples import Case, Example, Variants, example
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.support.cpu_count import processors
-from kchaos.engine.support.workers import WorkerGone, Workers
+from kchaos.engine.support.workers import WorkerDied, Workers
 
 AUTO = 0
 """A value for ``jobs``: use up to one process per CPU, once enough work is left to justify starting them."""
@@ -67,7 +67,7 @@ class ParallelRunner:
     def __init__(self, local: LocalRunner, system: System, seed: int, jobs: int) -> None:
         self._local = local
         self._workers: Workers | None = None
-        with suppress(OSError, WorkerGone):  # out of processes or memory: run everything here
+        with suppress(OSError, WorkerDied):  # out of processes or memory: run everything here
             self._workers = Workers(jobs, _prepare, (system, seed))
 
     def answers(self, work: Iterator[Work]) -> Generator[Example]:
@@ -84,7 +84,7 @@ class ParallelRunner:
                 for found in self._workers.answers(tracked()):
                     pending.popleft()
                     yield found
-            except WorkerGone:
+            except WorkerDied:
                 self.close()
         yield from self._local.answers(iter(pending))
         yield from self._local.answers(work)

@@ -18,7 +18,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from kchaos.engine.campaign.write_sweep import Case, Moment
+from kchaos.engine.campaign.write_sweep import Case, WritePoint
 from kchaos.engine.simulation.boot import Boot
 from kchaos.models.api.tree import get
 from kchaos.models.controlplane import RESTART_S
@@ -38,7 +38,7 @@ def with_masters(topology: Topology) -> Topology:
     return topology if topology.masters >= MASTERS else msgspec.structs.replace(topology, masters=MASTERS)
 
 
-def stale(booted: Boot, found: Sequence[Moment], index: int) -> Sequence[Case]:
+def stale(booted: Boot, found: Sequence[WritePoint], index: int) -> Sequence[Case]:
     """Return the stale-view cases for one write. Time travel needs a later creation or deletion."""
     moment = found[index]
     local = leader(booted, moment.process)
@@ -47,7 +47,7 @@ def stale(booted: Boot, found: Sequence[Moment], index: int) -> Sequence[Case]:
     def frozen(server: str, for_s: float) -> Step:
         return Step(do="stale-apiserver", args={"target": server}, when=moment.when, for_s=for_s)
 
-    def restart(after: Moment) -> Step:
+    def restart(after: WritePoint) -> Step:
         return Step(do="leader-crash", args={"target": moment.process, "server": other}, when=after.when)
 
     restart_s = RESTART_S + AFTER_RESTART_S

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 
 from kchaos.engine.campaign.jobs import job_scenarios
-from kchaos.engine.campaign.random_scenarios import Space, Variant
+from kchaos.engine.campaign.random_scenarios import SearchSpace, Variant
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.targets import targets_of
 from kchaos.errors import InvalidScenario
@@ -52,7 +52,7 @@ class Sweep(NamedTuple):
         return (first, Step(do=second.do, args=second.args, when=At(1.0 if together else SECOND_S)))
 
 
-def choose(names: str | None, kinds: Catalog[Cluster]) -> list[str]:
+def parse_faults(names: str | None, kinds: Catalog[Cluster]) -> list[str]:
     """Parse a comma-separated list of faults and groups. None gives the faults of level 1.
 
     Groups include ``process``, ``api``, ``watch``, ``network``, ``clock`` and ``all``. Raises InvalidScenario for
@@ -119,7 +119,7 @@ MASTERS = (f"leader({MANAGER})", f"leader({SCHEDULER})", "server-of(user)", "min
 """Symbolic master targets for random scenarios. They are valid with one master and with three."""
 
 
-def space(system: System, booted: Boot, faults: Sequence[str], seed: int, more_seeds: int = 1) -> Space:
+def search_space(system: System, booted: Boot, faults: Sequence[str], seed: int, more_seeds: int = 1) -> SearchSpace:
     """Return the choices for random scenarios: these faults on all targets, several seeds, one or three masters."""
     kinds = catalog()
     masters = system.topology.masters
@@ -133,4 +133,4 @@ def space(system: System, booted: Boot, faults: Sequence[str], seed: int, more_s
     variants = [Variant(seed, masters), Variant(seed, 3 if masters == 1 else 1)]
     variants += [Variant(seed + 1 + i, masters) for i in range(more_seeds)]
     operations = [kind.name for kind in kinds if kind.operation]
-    return Space(targets, {}, variants, operations, {name: kinds.get(name).arguments for name in targets})
+    return SearchSpace(targets, {}, variants, operations, {name: kinds.get(name).arguments for name in targets})

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from kchaos.engine.campaign.sweep import Sweep, choose, sweep
+from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
 from kchaos.engine.campaign.write_sweep import operations
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.faults.catalog import catalog
@@ -18,7 +18,7 @@ def plan_triggers(system: System, booted: Boot, selection: str | None) -> Sweep:
     defaults are the operations of the write sweep, and all faults that can matter.
     """
     kinds = catalog()
-    chosen = choose(selection, kinds) if selection is not None else None
+    chosen = parse_faults(selection, kinds) if selection is not None else None
     causes = [name for name in chosen or () if kinds.get(name).level1]
     faults = tuple(name for name in chosen or () if name not in causes)
     steps = operations(system, booted, causes or None)

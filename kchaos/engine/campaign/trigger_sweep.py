@@ -27,7 +27,7 @@ HELD_S = 20.0
 """Longer than a component takes to restart."""
 
 
-class Word(NamedTuple):
+class EventPattern(NamedTuple):
     """One type of event: its pattern for :class:`Nth`, and how often it occurred in the undisturbed run."""
 
     event: dict[str, str]
@@ -63,7 +63,7 @@ def commit(write: Write) -> dict[str, str]:
     return {"on": "commit", "type": write.type, "resource": write.resource, "actor": write.actor}
 
 
-def vocabulary(run: Run) -> list[Word]:
+def event_patterns(run: Run) -> list[EventPattern]:
     """Return the types of event in a run, in order of first occurrence.
 
     These are commits by type, resource and actor, and create requests, which fire before anything is stored.
@@ -83,10 +83,10 @@ def vocabulary(run: Run) -> list[Word]:
         for event in events:
             key = tuple(event.items())
             counts[key] = counts.get(key, 0) + 1
-    return [Word(dict(key), count) for key, count in counts.items()]
+    return [EventPattern(dict(key), count) for key, count in counts.items()]
 
 
-def faults_at(event_type: Word) -> list[tuple[str, dict[str, Any], float | None]]:
+def faults_at(event_type: EventPattern) -> list[tuple[str, dict[str, Any], float | None]]:
     """Return the faults that can matter at an event: name, arguments, for how long (None: to the end)."""
     out: list[tuple[str, dict[str, Any], float | None]] = []
     if event_type.actor not in EXTERNAL_ACTORS:
@@ -108,7 +108,7 @@ def faults_at(event_type: Word) -> list[tuple[str, dict[str, Any], float | None]
     return out
 
 
-def triggered(event_types: Sequence[Word], faults: Sequence[str] | None = None) -> Iterator[Step]:
+def triggered(event_types: Sequence[EventPattern], faults: Sequence[str] | None = None) -> Iterator[Step]:
     """Yield each fault at each event of one operation. ``faults`` limits the names.
 
     All first occurrences come before all second ones, so a race that occurs repeatedly is found early.
@@ -119,7 +119,7 @@ def triggered(event_types: Sequence[Word], faults: Sequence[str] | None = None) 
                 yield Step(do=name, args=args, when=event_type.nth(n), for_s=for_s)
 
 
-def together(event_types: Sequence[Word]) -> Iterator[tuple[Step, Step]]:
+def triggered_pairs(event_types: Sequence[EventPattern]) -> Iterator[tuple[Step, Step]]:
     """Yield two faults per event: a stale view, and a reason to act on it. Most cache races need both."""
     for n, event_type in _events(event_types):
         found = {name: (args, for_s) for name, args, for_s in faults_at(event_type)}
@@ -133,7 +133,7 @@ def together(event_types: Sequence[Word]) -> Iterator[tuple[Step, Step]]:
                     yield first, second
 
 
-def _events(event_types: Sequence[Word]) -> Iterator[tuple[int, Word]]:
+def _events(event_types: Sequence[EventPattern]) -> Iterator[tuple[int, EventPattern]]:
     for n in range(1, max((event_type.times for event_type in event_types), default=0) + 1):
         for event_type in event_types:
             if n <= event_type.times:
@@ -141,14 +141,14 @@ def _events(event_types: Sequence[Word]) -> Iterator[tuple[int, Word]]:
 
 
 def scenarios(
-    operations: Sequence[tuple[tuple[Step, ...], Sequence[Word]]], faults: Sequence[str] | None = None
+    operations: Sequence[tuple[tuple[Step, ...], Sequence[EventPattern]]], faults: Sequence[str] | None = None
 ) -> list[tuple[Step, ...]]:
     """Interleave the sweeps of several operations, given with their events: one fault per event, then two."""
 
-    def sweep_operation(operation: tuple[Step, ...], event_types: Sequence[Word]) -> Iterator[tuple[Step, ...]]:
+    def sweep_operation(operation: tuple[Step, ...], event_types: Sequence[EventPattern]) -> Iterator[tuple[Step, ...]]:
         for step in triggered(event_types, faults):
             yield (*operation, step)
-        for both in together(event_types):
+        for both in triggered_pairs(event_types):
             if faults is None or all(step.do in faults for step in both):
                 yield (*operation, *both)
 

@@ -27,7 +27,7 @@ IGNORED_ACTORS = ("user", "kubelet", "kube-controller-manager", "")
 _WRITE_NAMES = {"ADDED": "creation", "MODIFIED": "change", "DELETED": "removal"}
 
 
-class Moment(NamedTuple):
+class WritePoint(NamedTuple):
     """One write of the undisturbed run: the ``n``-th of its type, kind and actor since chaos began."""
 
     event: dict[str, str]
@@ -61,12 +61,12 @@ class Moment(NamedTuple):
 class Case(NamedTuple):
     """One disturbance at one write, with its description and faults."""
 
-    moment: Moment
+    moment: WritePoint
     words: str
     steps: tuple[Step, ...]
 
 
-Disturb = Callable[[Boot, Sequence[Moment], int], Sequence[Case]]
+Disturb = Callable[[Boot, Sequence[WritePoint], int], Sequence[Case]]
 """Returns the cases for one write, given all writes of the operation and that write's index."""
 
 
@@ -94,7 +94,7 @@ class CaseResult(NamedTuple):
         return bool(self.differences or self.destroyed or self.violations)
 
 
-def crash(booted: Boot, found: Sequence[Moment], index: int) -> Sequence[Case]:
+def crash(booted: Boot, found: Sequence[WritePoint], index: int) -> Sequence[Case]:
     """Return the crash of the process that wrote."""
     moment = found[index]
     return [
@@ -106,7 +106,7 @@ def crash(booted: Boot, found: Sequence[Moment], index: int) -> Sequence[Case]:
     ]
 
 
-def moments(run: Run) -> list[Moment]:
+def write_points(run: Run) -> list[WritePoint]:
     """Return each write that controllers and the scheduler made in an undisturbed run while the operation went on."""
     counts: dict[tuple[str, str, str], int] = {}
     out = []
@@ -115,7 +115,7 @@ def moments(run: Run) -> list[Moment]:
             key = (write.actor, write.resource, write.type)
             counts[key] = counts.get(key, 0) + 1
             weighty = write.type != "MODIFIED" or begins_deletion(write)
-            out.append(Moment(commit(write), counts[key], write.t, weighty))
+            out.append(WritePoint(commit(write), counts[key], write.t, weighty))
     return out
 
 
@@ -138,7 +138,7 @@ def sweep_writes(
     """Yield the result of each disturbance of one operation."""
     undisturbed = run(system, booted, Scenario(seed=seed, steps=(operation,)))
     wanted, before, known = end_state(undisturbed.run), destructions(undisturbed.run), _safety_violations(undisturbed)
-    writes = moments(undisturbed.run)
+    writes = write_points(undisturbed.run)
     for index in range(len(writes)):
         for case in disturb(booted, writes, index):
             found = run(system, booted, Scenario(seed=seed, steps=(operation, *case.steps)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from kchaos.models.anti_affinity import kept_away, takes_port
+from kchaos.models.anti_affinity import anti_affinity_selectors, uses_host_port
 from kchaos.models.api.tree import Obj
 
 
@@ -18,7 +18,7 @@ def separate_nodes_needed(pods: Sequence[tuple[int, Obj, Obj]]) -> int:
 
 def _group(meta: Obj, spec: Obj, count: int, pods: Sequence[tuple[int, Obj, Obj]]) -> int:
     """Return how many nodes a workload needs together with the workloads that it avoids."""
-    tests, ports = kept_away(spec), takes_port(spec)
+    tests, ports = anti_affinity_selectors(spec), uses_host_port(spec)
     if not tests and not ports:
         return 0
     space = meta.get("namespace", "")

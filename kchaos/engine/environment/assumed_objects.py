@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from kchaos.engine.environment.static_volumes import SIZE, handmade
+from kchaos.engine.environment.static_volumes import SIZE, assumed_static_volumes
 from kchaos.engine.environment.volume_claims import (
     claims_in,
-    made_claims,
+    generated_claims,
+    is_from_topology,
     near_claim,
     pod_spec,
-    shown,
-    shows,
+    topology_lists,
     wanted_class,
 )
 from kchaos.models.api.tree import Obj, get
@@ -36,17 +36,22 @@ ASSUMED = "taken to exist"
 """The description of an assumed PriorityClass. It is stored in the object, so rewording it changes digests."""
 
 
-def assumed(objects: Sequence[Obj], context: Sequence[Obj]) -> list[Obj]:
+def objects_to_assume(objects: Sequence[Obj], context: Sequence[Obj]) -> list[Obj]:
     """Return the objects assumed to exist besides ``objects`` and ``context``, classes first."""
     everything = [*context, *objects]
-    return [*_storage_classes(everything), *_priority_classes(everything), *handmade(everything), *_claims(everything)]
+    return [
+        *_storage_classes(everything),
+        *_priority_classes(everything),
+        *assumed_static_volumes(everything),
+        *_claims(everything),
+    ]
 
 
 # -- storage classes ---------------------------------------------------------------------------------------------------
 
 
 def _storage_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
-    if shows(everything, "StorageClass"):
+    if topology_lists(everything, "StorageClass"):
         return
     existing = [one for one in everything if one["kind"] == "StorageClass"]
     names = {one["metadata"].get("name") for one in existing}
@@ -56,7 +61,7 @@ def _storage_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
     names |= {
         get(one, "spec", "storageClassName")
         for one in everything
-        if one["kind"] == "PersistentVolume" and not shown(one)
+        if one["kind"] == "PersistentVolume" and not is_from_topology(one)
     }
     wanted = [
         wanted_class(claim) for one in everything for _, claim in claims_in(one) if not get(claim, "spec", "volumeName")
@@ -69,7 +74,7 @@ def _storage_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
 
 def _priority_classes(everything: Sequence[Obj]) -> Iterator[Obj]:
     """Yield the missing classes that pods name. Their real values are unknown, so all get the default priority."""
-    if shows(everything, "PriorityClass"):
+    if topology_lists(everything, "PriorityClass"):
         return
     names = {one["metadata"].get("name") for one in everything if one["kind"] == "PriorityClass"} | set(
         SYSTEM_PRIORITIES
@@ -97,7 +102,7 @@ def _claims(everything: Sequence[Obj]) -> Iterator[Obj]:
             existing.setdefault(one["metadata"].get("namespace", "default"), []).append(
                 str(one["metadata"].get("name", ""))
             )
-    generated = made_claims(everything)
+    generated = generated_claims(everything)
     users: dict[tuple[str, str], int] = {}
     for one in everything:
         space, (_, spec) = one["metadata"].get("namespace", "default"), pod_spec(one)

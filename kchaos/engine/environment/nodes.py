@@ -13,7 +13,7 @@ import msgspec
 
 from kchaos.engine.environment.anti_affinity import separate_nodes_needed
 from kchaos.engine.environment.node_pools import REGION, describe_pool, missing_pools, nodes_of
-from kchaos.engine.environment.volume_claims import SHOWN
+from kchaos.engine.environment.volume_claims import FROM_TOPOLOGY
 from kchaos.engine.inputs.size_limit import NODES
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import did_you_mean
@@ -40,7 +40,7 @@ _STANDARD_LABELS = (
 )
 
 
-class Machines(NamedTuple):
+class ClusterNodes(NamedTuple):
     """A topology, the objects that come with it (classes, quotas), and a description for reports."""
 
     topology: Topology
@@ -58,7 +58,7 @@ class TopologyFile(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     memory: str = "32Gi"
 
 
-def of_numbers(nodes: int | None, zones: int | None, objects: Sequence[Obj]) -> Machines:
+def nodes_from_counts(nodes: int | None, zones: int | None, objects: Sequence[Obj]) -> ClusterNodes:
     """Return the nodes for ``--nodes`` and ``--zones``.
 
     The default is three zones and enough nodes for the pods' requests, at least two per zone.
@@ -98,7 +98,7 @@ def of_numbers(nodes: int | None, zones: int | None, objects: Sequence[Obj]) -> 
     if assumed:
         shape += f", and nodes assumed to exist: {'; '.join(assumed)}"
     why = "" if nodes else ", sized by what the pods request (--nodes, --zones or --topology change it)"
-    return Machines(topology, (), shape + why)
+    return ClusterNodes(topology, (), shape + why)
 
 
 def _joined(nodes: Sequence[NodeSpec], more: Sequence[NodeSpec]) -> tuple[NodeSpec, ...]:
@@ -212,7 +212,7 @@ def _needed(objects: Sequence[Obj], cpu: int, memory: int) -> int:
     return max(1, math.ceil(max(by_cpu, by_memory, by_count)), separate_nodes_needed(groups))
 
 
-def of_file(path: Path) -> Machines:
+def nodes_from_file(path: Path) -> ClusterNodes:
     """Read a topology file, native or from `kubectl get nodes,sc,pc,pv,quota -o yaml`. Raises InvalidScenario."""
     where = str(path)
     try:
@@ -262,10 +262,10 @@ def of_file(path: Path) -> Machines:
         _check_node(specs[-1], partial(_field_at, where, manifest))
     topology = Topology(nodes=tuple(specs), masters=3 if len(masters) >= 3 else 1)
     also = f", {len(masters)} of them for the control plane" if masters and workers else ""
-    return Machines(topology, others, f"{len(nodes)} nodes {_in_zones(topology)}{also}, from {where}")
+    return ClusterNodes(topology, others, f"{len(nodes)} nodes {_in_zones(topology)}{also}, from {where}")
 
 
-def _native_topology(document: Document, where: str) -> Machines:
+def _native_topology(document: Document, where: str) -> ClusterNodes:
     try:
         found = msgspec.convert(document.value, TopologyFile)
     except msgspec.ValidationError as error:
@@ -310,7 +310,7 @@ def _native_topology(document: Document, where: str) -> Machines:
             )
         _check_nodes(document, found.nodes, where)
         topology = Topology(nodes=found.nodes, masters=found.masters)
-    return Machines(topology, (), f"{len(topology.nodes)} nodes {_in_zones(topology)}, from {where}")
+    return ClusterNodes(topology, (), f"{len(topology.nodes)} nodes {_in_zones(topology)}, from {where}")
 
 
 def _in_zones(topology: Topology) -> str:
@@ -423,7 +423,11 @@ def _mark_from_topology(obj: Obj) -> Obj:
     if claim := get(found, "spec", "claimRef"):  # the claim is recreated here, with another uid
         found = put(found, {k: claim[k] for k in ("kind", "namespace", "name") if k in claim}, "spec", "claimRef")
     notes = get(found, "metadata", "annotations", default={})
-    return found if obj["kind"] == "ResourceQuota" else put(found, {**notes, SHOWN: "true"}, "metadata", "annotations")
+    return (
+        found
+        if obj["kind"] == "ResourceQuota"
+        else put(found, {**notes, FROM_TOPOLOGY: "true"}, "metadata", "annotations")
+    )
 
 
 def _clean(obj: Obj) -> Obj:

@@ -9,9 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.environment.volume_claims import claims_in, near_claim, shown, shows, wanted_class
+from kchaos.engine.environment.volume_claims import (
+    claims_in,
+    is_from_topology,
+    near_claim,
+    topology_lists,
+    wanted_class,
+)
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.pods import labels, notes_of
+from kchaos.models.api.pods import annotations_of, labels
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import (
@@ -19,22 +25,22 @@ from kchaos.models.controllers.volumes_decide import (
     NO_PROVISIONER,
     PROVISIONED_BY,
     ZONE,
-    asked,
     claim_key,
     claims_of,
     class_of,
     many_nodes,
+    mismatch_reason,
+    requested_size,
     reserved_for,
     size_of,
-    unfit,
 )
-from kchaos.models.storageclasses import OWN, Sort, sort_of
+from kchaos.models.storageclasses import ASSUMED_DOMAIN, VolumeType, volume_type_of_name
 
 SIZE = "10Gi"
 """The size for a claim that requests none."""
 SPARE = 2
 """Extra pods that a StatefulSet may get beyond its replicas, each with its own claim."""
-_REACH = {Sort.ZONAL: ZONE, Sort.NODE: HOSTNAME}
+_REACH = {VolumeType.ZONAL: ZONE, VolumeType.NODE: HOSTNAME}
 
 
 class StaticClaim(NamedTuple):
@@ -67,10 +73,16 @@ class StaticClaim(NamedTuple):
         return f"claim {name}" + (f" of StatefulSet {self.owner['metadata'].get('name')}" if self.path else "")
 
     @property
-    def sort(self) -> Sort:
+    def sort(self) -> VolumeType:
         """Return the assumed type of its volume."""
-        found = sort_of(" ".join((wanted_class(self.claim) or "", self.volume)).strip())
-        return Sort.SHARED if many_nodes(self.claim) else Sort.NODE if self.local and found is Sort.ZONAL else found
+        found = volume_type_of_name(" ".join((wanted_class(self.claim) or "", self.volume)).strip())
+        return (
+            VolumeType.SHARED
+            if many_nodes(self.claim)
+            else VolumeType.NODE
+            if self.local and found is VolumeType.ZONAL
+            else found
+        )
 
 
 def static_claims(everything: Sequence[Obj]) -> Iterator[StaticClaim]:
@@ -80,7 +92,7 @@ def static_claims(everything: Sequence[Obj]) -> Iterator[StaticClaim]:
     }
     static_classes = {"", *(name for name, provisioner in classes.items() if provisioner == NO_PROVISIONER)}
     static_classes |= {
-        class_of(one) for one in everything if one["kind"] == "PersistentVolume" and not shown(one)
+        class_of(one) for one in everything if one["kind"] == "PersistentVolume" and not is_from_topology(one)
     } - classes.keys()
     scaled = autoscalers(everything)
     for one in everything:
@@ -140,9 +152,9 @@ def candidate_volumes(static: StaticClaim, given: VolumeIndex) -> list[Obj]:
     return [one for one in free if class_of(one) not in classes]
 
 
-def handmade(everything: Sequence[Obj]) -> Iterator[Obj]:
+def assumed_static_volumes(everything: Sequence[Obj]) -> Iterator[Obj]:
     """Yield the volumes that are assumed to exist, each reserved for its claim."""
-    if shows(everything, "PersistentVolume"):
+    if topology_lists(everything, "PersistentVolume"):
         return
     given = VolumeIndex.of(everything)
     for static in static_claims(everything):
@@ -151,7 +163,7 @@ def handmade(everything: Sequence[Obj]) -> Iterator[Obj]:
         for name in static.names[: 1 if static.volume else None]:
             volume_name = static.volume or f"{static.space}.{name}"
             spec = {
-                "capacity": {"storage": SIZE if asked(static.claim) == "0" else asked(static.claim)},
+                "capacity": {"storage": SIZE if requested_size(static.claim) == "0" else requested_size(static.claim)},
                 "accessModes": get(static.claim, "spec", "accessModes", default=["ReadWriteOnce"]),
                 "volumeMode": get(static.claim, "spec", "volumeMode", default="Filesystem"),
                 "claimRef": {
@@ -162,18 +174,20 @@ def handmade(everything: Sequence[Obj]) -> Iterator[Obj]:
                 },
                 "persistentVolumeReclaimPolicy": "Retain",
                 "storageClassName": wanted_class(static.claim) or "",
-                "csi": {"driver": f"{static.sort.name.lower()}.{OWN}", "volumeHandle": volume_name},
+                "csi": {"driver": f"{static.sort.name.lower()}.{ASSUMED_DOMAIN}", "volumeHandle": volume_name},
             }
             yield {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": volume_name}, "spec": spec}
 
 
-def settled(volumes: Iterable[Obj], pods: Iterable[Obj], nodes: Mapping[str, Obj]) -> Iterator[Obj]:
+def pinned_volumes(volumes: Iterable[Obj], pods: Iterable[Obj], nodes: Mapping[str, Obj]) -> Iterator[Obj]:
     """Yield the assumed zonal and local volumes, pinned to where their pods run, as an administrator would."""
     homes = {key: str(pod["spec"]["nodeName"]) for pod in pods if pod["spec"].get("nodeName") for key in claims_of(pod)}
     for one in volumes:
         driver, node = str(get(one, "spec", "csi", "driver", default="")), nodes.get(homes.get(claim_key(one), ""))
         label = (
-            _REACH.get(sort_of(driver)) if driver.endswith(f".{OWN}") and PROVISIONED_BY not in notes_of(one) else None
+            _REACH.get(volume_type_of_name(driver))
+            if driver.endswith(f".{ASSUMED_DOMAIN}") and PROVISIONED_BY not in annotations_of(one)
+            else None
         )
         if label is None or node is None or one["spec"].get("nodeAffinity") or label not in labels(node):
             continue
@@ -190,7 +204,7 @@ def why_unbound(static: StaticClaim, claim: Obj, given: VolumeIndex, volumes: Ma
     ]
     if static.volume and static.volume not in volumes:
         near = [str(one["metadata"]["name"]) for one in candidates]
-        where = "the topology" if any(map(shown, volumes.values())) else "the files"
+        where = "the topology" if any(map(is_from_topology, volumes.values())) else "the files"
         return (
             f"PersistentVolume {static.volume}, which it names, is not in {where}",
             f"did you mean {near[0]}?" if near else "write one that exists",
@@ -214,7 +228,7 @@ def _differs(volume: Obj, claim: Obj) -> tuple[str, str]:
     kinds = [class_of(one) or '""' for one in (volume, claim)]
     return {
         "requested PV is too small": (
-            f"it has {size_of(volume)}, the claim requests {asked(claim)}",
+            f"it has {size_of(volume)}, the claim requests {requested_size(claim)}",
             "request no more than it has",
         ),
         "storageClassName does not match": (
@@ -226,4 +240,4 @@ def _differs(volume: Obj, claim: Obj) -> tuple[str, str]:
             f"write accessModes: [{modes[0]}] in the claim",
         ),
         "incompatible volumeMode": ("its volumeMode is different", "write the same volumeMode in both"),
-    }.get(unfit(volume, claim), ("its labels do not match the claim's selector", "give it these labels"))
+    }.get(mismatch_reason(volume, claim), ("its labels do not match the claim's selector", "give it these labels"))

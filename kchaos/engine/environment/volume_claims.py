@@ -9,18 +9,18 @@ from kchaos.hints import closest
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.controllers.volumes_decide import BETA_CLASS
 
-SHOWN = "kchaos.io/shown"
+FROM_TOPOLOGY = "kchaos.io/shown"
 """Annotation on classes and volumes from a topology file: the cluster has these and no others."""
 
 
-def shown(obj: Obj) -> bool:
+def is_from_topology(obj: Obj) -> bool:
     """Return whether an object is from a topology file."""
-    return SHOWN in get(obj, "metadata", "annotations", default={})
+    return FROM_TOPOLOGY in get(obj, "metadata", "annotations", default={})
 
 
-def shows(objects: Iterable[Obj], kind: str) -> bool:
+def topology_lists(objects: Iterable[Obj], kind: str) -> bool:
     """Return whether a topology file lists the objects of this kind."""
-    return any(one["kind"] == kind and shown(one) for one in objects)
+    return any(one["kind"] == kind and is_from_topology(one) for one in objects)
 
 
 def claims_in(obj: Obj) -> Iterator[tuple[str, Obj]]:
@@ -50,7 +50,7 @@ def pod_spec(obj: Obj) -> tuple[str, Obj]:
     return path, found if isinstance(found, dict) else {}
 
 
-def made_claims(objects: Iterable[Obj]) -> re.Pattern[str]:
+def generated_claims(objects: Iterable[Obj]) -> re.Pattern[str]:
     """Return a pattern for the ``namespace/name`` of the claims that StatefulSets create for their pods."""
     names = [
         f"{one['metadata'].get('namespace', 'default')}/{get(claim, 'metadata', 'name')}-{one['metadata'].get('name')}"

@@ -9,7 +9,7 @@ from kchaos.engine.etcd.requests import RequestPlan
 from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
-from kchaos.real.messages import Answer, Compare, Delete, Get, Put, Request, Target
+from kchaos.real.messages import Compare, Delete, Get, Put, Request, Response, Target
 
 
 class Call(NamedTuple):
@@ -34,7 +34,7 @@ def build_call(plan: RequestPlan, known: Mapping[str, int], process: int, count:
     return Call(plan.kind, tuple((key, known.get(key, 0)) for key in plan.compares), tuple(writes), plan.reads)
 
 
-async def send(client: Client, call: Call) -> Answer:
+async def send(client: Client, call: Call) -> Response:
     """Send a call as a put, range or delete request, or otherwise as a transaction. Raises CallError.
 
     A transaction lists its reads first, because etcd executes its requests in order and later ones see earlier ones.
@@ -53,7 +53,7 @@ async def send(client: Client, call: Call) -> Answer:
     return await client.txn(compares, reads + writes, reads)
 
 
-def answered(process: int, member: str, call: Call, called_s: float, returned_s: float, answer: Answer) -> Operation:
+def answered(process: int, member: str, call: Call, called_s: float, returned_s: float, answer: Response) -> Operation:
     """Return the operation for a call that got a response."""
     # In a transaction's response, the results of the writes follow those of the reads.
     seen = tuple(

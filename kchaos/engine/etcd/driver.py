@@ -25,13 +25,13 @@ from kchaos.engine.etcd.status_poller import Poller
 from kchaos.engine.etcd.tasks import freeze_gc
 from kchaos.engine.etcd.watchers import Watchers
 from kchaos.engine.etcd.workload import Workload
-from kchaos.engine.support.signals import cancelling, deaf
+from kchaos.engine.support.signals import cancel_on_signal, ignore_signals
 from kchaos.errors import HarnessError, KchaosError
 from kchaos.history.record import Entry, Header, Mark, Run
 from kchaos.history.recorder import Recorder
 from kchaos.nemesis.etcd.catalog import catalog
 from kchaos.nemesis.etcd.target import CALM_S, Target
-from kchaos.nemesis.fault import bit
+from kchaos.nemesis.fault import had_effect
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.real.client import Client
 from kchaos.real.cluster import Cluster
@@ -108,7 +108,7 @@ def drive(
     try:
         asyncio.run(driver.run_until_signal())
     except KeyboardInterrupt as error:
-        deaf()  # ignore further signals while the run is saved and the cluster is stopped
+        ignore_signals()  # ignore further signals while the run is saved and the cluster is stopped
         raise Interrupted(driver.so_far("interrupted")) from error
     except Exception as error:
         cause = driver.disturbed() or _cause(error)  # errors that follow from a disturbance would mislead
@@ -175,7 +175,7 @@ class _Driver:
         """Run all phases. If a signal cancels the run, raise its exception after every task has ended."""
         task = asyncio.current_task()
         assert task is not None
-        with cancelling(task) as heard:
+        with cancel_on_signal(task) as heard:
             try:
                 await self.run()
             except asyncio.CancelledError:
@@ -279,7 +279,7 @@ class _Driver:
 
     def _undo(self, index: int) -> None:
         self._nemesis.undo(index)
-        self._effective += bit(self._nemesis.evidence(index))
+        self._effective += had_effect(self._nemesis.evidence(index))
 
     async def _heal(self, pool: ThreadPoolExecutor) -> None:
         self._begin("heal")

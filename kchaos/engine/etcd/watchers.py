@@ -21,7 +21,7 @@ from kchaos.engine.etcd.tasks import cancel_all, sleep_or_stop
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client, Watch
 from kchaos.real.failures import CallError
-from kchaos.real.messages import WatchAnswer, prefix_end
+from kchaos.real.messages import WatchResponse, prefix_end
 
 PAUSE_S = 0.2
 """The delay before a broken watch is retried."""
@@ -88,7 +88,7 @@ class Watcher:
             self._record(answer, reached)
         return "the stream was ended by the server", 0
 
-    def _record(self, answer: WatchAnswer, reached: int) -> None:
+    def _record(self, answer: WatchResponse, reached: int) -> None:
         if answer.created:
             self._recorder.mark("watch-created", watcher=self.name, revision=answer.revision)
             self.next_revision = self.next_revision or (reached or answer.revision) + 1

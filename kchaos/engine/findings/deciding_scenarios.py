@@ -7,14 +7,18 @@ from collections.abc import Sequence
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.examples import Example, Variants
-from kchaos.engine.findings.grouping import Shown
-from kchaos.engine.findings.replays import Told
-from kchaos.engine.findings.sensitivity import Deciding
+from kchaos.engine.findings.grouping import FindingWithExample
+from kchaos.engine.findings.replays import Stories
+from kchaos.engine.findings.sensitivity import DecidingScenario
 
 
 def deciding(
-    shown: Sequence[Shown], stories: Told, variants: Variants, examples: Sequence[Example], fail_on: Severity
-) -> list[Deciding]:
+    shown: Sequence[FindingWithExample],
+    stories: Stories,
+    variants: Variants,
+    examples: Sequence[Example],
+    fail_on: Severity,
+) -> list[DecidingScenario]:
     """Return the deciding scenarios, the worst first. Accepted and known findings are ignored."""
     by_fingerprint = {one.finding.fingerprint: one.example for one in shown}
     open_ = [
@@ -30,13 +34,13 @@ def deciding(
     ]
     closest = max((one for one in examples if one.steps), key=_closeness_to_failure, default=None)
     if not found and closest is not None:
-        found = [Deciding(closest.label, variants.whole(closest.case), *variants.of(closest.case))]
+        found = [DecidingScenario(closest.label, variants.whole(closest.case), *variants.of(closest.case))]
     return found
 
 
-def _from_finding(finding: Finding, example: Example, stories: Told, variants: Variants) -> Deciding:
+def _from_finding(finding: Finding, example: Example, stories: Stories, variants: Variants) -> DecidingScenario:
     label = f"{finding.id} {finding.object}: {finding.fault}"
-    return Deciding(
+    return DecidingScenario(
         label, stories.replays[finding.fingerprint].scenario, *variants.of(example.case), (finding.id, finding.object)
     )
 

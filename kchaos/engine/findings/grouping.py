@@ -7,34 +7,37 @@ from functools import cache
 from typing import NamedTuple
 
 from kchaos.check.property import Property, Severity, Violation
-from kchaos.check.verdict import Finding, fingerprint, prints
+from kchaos.check.verdict import Finding, fingerprint, fingerprints_of
 from kchaos.engine.campaign.examples import Example
-from kchaos.engine.campaign.rounds import Done
-from kchaos.engine.findings.outages import FIGURE, others, outage, words
+from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.findings.outages import FIGURE, describe_other_outages, other_outages, outage
 from kchaos.engine.inputs.settings import Accept
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import BY_ID, Note
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.model_checks import remarked
+from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.properties.released import unaltered
 
 
-class Shown(NamedTuple):
+class FindingWithExample(NamedTuple):
     """A finding and the example that shows it, if any."""
 
     finding: Finding
     example: Example | None
 
 
-def of_examples(
-    done: Done, manifests: Mapping[str, Manifest], accepts: Sequence[Accept], user_properties: Sequence[Property] = ()
-) -> list[Shown]:
+def findings_from_examples(
+    done: CampaignRun,
+    manifests: Mapping[str, Manifest],
+    accepts: Sequence[Accept],
+    user_properties: Sequence[Property] = (),
+) -> list[FindingWithExample]:
     """Return the findings of all examples. ``user_properties`` extends the catalog."""
     known = {**CATALOG, **{prop.id: prop for prop in user_properties}}
     groups: dict[tuple[str, str], list[tuple[Example, Violation]]] = {}
     shipped = cache(unaltered)  # cached, because it inspects all the models
     for one in done.examples:
-        for prop, violation in remarked(
+        for prop, violation in downgrade_model_bugs(
             [(known[ident], violation) for ident, violation in one.violations], one.steps, shipped
         ):
             groups.setdefault((prop.id, violation.root or violation.object), []).append((one, violation))
@@ -47,7 +50,7 @@ def _finding(
     members: list[tuple[Example, Violation]],
     manifests: Mapping[str, Manifest],
     accepts: Sequence[Accept],
-) -> Shown:
+) -> FindingWithExample:
     worst = min(violation.severity.rank for _, violation in members)
     best_example, best = min(
         ((e, v) for e, v in members if v.severity.rank == worst),
@@ -69,11 +72,11 @@ def _finding(
             for e, v in members
             if len(e.steps) == 1 and v.object == best.object and "outage_s" in v.figures
         ]
-        figures |= {FIGURE: found} if (found := others(alike, best_example.steps[0].do)) else {}
+        figures |= {FIGURE: found} if (found := other_outages(alike, best_example.steps[0].do)) else {}
     more = len(affected) - 1
-    summary = best.summary + words(figures) + (f" (and {more} more like it)" if more else "")
+    summary = best.summary + describe_other_outages(figures) + (f" (and {more} more like it)" if more else "")
     earlier = tuple(
-        dict.fromkeys(one for _, v in members if v.severity is best.severity for one in prints(prop.id, v)[1:])
+        dict.fromkeys(one for _, v in members if v.severity is best.severity for one in fingerprints_of(prop.id, v)[1:])
     )
     finding = Finding(
         id=prop.id,
@@ -95,12 +98,12 @@ def _finding(
         accepted=accepted(accepts, prop.id, (current, *earlier), affected),
         please_report=best.please_report,
     )
-    return Shown(finding, best_example)
+    return FindingWithExample(finding, best_example)
 
 
-def of_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[Shown]:
+def findings_from_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[FindingWithExample]:
     """Return findings for the notes whose level is error, warning or unknown."""
-    out: list[Shown] = []
+    out: list[FindingWithExample] = []
     groups: dict[tuple[str, str], list[Note]] = {}
     for note in notes:
         if note.level == "info":
@@ -128,7 +131,7 @@ def of_notes(notes: Sequence[Note], accepts: Sequence[Accept]) -> list[Shown]:
             accepted=accepted(accepts, rule, (current,), (note.object,)),
             figures={"unknown": True} if severity is Severity.INFO else {},
         )
-        out.append(Shown(finding, None))
+        out.append(FindingWithExample(finding, None))
     return out
 
 
@@ -185,7 +188,7 @@ def _reasons(accepts: Sequence[Accept], ident: str, current: str, affected: Sequ
     return found if all(found) else []
 
 
-def first_causes(shown: Sequence[Shown]) -> list[Shown]:
+def drop_consequences(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
     """Drop findings about pods that wait for volumes, if another finding explains why the volumes are missing."""
     explained = any(one.finding.id == "KC314" and one.finding.severity is Severity.ERROR for one in shown)
     return [

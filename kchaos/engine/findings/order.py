@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from kchaos.check.property import Severity
-from kchaos.engine.findings.grouping import Shown
+from kchaos.engine.findings.grouping import FindingWithExample
 from kchaos.models.faults.catalog import catalog
-from kchaos.properties.preemption import FOLLOWS
+from kchaos.properties.preemption import CONSEQUENCES
 from kchaos.properties.preemption import RULE as PREEMPTED
 
 PERMANENT = ("KC069", "KC201", "KC203", "KC204", "KC206", "KC208", "KC210", "KC211", "KC213")
@@ -17,7 +17,7 @@ INSUFFICIENT = "nsufficient"
 """Matches the scheduler's message for a full node. For a preempted pod, it would only repeat that finding."""
 
 
-def order(shown: Sequence[Shown], known: Collection[str] = ()) -> list[Shown]:
+def order(shown: Sequence[FindingWithExample], known: Collection[str] = ()) -> list[FindingWithExample]:
     """Sort findings by severity, then those that need no fault first, then by harm.
 
     ``known`` fingerprints come after new ones; bugs in kchaos and accepted findings come last. An info finding that
@@ -34,7 +34,7 @@ def order(shown: Sequence[Shown], known: Collection[str] = ()) -> list[Shown]:
             s.finding.severity is not Severity.INFO
             or (s.finding.id, s.finding.object, s.finding.summary) not in reported
         )
-        and not (s.finding.object in preempted and s.finding.id in FOLLOWS and INSUFFICIENT in s.finding.summary)
+        and not (s.finding.object in preempted and s.finding.id in CONSEQUENCES and INSUFFICIENT in s.finding.summary)
     ]
     return sorted(
         shown,
@@ -54,7 +54,7 @@ def order(shown: Sequence[Shown], known: Collection[str] = ()) -> list[Shown]:
     )
 
 
-def harm(shown: Shown) -> int:
+def harm(shown: FindingWithExample) -> int:
     """Rank the harm: 0 permanent, 1 an outage of minutes, 2 one of seconds, 3 lost requests, 4 anything less."""
     figures = shown.finding.figures
     if figures.get("unbounded") or (shown.finding.id in PERMANENT and "outage_s" not in figures):
@@ -64,7 +64,7 @@ def harm(shown: Shown) -> int:
     return 3 if figures.get("lost_requests") else 4
 
 
-def _unplanned_faults(shown: Shown) -> int:
+def _unplanned_faults(shown: FindingWithExample) -> int:
     """Return how many unplanned faults a finding needs. Drains, rollouts and scaling happen every day."""
     kinds = catalog()
     return sum(1 for step in (shown.example.steps if shown.example else ()) if not kinds.get(step.do).planned)

@@ -19,7 +19,7 @@ def outage(figures: Mapping[str, Any]) -> float | None:
     return None if figures.get("unbounded") else float(figures["outage_s"])
 
 
-def others(found: Iterable[tuple[str, float | None]], shown: str) -> dict[str, float | None]:
+def other_outages(found: Iterable[tuple[str, float | None]], shown: str) -> dict[str, float | None]:
     """Return the longest outage for each weakness except that of the fault ``shown``, the longest first."""
     worst: dict[str, tuple[str, float | None]] = {}
     for name, seconds in sorted(found, key=lambda one: (one[1] is not None, -(one[1] or 0.0), one[0])):
@@ -28,7 +28,7 @@ def others(found: Iterable[tuple[str, float | None]], shown: str) -> dict[str, f
     return dict(worst.values())
 
 
-def words(figures: Mapping[str, Any]) -> str:
+def describe_other_outages(figures: Mapping[str, Any]) -> str:
     """Return ``; also during drain (6 s) and pod-kill (5 s)``, empty for none."""
     found: Outages = figures.get(FIGURE) or {}
     parts = [name if seconds is None else f"{name} ({seconds:.0f} s)" for name, seconds in found.items()]

@@ -15,17 +15,17 @@ import msgspec
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, fingerprint
 from kchaos.engine.campaign.examples import Example, Variants, example, label_of
-from kchaos.engine.findings.grouping import Shown
+from kchaos.engine.findings.grouping import FindingWithExample
 from kchaos.engine.findings.shrink import TRIES
-from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
+from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.story.sentences import Sentence, numbered, sentences
 from kchaos.history.record import Run
 from kchaos.scenario import Scenario
 
-STORIES = 25
+MAX_STORIES = 25
 """Most findings that get a story and a replay file."""
-KEPT = 3
+MAX_CORPUS_ENTRIES = 3
 """Most failures that one run adds to the corpus. Shrinking each costs tries."""
 SYSTEM_TRIES = 30
 """Most tries for shrinking the system of a corpus entry."""
@@ -44,7 +44,7 @@ class Replay(NamedTuple):
     """The story of the run."""
 
 
-class Told(NamedTuple):
+class Stories(NamedTuple):
     """Findings with their stories and ``replays`` (by fingerprint).
 
     ``corpus`` holds the new corpus entries and ``scenarios`` those of findings without a story, both by name.
@@ -74,7 +74,7 @@ class _Explainer:
         self._left = tries
         self._until = until
         self._runs: dict[int, Outcome] = {}
-        self._shown: dict[str, Wanted] = {}
+        self._shown: dict[str, ShrinkGoal] = {}
         self.stopped: KeyboardInterrupt | None = None
         """The interruption that ended shrinking, if any."""
 
@@ -99,7 +99,7 @@ class _Explainer:
         if wanted is None or len(one.steps) <= 1 or self._left <= 0 or self._until():
             return finding, scenario, outcome.run
         system, booted = self._variants.of(one.case)
-        systems = Systems()
+        systems = SystemCache()
         systems.add(scenario, system, booted)
         found = shrink_scenario(scenario, wanted, systems, tries=min(TRIES, self._left), whole=False, stop=self._until)
         self._left -= found.tried
@@ -127,12 +127,12 @@ class _Explainer:
         return shrunk, found.scenario, again.run
 
     @staticmethod
-    def _wanted(finding: Finding, outcome: Outcome) -> Wanted | None:
+    def _wanted(finding: Finding, outcome: Outcome) -> ShrinkGoal | None:
         """Return the violation that a smaller scenario must reproduce. None for info, which is not shrunk."""
         if finding.severity is Severity.INFO:
             return None
         shown = (
-            Wanted.of(prop, one)._replace(no_worse=True)
+            ShrinkGoal.of(prop, one)._replace(no_worse=True)
             for prop, one in outcome.violations
             if prop.id == finding.id
             and one.severity is finding.severity
@@ -158,9 +158,9 @@ class _Explainer:
         return found.scenario
 
 
-def tell(
+def build_stories(
     variants: Variants,
-    shown: Sequence[Shown],
+    shown: Sequence[FindingWithExample],
     *,
     fail_on: Severity = Severity.ERROR,
     known: Sequence[str] = (),
@@ -168,7 +168,7 @@ def tell(
     interrupted: bool = False,
     until: Callable[[], bool] = lambda: False,
     smaller: bool = True,
-) -> Told:
+) -> Stories:
     """Shrink the findings and build their stories.
 
     ``known`` holds the fingerprint prefixes already in the corpus. Shrinking stops when ``until`` returns true.
@@ -177,9 +177,9 @@ def tell(
     """
     begun = time.monotonic()
     explainer = _Explainer(variants, 0 if interrupted else tries, until)
-    stories = Told([], {}, {}, {})
+    stories = Stories([], {}, {}, {})
     for finding, one in shown:
-        if one is None or len(stories.replays) + len(stories.scenarios) >= STORIES:
+        if one is None or len(stories.replays) + len(stories.scenarios) >= MAX_STORIES:
             stories.findings.append(finding)
             continue
         name = name_of(finding)
@@ -197,7 +197,7 @@ def tell(
         new = not any(
             one.startswith(prefix) for one in (finding.fingerprint, *finding.earlier) for prefix in known if prefix
         )
-        if finding.fails(fail_on) and one.steps and new and len(stories.corpus) < KEPT:
+        if finding.fails(fail_on) and one.steps and new and len(stories.corpus) < MAX_CORPUS_ENTRIES:
             scenario = replay.scenario if replay is not None else stories.scenarios[name]
             stories.corpus[name] = explainer.for_corpus(finding, scenario) if smaller else scenario
     return stories._replace(stopped=explainer.stopped)

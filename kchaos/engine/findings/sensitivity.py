@@ -54,7 +54,7 @@ _ORDER = (
 )
 
 
-class Tried(msgspec.Struct, frozen=True, kw_only=True):
+class AssumptionTrial(msgspec.Struct, frozen=True, kw_only=True):
     """One changed assumption and its effects."""
 
     assumption: str
@@ -83,13 +83,13 @@ class Flips(msgspec.Struct, frozen=True, kw_only=True):
 
     scenarios: tuple[str, ...] = ()
     """Descriptions of those scenarios."""
-    tried: tuple[Tried, ...] = ()
+    tried: tuple[AssumptionTrial, ...] = ()
     """The changes that were tried."""
     left_out: int = 0
     """Number of changes that did not fit into the budget."""
 
 
-class Deciding(NamedTuple):
+class DecidingScenario(NamedTuple):
     """A deciding scenario and its booted system. ``finding`` is the (property, object) that it violates, if any."""
 
     label: str
@@ -115,7 +115,7 @@ def tries_of(examples: int, budget: int | None) -> int:
 
 
 def flips(
-    deciding: Sequence[Deciding],
+    deciding: Sequence[DecidingScenario],
     *,
     verdict: str,
     fail_on: Severity,
@@ -129,7 +129,7 @@ def flips(
         return Flips()
     before = [_violations(one, None) for one in chosen]
     left = tries - len(chosen)
-    tried: list[Tried] = []
+    tried: list[AssumptionTrial] = []
     planned = list(_changes(chosen[0].system))
     for change in planned:
         if left < len(chosen) or until():
@@ -143,7 +143,7 @@ def flips(
 _Found = Mapping[tuple[str, str], Violation]
 
 
-def _violations(one: Deciding, change: Change | None) -> _Found:
+def _violations(one: DecidingScenario, change: Change | None) -> _Found:
     """Return the worst violation of each property by each root cause."""
     system = one.system
     if change is not None:
@@ -159,13 +159,13 @@ def _violations(one: Deciding, change: Change | None) -> _Found:
 
 def _compared(
     change: Change,
-    chosen: Sequence[Deciding],
+    chosen: Sequence[DecidingScenario],
     before: Sequence[_Found],
     after: Sequence[_Found],
     verdict: str,
     fail_on: Severity,
     accepts: Sequence[Accept],
-) -> Tried:
+) -> AssumptionTrial:
     fixed: list[str] = []
     new: list[str] = []
     figures: list[str] = []
@@ -184,7 +184,7 @@ def _compared(
             else:
                 figures += _figures(violation, now[key])
     flipped = "fail" if fails and verdict != "fail" else ""
-    return Tried(
+    return AssumptionTrial(
         assumption=change.assumption,
         was=change.was,
         value=change.value,

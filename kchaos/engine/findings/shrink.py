@@ -24,14 +24,14 @@ Pass = Callable[[Scenario], Iterable[Scenario]]
 T = TypeVar("T")
 
 
-class Answer(NamedTuple):
+class TrialResult(NamedTuple):
     """Whether a candidate ``fails`` like the original, and the ``deviations`` that schedule noise made in it."""
 
     fails: bool
     deviations: Deviations = Deviations()
 
 
-Try = Callable[[Scenario], Answer]
+Try = Callable[[Scenario], TrialResult]
 
 
 class Shrunk(NamedTuple):

@@ -15,10 +15,10 @@ import msgspec
 
 from kchaos.canonical import digest
 from kchaos.check.property import Property, Severity, Violation
-from kchaos.engine.findings.shrink import STEPS, TRIES, Answer, Pass, Shrunk, shrink, without_chunks
+from kchaos.engine.findings.shrink import STEPS, TRIES, Pass, Shrunk, TrialResult, shrink, without_chunks
 from kchaos.engine.simulation.boot import Boot, System, boot
-from kchaos.engine.simulation.scenario_checks import checked
-from kchaos.engine.simulation.session import Look, run
+from kchaos.engine.simulation.scenario_checks import validated_system
+from kchaos.engine.simulation.session import ClusterCheck, run
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import SCALED
@@ -31,7 +31,7 @@ _GENERATED = re.compile(r"((-[a-z0-9]{8,10})?-[a-z0-9]{5}|-\d+)$")
 """The suffix that controllers add to a pod's name: a hash and random letters, random letters, or a number."""
 
 
-class Systems:
+class SystemCache:
     """An LRU cache of booted systems, by topology, inputs and seed."""
 
     def __init__(self, kept: int = CACHE_SIZE) -> None:
@@ -49,7 +49,7 @@ class Systems:
         key = self._key(scenario)
         found = self._cache.get(key)
         if found is None:
-            system = checked(scenario)
+            system = validated_system(scenario)
             self.add(scenario, system, boot(system, scenario.seed))
             return self._cache[key]
         self._cache.move_to_end(key)
@@ -60,7 +60,7 @@ class Systems:
         return digest([scenario.topology, scenario.inputs]), scenario.seed
 
 
-class Wanted(NamedTuple):
+class ShrinkGoal(NamedTuple):
     """The violation that a smaller scenario must reproduce: same property, object and root, at least as severe."""
 
     id: str
@@ -74,7 +74,7 @@ class Wanted(NamedTuple):
     """Also reject more severe violations, because the verdict is already decided."""
 
     @classmethod
-    def of(cls, prop: Property, violation: Violation) -> Wanted:
+    def of(cls, prop: Property, violation: Violation) -> ShrinkGoal:
         """Return the criteria for reproducing a violation."""
         root = None if violation.severity is Severity.INFO else violation.root or violation.object
         return cls(prop.id, violation.object, violation.severity, root)
@@ -104,33 +104,35 @@ def _same(one: str, other: str) -> bool:
     )
 
 
-def trial(wanted: Wanted, systems: Systems, candidate: Scenario, look: Look | None = None) -> Answer:
+def trial(
+    wanted: ShrinkGoal, systems: SystemCache, candidate: Scenario, look: ClusterCheck | None = None
+) -> TrialResult:
     """Run a candidate. An invalid one, such as one whose target was removed, counts as not failing."""
     try:
         system, booted = systems.of(candidate)
         outcome = run(system, booted, candidate, look=look)
     except InvalidScenario:
-        return Answer(False)
-    return Answer(wanted.best(outcome.violations) is not None, outcome.deviations)
+        return TrialResult(False)
+    return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations)
 
 
 def shrink_scenario(
     scenario: Scenario,
-    wanted: Wanted,
-    systems: Systems | None = None,
+    wanted: ShrinkGoal,
+    systems: SystemCache | None = None,
     *,
     tries: int = TRIES,
     steps: bool = True,
     whole: bool = True,
     stop: Callable[[], bool] = lambda: False,
-    look: Look | None = None,
+    look: ClusterCheck | None = None,
 ) -> Shrunk:
     """Return the smallest scenario that reproduces ``wanted``: shrink the ``steps``, then the ``whole`` system.
 
     The resulting steps also fail on the original system. A smaller system must fail for the same reason: with fewer
     replicas, a PDB may block a drain for a different one. Pass ``look`` if that check found the violation.
     """
-    known = systems or Systems()
+    known = systems or SystemCache()
     found = Shrunk(scenario, 0, True)
     for passes in ((STEPS,) if steps else ()) + ((SYSTEM,) if whole else ()):
         if found.stopped is not None:
@@ -143,7 +145,7 @@ def shrink_scenario(
     return found
 
 
-def _with_reason(wanted: Wanted, systems: Systems, scenario: Scenario, look: Look | None) -> Wanted:
+def _with_reason(wanted: ShrinkGoal, systems: SystemCache, scenario: Scenario, look: ClusterCheck | None) -> ShrinkGoal:
     """Narrow ``wanted`` to the reason for which this scenario fails."""
     system, booted = systems.of(scenario)
     found = wanted.best(run(system, booted, scenario, look=look).violations)

@@ -24,7 +24,7 @@ from kchaos.engine.inputs.property_rules import check, check_id
 from kchaos.errors import InvalidScenario, Location
 from kchaos.properties.user.declared import Declared, Form
 from kchaos.properties.user.expression import compiled
-from kchaos.properties.user.functions import WAYS, Cluster, Function, module
+from kchaos.properties.user.functions import FUNCTION_HINT, Cluster, Function, module
 
 F = TypeVar("F", bound=Callable[..., None])
 Predicate = Callable[[Cluster], bool]
@@ -210,7 +210,9 @@ def _check_arguments(function: Predicate, fields: dict[str, Any], where: Locatio
     try:
         inspect.signature(function).bind(object())
     except TypeError as error:
-        raise InvalidScenario("a property takes the cluster, and nothing else", location=where, hint=WAYS) from error
+        raise InvalidScenario(
+            "a property takes the cluster, and nothing else", location=where, hint=FUNCTION_HINT
+        ) from error
     for name in ("for_s", "within_s"):
         value = fields.get(name, 0.0)
         if isinstance(value, bool) or not isinstance(value, int | float | None):

@@ -106,7 +106,7 @@ def _read_path(path: str, helm: HelmOptions) -> Iterator[Text]:
             elif not Path(match).is_dir():
                 yield Text(Path(match).as_posix(), b"", NO_FILE)
     elif found.exists():
-        only_files(found)
+        reject_special_file(found)
         yield _read(found)
     else:
         raise InvalidScenario("no such file or folder", location=Location(path), hint=_path_hint(found))
@@ -124,7 +124,7 @@ def _standard_input() -> bytes:
         ) from error
 
 
-def only_files(path: Path) -> None:
+def reject_special_file(path: Path) -> None:
     """Reject pipes and devices, which can block forever. The shell's /dev/fd/N paths are allowed."""
     if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/fd/")):
         return

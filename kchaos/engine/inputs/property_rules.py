@@ -55,7 +55,7 @@ def check(one: Declared, at: At) -> None:
             raise InvalidScenario(f"no fault is called {name}", location=at("except_during"), hint=hint)
 
 
-def merged(from_settings: Iterable[Declared], more: Iterable[Declared]) -> tuple[Declared, ...]:
+def merge_properties(from_settings: Iterable[Declared], more: Iterable[Declared]) -> tuple[Declared, ...]:
     """Combine the properties of kchaos.yaml with others. Raises InvalidScenario if two share an id."""
     found: dict[str, Declared] = {}
     for one in (*from_settings, *more):

@@ -43,7 +43,7 @@ from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
 from kchaos.models.node.apicall import VERBS, ApiCall
 from kchaos.models.node.assumptions import DEFAULTS, Assumptions, assume
-from kchaos.models.security.webhooks import ANSWERS, WebhookTable
+from kchaos.models.security.webhooks import RESPONSE_MODES, WebhookTable
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.user.declared import Declared
 
@@ -371,7 +371,7 @@ def _reword(detail: str) -> str:
     return f"must be {_KINDS.get(found[1], found[1])}, not {_KINDS.get(found[2], found[2])}"
 
 
-_CHOICES = {"verb": VERBS, "answers": ANSWERS, "severity": tuple(Severity)}
+_CHOICES = {"verb": VERBS, "answers": RESPONSE_MODES, "severity": tuple(Severity)}
 """The allowed values of enum fields."""
 
 

@@ -7,15 +7,15 @@ from typing import NamedTuple
 
 from kchaos.engine.environment.assumed_objects import ASSUMED
 from kchaos.engine.environment.static_volumes import StaticClaim, VolumeIndex, static_claims, why_unbound
-from kchaos.engine.environment.volume_claims import claims_in, pod_spec, shows, wanted_class
+from kchaos.engine.environment.volume_claims import claims_in, pod_spec, topology_lists, wanted_class
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import closest
-from kchaos.models.api.pods import name, notes_of, uid
+from kchaos.models.api.pods import annotations_of, name, uid
 from kchaos.models.api.tree import Obj, drop, get
 from kchaos.models.controllers.volumes_decide import BIND_COMPLETED, BOUND_BY_CONTROLLER, claim_key, claims_of
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
-from kchaos.models.storageclasses import OWN, sort_given
+from kchaos.models.storageclasses import ASSUMED_DOMAIN, volume_type_of_class
 
 PLURALS = {
     "StorageClass": "storageclasses",
@@ -54,7 +54,7 @@ def classes(manifests: Iterable[Manifest], booted: Boot) -> Iterator[Note]:
         first = next(iter(assumptions.values()))
         text = f"assumed to exist in your cluster: {', '.join(assumptions)}; {TOPOLOGY_HINT}"
         yield Note("KC314", "info", first.by.file, first.by.at(first.path), text, "", first.by.id)
-    if shows(storage.values(), "StorageClass"):
+    if topology_lists(storage.values(), "StorageClass"):
         volumes = {
             get(one.obj, "spec", "storageClassName") for one in manifests if one.obj["kind"] == "PersistentVolume"
         }
@@ -84,8 +84,8 @@ def _describe_assumed(one: ClassRef, tables: Tables) -> str:
     found = tables.get(PLURALS[one.kind], {}).get(one.name)
     if one.kind == "StorageClass":
         return (
-            f"StorageClass {one.name} ({sort_given(found).value})"
-            if found and str(found["provisioner"]).endswith(f".{OWN}")
+            f"StorageClass {one.name} ({volume_type_of_class(found).value})"
+            if found and str(found["provisioner"]).endswith(f".{ASSUMED_DOMAIN}")
             else ""
         )
     if one.kind == "PriorityClass":
@@ -122,12 +122,12 @@ def _everything(manifests: Sequence[Manifest], tables: Tables) -> list[Obj]:
     out += [one for one in tables.get("storageclasses", {}).values() if ("StorageClass", name(one)) not in in_input]
     for one in tables.get("persistentvolumes", {}).values():
         if ("PersistentVolume", name(one)) not in in_input and name(one) not in provisioned and not _is_assumed(one):
-            out.append(drop(one, "spec", "claimRef") if BOUND_BY_CONTROLLER in notes_of(one) else one)
+            out.append(drop(one, "spec", "claimRef") if BOUND_BY_CONTROLLER in annotations_of(one) else one)
     return out
 
 
 def _is_assumed(volume: Obj) -> bool:
-    return str(get(volume, "spec", "csi", "driver", default="")).endswith(f".{OWN}")
+    return str(get(volume, "spec", "csi", "driver", default="")).endswith(f".{ASSUMED_DOMAIN}")
 
 
 def _assumed_volumes(
@@ -158,7 +158,9 @@ def _unbound(wanted: Sequence[StaticClaim], manifests: Sequence[Manifest], table
     for static in wanted:
         lost = bool(static.volume) and static.volume not in volumes  # even if an export shows it as bound
         keys = [f"{static.space}/{one}" for one in static.names]
-        waiting = [key for key in keys if key in used and (lost or BIND_COMPLETED not in notes_of(claims.get(key, {})))]
+        waiting = [
+            key for key in keys if key in used and (lost or BIND_COMPLETED not in annotations_of(claims.get(key, {})))
+        ]
         by = owners.get(id(static.owner))
         if by is None or not waiting or waiting[0] not in claims:
             continue

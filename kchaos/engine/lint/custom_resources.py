@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from kchaos.models.api.tree import get
-from kchaos.models.manifests.custom_resources import maker
+from kchaos.models.manifests.custom_resources import pod_creator
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import Note
 
@@ -17,7 +17,7 @@ def operators(unknown: Iterable[Manifest]) -> Iterator[Note]:
     """Yield an "unknown" note for each custom resource whose pods cannot be tested."""
     for one in (each for each in unknown if each.pods):
         kind, name = one.obj["kind"], get(one.obj, "metadata", "name", default="")
-        known = maker(one.obj["apiVersion"], kind)
+        known = pod_creator(one.obj["apiVersion"], kind)
         deploys = known is not None and known.deploys
         give = (
             "pass that too (a folder, or the output of `helm template`)"

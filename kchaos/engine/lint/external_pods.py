@@ -12,7 +12,7 @@ from typing import NamedTuple
 from kchaos.engine.lint.references import Pods, pods_of
 from kchaos.models.api.request import Identity
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.manifests.custom_resources import maker, may_make
+from kchaos.models.manifests.custom_resources import may_create_pods, pod_creator
 from kchaos.models.manifests.load import Loaded
 from kchaos.models.security.rbac import Rbac
 
@@ -53,7 +53,7 @@ def pod_sources(loaded: Loaded, context: Sequence[Obj], stored: Mapping[str, Map
     named = {
         str(get(obj, "metadata", "name")): f"{who} may create them"
         for obj, who in customs
-        if may_make(obj["apiVersion"], obj["kind"])
+        if may_create_pods(obj["apiVersion"], obj["kind"])
     }
     spaces = dict.fromkeys(space for one in everything if (space := str(get(one, "metadata", "namespace", default=""))))
     rbac, found = Rbac(lambda plural: stored.get(plural, {})), dict[str, str]()
@@ -76,7 +76,7 @@ def _defined(everything: Iterable[Obj]) -> Iterator[str]:
         if (
             one["kind"] == "CustomResourceDefinition"
             and kind
-            and maker(f"{get(one, 'spec', 'group')}/v1", str(kind)) is not None
+            and pod_creator(f"{get(one, 'spec', 'group')}/v1", str(kind)) is not None
         ):
             yield str(kind)
 

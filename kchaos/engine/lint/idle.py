@@ -15,7 +15,7 @@ WORKLOAD_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Repli
 RULE = "KC323"
 
 
-def idle(loaded: Loaded, booted: Boot) -> Iterator[Note]:
+def idle_notes(loaded: Loaded, booted: Boot) -> Iterator[Note]:
     """Yield a note for each accepted workload that creates no pods, and for each static pod."""
     refused = {_key(one.obj) for one in booted.refused}
     tables = booted.image.store.tables

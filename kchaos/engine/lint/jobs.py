@@ -15,7 +15,7 @@ from kchaos.models.node.runtime import LONG_S
 RULE = "KC321"
 
 
-def ended(loaded: Loaded, booted: Boot, rerun: Sequence[str] = ()) -> Iterator[Note]:
+def job_notes(loaded: Loaded, booted: Boot, rerun: Sequence[str] = ()) -> Iterator[Note]:
     """Yield one note on all completed Jobs, and one on each Job that failed or creates no pods.
 
     ``rerun`` holds the ids of the Jobs that were run again under faults.
@@ -78,7 +78,7 @@ def ended(loaded: Loaded, booted: Boot, rerun: Sequence[str] = ()) -> Iterator[N
 
 def _long_running(one: Manifest, booted: Boot) -> Iterator[Note]:
     """Report that kchaos does not wait for a long-running Job to end."""
-    for states in booted.image.machines.values():
+    for states in booted.image.pod_states.values():
         for state in states.values():
             if (
                 state.running

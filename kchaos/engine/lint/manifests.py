@@ -19,7 +19,7 @@ from kchaos.hints import closest
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.manifests.custom_resources import maker
+from kchaos.models.manifests.custom_resources import pod_creator
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.placeholders import placeholder
@@ -38,7 +38,7 @@ NOT_MODELLED = {
 """Kinds that are stored but not fully simulated, and what is left out."""
 
 
-def checks(
+def manifest_notes(
     loaded: Loaded, booted: Boot, context: Iterable[Obj] = (), webhooks: WebhookSettings = MappingProxyType({})
 ) -> list[Note]:
     """Return all notes on the objects. ``webhooks`` is that section of kchaos.yaml."""
@@ -307,7 +307,7 @@ def not_modelled(loaded: Loaded, webhooks: WebhookSettings = MappingProxyType({}
     deploying = {
         one.obj["kind"]
         for one in loaded.custom
-        if (how := maker(one.obj["apiVersion"], one.obj["kind"])) is not None and how.deploys
+        if (how := pod_creator(one.obj["apiVersion"], one.obj["kind"])) is not None and how.deploys
     }
     reasons = {**NOT_MODELLED, **dict.fromkeys(deploying, "what it deploys is read from these files")}
     out += [

@@ -27,9 +27,9 @@ from kchaos.models.network.admits import (
     admits,
     blocks,
     for_dns,
-    looks_up,
-    may_be,
-    missing,
+    may_match_peer,
+    missing_namespace_label,
+    policies_blocking_dns,
 )
 from kchaos.models.network.policy import Subject
 
@@ -181,7 +181,7 @@ def _admitted(world: _World, service: Obj, peers: list[Obj]) -> Iterator[Note]:
         return
     if any("ipBlock" in peer or "namespaceSelector" in peer for peer in peers):
         return
-    if any(may_be(peer, _subject(pods), space, world.spaces) for peer in peers for pods in world.pods):
+    if any(may_match_peer(peer, _subject(pods), space, world.spaces) for peer in peers for pods in world.pods):
         return
     wanted = [
         "=".join(pair) for peer in peers for pair in (get(peer, "podSelector", "matchLabels", default={}) or {}).items()
@@ -222,7 +222,9 @@ def _dns_blockers(world: _World, pods: Pods) -> list[Obj]:
     """Return the policies that block pods from the cluster's DNS servers."""
     clustered = str(pods.spec.get("dnsPolicy", "ClusterFirst")).startswith("ClusterFirst")
     return (
-        looks_up(world.policies, _subject(pods), world.spaces) if clustered and not pods.spec.get("hostNetwork") else []
+        policies_blocking_dns(world.policies, _subject(pods), world.spaces)
+        if clustered and not pods.spec.get("hostNetwork")
+        else []
     )
 
 
@@ -233,7 +235,7 @@ def _missing_labels(world: _World) -> Iterator[Note]:
         for side, peers in (("ingress", "from"), ("egress", "to")):
             for number, rule in enumerate(policy["spec"].get(side) or () if manifest is not None else ()):
                 for index, peer in enumerate(rule.get(peers) or ()):
-                    label = missing(peer.get("namespaceSelector") or {}, world.spaces)
+                    label = missing_namespace_label(peer.get("namespaceSelector") or {}, world.spaces)
                     if label is not None and manifest is not None:
                         at = manifest.at(f"spec.{side}[{number}].{peers}[{index}].namespaceSelector")
                         yield _missing_label_note(world, policy, label, side == "egress" and for_dns(rule))._replace(
@@ -287,7 +289,9 @@ def _dns_rule_lacks_label(world: _World, policy: Obj) -> bool:
     """Return whether a policy's DNS rule relies on a missing label, which has its own note."""
     return any(
         for_dns(rule)
-        and any(missing(peer.get("namespaceSelector") or {}, world.spaces) for peer in rule.get("to") or ())
+        and any(
+            missing_namespace_label(peer.get("namespaceSelector") or {}, world.spaces) for peer in rule.get("to") or ()
+        )
         for rule in policy["spec"].get("egress") or ()
     )
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.canonical import encode
-from kchaos.engine.environment.volume_claims import made_claims, near_claim
+from kchaos.engine.environment.volume_claims import generated_claims, near_claim
 from kchaos.hints import closest
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
@@ -301,7 +301,7 @@ def _missing(
             existing.setdefault((obj["kind"], _space(obj)), {})[_name(obj)] = obj
     gaps: dict[tuple[str, str, str], _MissingObject] = {}
     reported: dict[tuple[str, str, str, str], None] = {}
-    generated = made_claims([*context, *(m.obj for m in manifests)])
+    generated = generated_claims([*context, *(m.obj for m in manifests)])
     for one in pods:
         if one.manifest is None:
             continue
@@ -371,9 +371,8 @@ def _missing_note(
     creator = ""
     hidden = (hashed(need.name), hashed(f"{gap.space}/{need.name}"))  # the loader hides what follows --secret-name
     for text, who, explanation in creators:
-        release = (
-            need.kind == CLAIM and who.endswith(f" {text}") and text in need.name
-        )  # data-postgres-0 of HelmRelease postgres
+        # data-postgres-0 of HelmRelease postgres
+        release = need.kind == CLAIM and who.endswith(f" {text}") and text in need.name
         fits = need.name == text or (len(need.name) > 5 and need.name in text) or any(one in text for one in hidden)
         if who not in users and (fits or release):
             creator = f"{who} {explanation}"

@@ -70,7 +70,7 @@ def unknown_namespaces(settings: Settings, objects: Iterable[Obj]) -> Iterator[N
             yield Note("KC315", "warning", at.file, at.line, text, hint, f"calls/{space}")
 
 
-def unfit_settings(settings: Settings, loaded: Loaded, violated: Iterable[str]) -> Iterator[Note]:
+def mismatched_settings(settings: Settings, loaded: Loaded, violated: Iterable[str]) -> Iterator[Note]:
     """Report impossible quorums and accepted objects that do not exist. ``violated``: the objects of violations."""
     objects = {one.id: one.obj for one in loaded.manifests}
     for key, entry in settings.workloads.items():

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from kchaos.engine.inputs.settings import Settings
-from kchaos.engine.simulation.boot import ANSWERING, CONFIGURATIONS
+from kchaos.engine.simulation.boot import SERVING_KINDS, WEBHOOK_KINDS
 from kchaos.hints import did_you_mean
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
-from kchaos.models.security.webhooks import place_of
+from kchaos.models.security.webhooks import webhook_address
 from kchaos.models.webhookbackends import backed
 
 WebhookSettings = Mapping[str, Mapping[str, Any]]
@@ -20,7 +20,7 @@ WebhookSettings = Mapping[str, Mapping[str, Any]]
 
 def _hooks(manifests: Iterable[Manifest]) -> Iterator[tuple[Manifest, int, Obj]]:
     for one in manifests:
-        if one.obj["kind"] in CONFIGURATIONS:
+        if one.obj["kind"] in WEBHOOK_KINDS:
             for index, hook in enumerate(one.obj.get("webhooks") or ()):
                 yield one, index, hook
 
@@ -29,8 +29,8 @@ def _known(one: Manifest, hook: Obj, objects: Sequence[Obj], entries: WebhookSet
     """Return whether a webhook's response is known: kchaos.yaml specifies it, or pods in the input serve it."""
     if hook.get("name") in entries or one.obj["metadata"].get("name") in entries:
         return True
-    place = place_of(hook)
-    owners = [obj for obj in objects if obj["kind"] in ANSWERING]
+    place = webhook_address(hook)
+    owners = [obj for obj in objects if obj["kind"] in SERVING_KINDS]
     for service in objects:
         if (
             service["kind"] == "Service"
@@ -78,7 +78,7 @@ def _covers_workloads(rule: Obj) -> bool:
 def not_called(loaded: Loaded, entries: WebhookSettings) -> Iterator[str]:
     """Describe the webhooks that are not called."""
     objects = [one.obj for one in loaded.manifests]
-    for kind in CONFIGURATIONS:
+    for kind in WEBHOOK_KINDS:
         names = [
             hook.get("name", "")
             for one, _, hook in _hooks(loaded.manifests)
@@ -92,13 +92,13 @@ def not_called(loaded: Loaded, entries: WebhookSettings) -> Iterator[str]:
             )
 
 
-def unfit_answers(settings: Settings, manifests: Sequence[Manifest]) -> Iterator[Note]:
+def mismatched_webhooks(settings: Settings, manifests: Sequence[Manifest]) -> Iterator[Note]:
     """Report webhook entries in kchaos.yaml that are not in the input or contradict it."""
     mutating: dict[str, bool] = {}
     for one, _, hook in _hooks(manifests):
         for name in (hook.get("name", ""), one.obj["metadata"].get("name", "")):
             mutating[name] = mutating.get(name, False) or one.obj["kind"] == "MutatingWebhookConfiguration"
-    workloads = [one.id for one in manifests if one.obj["kind"] in ANSWERING]
+    workloads = [one.id for one in manifests if one.obj["kind"] in SERVING_KINDS]
 
     def note(name: str, field: str, message: str, hint: str) -> Note:
         at = settings.at(f'webhooks["{name}"]{field and "." + field}')

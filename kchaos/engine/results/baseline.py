@@ -13,7 +13,7 @@ from kchaos.engine.results.result import BaselineResult, Counts, Result
 from kchaos.models.faults.catalog import catalog
 
 
-def against(result: Result, before: Result, file: str) -> Result:
+def apply_baseline(result: Result, before: Result, file: str) -> Result:
     """Return the result with the findings of ``before`` marked as known, and the verdict of the new ones.
 
     Known findings are sorted after new ones. Findings match by fingerprint, so lines, seeds and figures may change.
@@ -24,8 +24,8 @@ def against(result: Result, before: Result, file: str) -> Result:
     findings = tuple(sorted(marked, key=lambda one: (bool(one.accepted), one.known)))
     now = {fingerprint for one in findings for fingerprint in (one.fingerprint, *one.earlier)}
     gone = [one for one in before.findings if one.fingerprint not in now]
-    fixed = tuple(one for one in gone if tried(one, before, result))
-    verdict = judge(findings, Severity(result.fail_on), unknown=bool(result.reasons))
+    fixed = tuple(one for one in gone if was_retried(one, before, result))
+    verdict = decide_verdict(findings, Severity(result.fail_on), unknown=bool(result.reasons))
     baseline = BaselineResult(
         file=file,
         known=sum(one.known for one in findings),
@@ -37,14 +37,14 @@ def against(result: Result, before: Result, file: str) -> Result:
     )
 
 
-def judge(findings: Iterable[Finding], fail_on: Severity, unknown: bool) -> Verdict:
+def decide_verdict(findings: Iterable[Finding], fail_on: Severity, unknown: bool) -> Verdict:
     """Return fail if any finding fails at ``fail_on``, else unknown if ``unknown`` is set, else pass."""
     if any(one.fails(fail_on) for one in findings):
         return Verdict.FAIL
     return Verdict.UNKNOWN if unknown else Verdict.PASS
 
 
-def tried(one: Finding, before: Result, now: Result) -> bool:
+def was_retried(one: Finding, before: Result, now: Result) -> bool:
     """Return whether the run ``now`` repeated the scenario behind a finding of ``before``.
 
     A shard or a run with another seed never counts. A single fault of level 1 counts if all of level 1 ran with that
@@ -57,12 +57,12 @@ def tried(one: Finding, before: Result, now: Result) -> bool:
         return True
     if not one.examples or one.fault == NO_FAULT:
         return True
-    if not of_level1(one):
+    if not is_from_level1(one):
         return before.digest == now.digest and _ran_at_least(counts, before.examples)
     return one.fault.partition(OF)[0] in {fault.name for fault in now.faults}
 
 
-def of_level1(one: Finding) -> bool:
+def is_from_level1(one: Finding) -> bool:
     """Return whether a finding was caused by a single fault that every campaign tries by default."""
     name, kinds = one.fault.partition(OF)[0], catalog()
     return THEN not in one.fault and "shrunk_from" not in one.figures and name in kinds and kinds.get(name).level1

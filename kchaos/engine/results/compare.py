@@ -12,9 +12,9 @@ from pathlib import PurePosixPath
 import msgspec
 
 from kchaos.check.verdict import Finding
-from kchaos.engine.results.baseline import tried
+from kchaos.engine.results.baseline import was_retried
 from kchaos.engine.results.matrix import Matrix
-from kchaos.engine.results.result import CellChange, Comparison, Result, Still, WorkloadChange
+from kchaos.engine.results.result import CellChange, Comparison, RemainingFinding, Result, WorkloadChange
 from kchaos.errors import InvalidScenario
 
 MIN_CHANGE_S = 1.0
@@ -25,7 +25,7 @@ OPTIONS = ("kubernetes", "topology", "seed", "assumptions", "fail_on", "kchaos")
 MAX_NAMES = 5
 
 
-def compared(now: Result, before: Result, file: str) -> Result:
+def with_comparison(now: Result, before: Result, file: str) -> Result:
     """Return the result with a comparison to ``before``. Raises InvalidScenario if they share no workload."""
     mine, theirs = ({one.workload for one in result.workloads} for result in (now, before))
     if mine and theirs and not mine & theirs:
@@ -43,8 +43,8 @@ def compared(now: Result, before: Result, file: str) -> Result:
         differs=tuple(_input_differences(before, now)),
         new=tuple(one.fingerprint for one in now.findings if not one.among(old)),
         still=tuple(_still(_earlier_version(old, one), one) for one in now.findings if one.among(old)),
-        mended=tuple(one for one in gone if tried(one, before, now)),
-        untried=tuple(one for one in gone if not tried(one, before, now)),
+        mended=tuple(one for one in gone if was_retried(one, before, now)),
+        untried=tuple(one for one in gone if not was_retried(one, before, now)),
         cells=tuple(_cells(before.matrix, now.matrix)),
         workloads=tuple(sorted(_workloads(before, now), key=_weight)),
     )
@@ -57,8 +57,8 @@ def _earlier_version(old: Mapping[str, Finding], now: Finding) -> Finding:
     return min(known, key=lambda one: (one.severity.rank, -float(one.figures.get("outage_s", 0.0))))
 
 
-def _still(then: Finding, now: Finding) -> Still:
-    return Still(fingerprint=now.fingerprint, severity=then.severity.value, summary=then.summary)
+def _still(then: Finding, now: Finding) -> RemainingFinding:
+    return RemainingFinding(fingerprint=now.fingerprint, severity=then.severity.value, summary=then.summary)
 
 
 def _input_differences(before: Result, now: Result) -> Iterator[str]:

@@ -15,9 +15,9 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.check.property import Severity
-from kchaos.check.verdict import prints
-from kchaos.engine.campaign.examples import Case, Example, Sort
-from kchaos.engine.results.baseline import of_level1
+from kchaos.check.verdict import fingerprints_of
+from kchaos.engine.campaign.examples import Case, CaseKind, Example
+from kchaos.engine.results.baseline import is_from_level1
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.scenario_checks import check_steps
@@ -28,11 +28,11 @@ from kchaos.scenario import load as load_scenario
 FOLDER = "kchaos-corpus"
 BASELINE_PREFIX = "baseline:"
 """Prefix of the names of failures that come from the baseline instead of a corpus file."""
-WRITE_ANEW = "write the result again with kchaos run -o json"
+REWRITE_HINT = "write the result again with kchaos run -o json"
 _FILE = re.compile(r"([A-Za-z][A-Za-z0-9._-]*)-([0-9a-f]{8})\.scenario\.json")
 
 
-class Kept(NamedTuple):
+class CorpusEntry(NamedTuple):
     """One failure of the corpus: its file, the start of its fingerprint, and its scenario."""
 
     file: str
@@ -40,20 +40,20 @@ class Kept(NamedTuple):
     scenario: Scenario
 
 
-def read(folder: Path) -> tuple[list[Kept], list[str]]:
+def read(folder: Path) -> tuple[list[CorpusEntry], list[str]]:
     """Return the failures in a folder, sorted by file name, and an error message for each unreadable file."""
-    found: list[Kept] = []
+    found: list[CorpusEntry] = []
     problems: list[str] = []
     for path in sorted(folder.glob("*.scenario.json")):
         match = _FILE.fullmatch(path.name)
         try:
-            found.append(Kept(str(path), match[2] if match else "", load_scenario(path)))
+            found.append(CorpusEntry(str(path), match[2] if match else "", load_scenario(path)))
         except InvalidScenario as error:
             problems.append(str(error))
     return found, problems
 
 
-def cases(kept: Sequence[Kept], system: System) -> tuple[list[Case], dict[str, str]]:
+def cases(kept: Sequence[CorpusEntry], system: System) -> tuple[list[Case], dict[str, str]]:
     """Return the cases to run on the current system, and the reason for each file whose steps do not fit it."""
     out: list[Case] = []
     skipped: dict[str, str] = {}
@@ -65,18 +65,20 @@ def cases(kept: Sequence[Kept], system: System) -> tuple[list[Case], dict[str, s
             continue
         scenario = msgspec.structs.replace(one.scenario, name="", topology={}, inputs={})
         masters = int(one.scenario.topology.get("masters", system.topology.masters))
-        out.append(Case(Sort.CORPUS, scenario, masters))
+        out.append(Case(CaseKind.CORPUS, scenario, masters))
     return out, skipped
 
 
-def of_result(file: str, result: Result, faults: Sequence[str] | None, known: Sequence[str]) -> list[Kept]:
+def entries_from_result(
+    file: str, result: Result, faults: Sequence[str] | None, known: Sequence[str]
+) -> list[CorpusEntry]:
     """Return the findings of an earlier result that need a replay because level 1 does not cover them.
 
     ``faults`` limits them to scenarios with only these faults. ``known`` holds the fingerprint prefixes that are
     already replayed. Raises InvalidScenario.
     """
     out = []
-    in_level1 = [one.fingerprint for one in result.findings if of_level1(one)]
+    in_level1 = [one.fingerprint for one in result.findings if is_from_level1(one)]
     for fingerprint, plain in result.scenarios.items():
         rest = {key: value for key, value in plain.items() if key != "masters"}
         try:
@@ -85,7 +87,7 @@ def of_result(file: str, result: Result, faults: Sequence[str] | None, known: Se
             )
         except msgspec.ValidationError as error:
             raise InvalidScenario(
-                f"scenarios.{fingerprint} is not a scenario: {error}", location=Location(file), hint=WRITE_ANEW
+                f"scenarios.{fingerprint} is not a scenario: {error}", location=Location(file), hint=REWRITE_HINT
             ) from error
         fit = faults is None or all(step.do in faults for step in scenario.steps)
         if (
@@ -94,16 +96,18 @@ def of_result(file: str, result: Result, faults: Sequence[str] | None, known: Se
             and fingerprint not in in_level1
             and not any(fingerprint.startswith(one) for one in known if one)
         ):
-            out.append(Kept(f"{BASELINE_PREFIX}{fingerprint}", fingerprint, scenario))
+            out.append(CorpusEntry(f"{BASELINE_PREFIX}{fingerprint}", fingerprint, scenario))
     return out
 
 
-def told_again(kept: Sequence[Kept], skipped: Mapping[str, str], examples: Sequence[Example]) -> dict[str, Any]:
+def replay_summary(
+    kept: Sequence[CorpusEntry], skipped: Mapping[str, str], examples: Sequence[Example]
+) -> dict[str, Any]:
     """Return ``Result.corpus``, the outcome of replaying earlier failures.
 
     ``skipped`` holds the reason for each file that does not fit the input.
     """
-    ran = [one for one in examples if one.case.sort is Sort.CORPUS]
+    ran = [one for one in examples if one.case.sort is CaseKind.CORPUS]
     fine = [one for one, example in zip(kept, ran, strict=False) if not _recurred(one, example)]
     files = [one for one in kept if not one.file.startswith(BASELINE_PREFIX)]
     other = {file: why for file, why in skipped.items() if not file.startswith(BASELINE_PREFIX)}
@@ -116,12 +120,12 @@ def told_again(kept: Sequence[Kept], skipped: Mapping[str, str], examples: Seque
     }
 
 
-def _recurred(one: Kept, example: Example) -> bool:
+def _recurred(one: CorpusEntry, example: Example) -> bool:
     """Return whether a failure occurred again. If its file name has no fingerprint, any violation counts."""
     bad = [
         fingerprint
         for ident, v in example.violations
         if v.severity is not Severity.INFO
-        for fingerprint in prints(ident, v)
+        for fingerprint in fingerprints_of(ident, v)
     ]
     return any(fingerprint.startswith(one.fingerprint) for fingerprint in bad)

@@ -23,7 +23,7 @@ class Violated(msgspec.Struct, frozen=True, kw_only=True):
     """The faults of the first such example."""
 
 
-class Judged(msgspec.Struct, frozen=True, kw_only=True):
+class MatrixRow(msgspec.Struct, frozen=True, kw_only=True):
     """One property and the classes of faults under which it was violated."""
 
     id: str
@@ -44,7 +44,7 @@ class Matrix(msgspec.Struct, frozen=True, kw_only=True):
 
     classes: dict[str, int] = {}
     """Examples in which a fault of each class had an effect. ``no fault`` counts examples without steps."""
-    properties: tuple[Judged, ...] = ()
+    properties: tuple[MatrixRow, ...] = ()
     """All properties that were checked."""
 
 
@@ -68,20 +68,20 @@ def matrix(examples: Iterable[Example], klass: Mapping[str, str], properties: Se
                     examples=before.examples + 1 if before else 1, first=before.first if before else one.label
                 )
     rows = (
-        Judged(id=prop.id, name=prop.name, violated=violated[prop.id], judged=judged.get(prop.id))
+        MatrixRow(id=prop.id, name=prop.name, violated=violated[prop.id], judged=judged.get(prop.id))
         for prop in properties
     )
     return Matrix(classes=classes, properties=tuple(rows))
 
 
-def added(parts: Sequence[Matrix]) -> Matrix:
+def merge_matrices(parts: Sequence[Matrix]) -> Matrix:
     """Merge the matrices of shards. ``first`` comes from the first shard that has a violation."""
     classes = {name: sum(one.classes.get(name, 0) for one in parts) for name in parts[0].classes}
     rows = [_merge_rows(judged) for judged in zip(*(one.properties for one in parts), strict=True)]
     return Matrix(classes=classes, properties=tuple(rows))
 
 
-def _merge_rows(rows: Sequence[Judged]) -> Judged:
+def _merge_rows(rows: Sequence[MatrixRow]) -> MatrixRow:
     violated: dict[str, Violated] = {}
     for row in rows:
         for name, found in row.violated.items():

@@ -19,13 +19,13 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.coverage import by_component
 from kchaos.engine.campaign.examples import NO_FAULT, OF, THEN
 from kchaos.engine.campaign.shard import Shard
-from kchaos.engine.findings.grouping import Shown
+from kchaos.engine.findings.grouping import FindingWithExample
 from kchaos.engine.findings.order import harm
-from kchaos.engine.findings.outages import FIGURE, others, outage, words
+from kchaos.engine.findings.outages import FIGURE, describe_other_outages, other_outages, outage
 from kchaos.engine.findings.sensitivity import Flips
 from kchaos.engine.results import recovery
-from kchaos.engine.results.baseline import judge
-from kchaos.engine.results.matrix import added
+from kchaos.engine.results.baseline import decide_verdict
+from kchaos.engine.results.matrix import merge_matrices
 from kchaos.engine.results.result import (
     Cell,
     Counts,
@@ -67,7 +67,7 @@ def merge(results: Sequence[Result]) -> Result:
         baseline = msgspec.structs.replace(
             baseline, known=sum(one.known for one in findings), mended=(), untried=untried
         )
-    verdict = judge(findings, Severity(parts[0].fail_on), unknown=bool(reasons))
+    verdict = decide_verdict(findings, Severity(parts[0].fail_on), unknown=bool(reasons))
     return msgspec.structs.replace(
         parts[0],
         verdict=verdict.value,
@@ -85,7 +85,7 @@ def merge(results: Sequence[Result]) -> Result:
         corpus=_corpus(parts),
         properties=_properties(parts),
         baseline=baseline,
-        matrix=added([one.matrix for one in parts]),
+        matrix=merge_matrices([one.matrix for one in parts]),
         timelines=_timelines(parts, findings),
         flips=_flips(parts),
         duration_s=max(one.duration_s for one in parts),
@@ -158,7 +158,7 @@ def _findings(parts: Sequence[Result]) -> tuple[Finding, ...]:
             one.known,
             one.severity.rank,
             bool(steps),
-            harm(Shown(one, None)),
+            harm(FindingWithExample(one, None)),
             rare,
             -outage_s,
             -one.examples,
@@ -186,7 +186,7 @@ def _merge_finding(group: Sequence[Finding]) -> Finding:
         return best
     affected = tuple(dict.fromkeys(name for one in group for name in one.affected))
     more = len(affected) - 1
-    summary = _MORE.sub("", best.summary).removesuffix(words(best.figures))
+    summary = _MORE.sub("", best.summary).removesuffix(describe_other_outages(best.figures))
     figures = _with_other_outages(best, group)
     earlier = [fingerprint for one in group if one.severity is best.severity for fingerprint in one.earlier]
     return msgspec.structs.replace(
@@ -196,7 +196,7 @@ def _merge_finding(group: Sequence[Finding]) -> Finding:
         affected=affected,
         faults=tuple(dict.fromkeys(name for one in group for name in one.faults)),
         examples=sum(one.examples for one in group),
-        summary=summary + words(figures) + (f" (and {more} more like it)" if more else ""),
+        summary=summary + describe_other_outages(figures) + (f" (and {more} more like it)" if more else ""),
     )
 
 
@@ -211,7 +211,7 @@ def _with_other_outages(best: Finding, group: Sequence[Finding]) -> dict[str, An
         return best.figures
     found = [(one.fault.partition(OF)[0], outage(one.figures)) for one in alike]
     found += [pair for one in alike for pair in one.figures.get(FIGURE, {}).items()]
-    rest = others(found, best.fault.partition(OF)[0])
+    rest = other_outages(found, best.fault.partition(OF)[0])
     return {**best.figures, FIGURE: rest} if rest else best.figures
 
 
@@ -256,7 +256,9 @@ def _workloads(parts: Sequence[Result]) -> tuple[WorkloadResult, ...]:
         faults = dict.fromkeys(name for row in rows for name in row.faults)
         cells = {name: _cell([row.faults[name] for row in rows if name in row.faults]) for name in faults}
         out.append(
-            msgspec.structs.replace(rows[0], faults=cells, recovery=recovery.added([row.recovery for row in rows]))
+            msgspec.structs.replace(
+                rows[0], faults=cells, recovery=recovery.merge_by_fault([row.recovery for row in rows])
+            )
         )
     return tuple(out)
 

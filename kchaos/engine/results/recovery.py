@@ -47,11 +47,11 @@ def recoveries(examples: Iterable[Example]) -> dict[str, dict[str, Recovery]]:
                 never=int(back.when == "never"),
             )
             row = found.setdefault(workload, {})
-            row[fault] = together([row.get(fault, Recovery()), alone])
+            row[fault] = merge_recoveries([row.get(fault, Recovery()), alone])
     return found
 
 
-def together(parts: Sequence[Recovery]) -> Recovery:
+def merge_recoveries(parts: Sequence[Recovery]) -> Recovery:
     """Merge several histograms into one."""
     times: dict[float, int] = {}
     for one in parts:
@@ -64,10 +64,10 @@ def together(parts: Sequence[Recovery]) -> Recovery:
     )
 
 
-def added(rows: Sequence[Mapping[str, Recovery]]) -> dict[str, Recovery]:
+def merge_by_fault(rows: Sequence[Mapping[str, Recovery]]) -> dict[str, Recovery]:
     """Merge one workload's recoveries from several shards, by fault."""
     return {
-        name: together([row[name] for row in rows if name in row])
+        name: merge_recoveries([row[name] for row in rows if name in row])
         for name in dict.fromkeys(name for row in rows for name in row)
     }
 

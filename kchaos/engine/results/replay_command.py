@@ -25,17 +25,17 @@ FLAGS = {
 DEFAULTS = {"namespace": "default", "release_name": "release"}
 
 
-def given(options: Mapping[str, Any]) -> list[str]:
+def given_options(options: Mapping[str, Any]) -> list[str]:
     """Return the names of the options that differ from their defaults."""
     return [name for name in FLAGS if options.get(name) not in (None, "", (), DEFAULTS.get(name))]
 
 
-def again(paths: Sequence[str], options: Mapping[str, Any] = MappingProxyType({})) -> str:
+def replay_options(paths: Sequence[str], options: Mapping[str, Any] = MappingProxyType({})) -> str:
     """Return options such as ``--with k8s --nodes 3``; empty for standard input or inline YAML."""
     if not paths or any(one == "-" or "\n" in one for one in (*paths, *options.get("beside", ()))):
         return ""
     words = [word for path in paths for word in (WITH, path)]
-    for name in given(options):
+    for name in given_options(options):
         values = options[name] if isinstance(options[name], tuple) else (options[name],)
         words += [word for value in values for word in (FLAGS[name], str(value))]
     return shlex.join(words)

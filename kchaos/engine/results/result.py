@@ -187,7 +187,7 @@ class BaselineResult(msgspec.Struct, frozen=True, kw_only=True):
     """Findings that are gone, but whose scenario was not tried again."""
 
 
-class Still(msgspec.Struct, frozen=True, kw_only=True):
+class RemainingFinding(msgspec.Struct, frozen=True, kw_only=True):
     """A finding that is in both results."""
 
     fingerprint: str
@@ -239,7 +239,7 @@ class Comparison(msgspec.Struct, frozen=True, kw_only=True):
     """Options and input files that differ between the runs."""
     new: tuple[str, ...] = ()
     """Fingerprints of new findings."""
-    still: tuple[Still, ...] = ()
+    still: tuple[RemainingFinding, ...] = ()
     """Findings that are in both results."""
     mended: tuple[Finding, ...] = ()
     """Fixed findings: they are gone, and their scenario was tried again."""

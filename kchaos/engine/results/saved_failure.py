@@ -12,13 +12,13 @@ from typing import NamedTuple
 from kchaos import __version__
 from kchaos.check.property import Severity
 from kchaos.check.verdict import fingerprint
-from kchaos.engine.campaign.examples import call_of
-from kchaos.engine.results.replay_command import again, replay_command
-from kchaos.engine.support.output import harmless, write_all
+from kchaos.engine.campaign.examples import describe_step
+from kchaos.engine.results.replay_command import replay_command, replay_options
+from kchaos.engine.support.output import terminal_safe, write_all
 from kchaos.scenario import Scenario
 
 
-class Saved(NamedTuple):
+class FailureToSave(NamedTuple):
     """One failure, to be written as a scenario and as a pytest file."""
 
     who: str
@@ -39,7 +39,7 @@ class Saved(NamedTuple):
     """File and class that define the property, if it is user-defined."""
 
 
-def mark_of(ident: str, root: str) -> str:
+def short_fingerprint(ident: str, root: str) -> str:
     """Return the start of a problem's fingerprint, for use in file names."""
     return fingerprint(ident, root)[:8]
 
@@ -50,7 +50,7 @@ def test_name_of(who: str, problem: str) -> str:
     return f"test_{words.removeprefix('test_')}.py"
 
 
-def write(case: Saved, folder: Path) -> tuple[list[Path], list[str]]:
+def write(case: FailureToSave, folder: Path) -> tuple[list[Path], list[str]]:
     """Write a failure's files, to a temporary folder if necessary. Return their paths and any error messages."""
     names = [case.scenario_file, case.test_file] if case.test_file else [case.scenario_file]
     where, problems = write_all(
@@ -92,7 +92,7 @@ def {name}() -> None:
 '''
 
 
-def pytest_file(case: Saved, folder: Path) -> str:
+def pytest_file(case: FailureToSave, folder: Path) -> str:
     """Return a pytest file that runs a saved scenario in the same folder and asserts that nothing is violated."""
     options = ""
     if case.judge is not None:
@@ -103,7 +103,7 @@ def pytest_file(case: Saved, folder: Path) -> str:
         options += f", config=HERE / {python_text(_relative(case.config, folder))}" if case.config is not None else ""
         options += f', fail_on="{case.fail_on.value}"' if case.fail_on is not Severity.ERROR else ""
         options += f', namespace="{case.namespace}"' if case.namespace != "default" and paths else ""
-    steps = "\n".join(call_of(step) for step in case.scenario.steps) or "No fault is injected."
+    steps = "\n".join(describe_step(step) for step in case.scenario.steps) or "No fault is injected."
     place = _relative(folder, Path.cwd())
     return _TEST.format(
         title=_quotable(f"{case.who}: {case.prop}: {case.summary}"),
@@ -114,21 +114,23 @@ def pytest_file(case: Saved, folder: Path) -> str:
         claim=_quotable(case.claim),
         scenario=case.scenario_file,
         options=options,
-        command=f"python -m pytest {place}/{case.test_file}" if case.judge is not None else replayed(case, folder),
+        command=f"python -m pytest {place}/{case.test_file}"
+        if case.judge is not None
+        else reproduce_command(case, folder),
     )
 
 
-def replayed(case: Saved, folder: Path) -> str:
+def reproduce_command(case: FailureToSave, folder: Path) -> str:
     """Return the command that reproduces a failure on the current manifests."""
     here = Path.cwd()
     options = {"config": _relative(case.config, here) if case.config is not None else None, "namespace": case.namespace}
-    more = again([_relative(Path(one), here) for one in case.manifests], options)
+    more = replay_options([_relative(Path(one), here) for one in case.manifests], options)
     return replay_command(f"{_relative(folder, here)}/{case.scenario_file}", more)
 
 
 def _quotable(text: str) -> str:
     """Escape text for use in a docstring."""
-    return harmless(text).replace("\\", "\\\\").replace('"""', "'''")
+    return terminal_safe(text).replace("\\", "\\\\").replace('"""', "'''")
 
 
 def python_text(text: str) -> str:

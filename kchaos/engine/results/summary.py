@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 
 from kchaos.check.property import Severity
-from kchaos.engine.campaign.examples import Sort
-from kchaos.engine.campaign.rounds import Done
+from kchaos.engine.campaign.examples import CaseKind
+from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.results.recovery import recoveries
@@ -17,7 +17,7 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.faults.catalog import catalog
 
 
-def counts(done: Done) -> Counts:
+def counts(done: CampaignRun) -> Counts:
     """Return how many examples of each type ran."""
     return Counts(
         run=len(done.examples),
@@ -25,15 +25,15 @@ def counts(done: Done) -> Counts:
         level1=done.level1[1],
         pairs_done=done.pairs[0],
         pairs=done.pairs[1],
-        drawn=done.count(Sort.DRAWN),
+        drawn=done.count(CaseKind.DRAWN),
         triggered=done.triggers[0],
         triggers=done.triggers[1],
-        corpus=done.count(Sort.CORPUS),
+        corpus=done.count(CaseKind.CORPUS),
         interrupted=done.interrupted,
     )
 
 
-def coverage(done: Done, shard: Shard) -> CoverageResult:
+def coverage(done: CampaignRun, shard: Shard) -> CoverageResult:
     """Return what was exercised."""
     found = done.coverage
     return CoverageResult(
@@ -47,7 +47,7 @@ def coverage(done: Done, shard: Shard) -> CoverageResult:
     )
 
 
-def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[WorkloadResult, ...]:
+def workloads(booted: Boot, done: CampaignRun, manifests: dict[str, Any]) -> tuple[WorkloadResult, ...]:
     """Return each workload, with the worst single fault of each kind."""
     cells: dict[str, dict[str, Cell]] = {workload: {} for workload in booted.workloads}
     for one in done.examples:
@@ -95,7 +95,7 @@ def workloads(booted: Boot, done: Done, manifests: dict[str, Any]) -> tuple[Work
     return tuple(out)
 
 
-def faults(done: Done) -> tuple[FaultResult, ...]:
+def faults(done: CampaignRun) -> tuple[FaultResult, ...]:
     """Return each kind of fault that was exercised."""
     found: dict[str, list[int]] = {}
     for one in done.examples:

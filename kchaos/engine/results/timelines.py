@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from kchaos.check.verdict import Finding
-from kchaos.engine.campaign.examples import call_of
+from kchaos.engine.campaign.examples import describe_step
 from kchaos.engine.findings.replays import Replay
 from kchaos.engine.simulation.figures import DEFAULT_RATE
 from kchaos.engine.story.lanes import LANES, LONG, Lanes
@@ -27,14 +27,19 @@ TICKS = 30
 CURVES = 4
 POINTS = 150
 """Most points in a diagram, shared equally among its curves."""
-ANSWERING, LOST = "pods that answer", "requests lost per second"  # Reports match these labels in stored results.
+SERVING_LABEL, LOST_LABEL = (
+    "pods that answer",
+    "requests lost per second",
+)  # Reports match these labels in stored results.
 MAX_TEXT = 160
 """Most characters of a text in a diagram."""
 
 
 def timeline(replay: Replay, finding: Finding, rates: Mapping[str, float]) -> Timeline:
     """Return the timeline of a finding. ``rates`` overrides the default requests per second, by Service."""
-    found = _TimelineBuilder(replay.run, finding, rates).read(tuple(call_of(step) for step in replay.scenario.steps))
+    found = _TimelineBuilder(replay.run, finding, rates).read(
+        tuple(describe_step(step) for step in replay.scenario.steps)
+    )
     return msgspec.structs.replace(found, moments=moments(replay.run, finding.object, replay.sentences))
 
 
@@ -214,11 +219,11 @@ class _TimelineBuilder:
     def _curves(self, start: float, end: float) -> tuple[Curve, ...]:
         """Return the curve of the object at fault, then those of related objects, the worst first."""
         found = [
-            Curve(of=name, label=ANSWERING, points=tuple(_changes(points, end)))
+            Curve(of=name, label=SERVING_LABEL, points=tuple(_changes(points, end)))
             for name, points in self._points.items()
         ]
         found += [
-            Curve(of=f"Service/{name}", label=LOST, points=tuple(_changes([(-LONG, 0.0), *sorted(losses)], end)))
+            Curve(of=f"Service/{name}", label=LOST_LABEL, points=tuple(_changes([(-LONG, 0.0), *sorted(losses)], end)))
             for name, losses in self._losses.items()
         ]
         found = [one for one in found if one.of == self._about or len(one.points) > 1]
@@ -236,7 +241,7 @@ class _TimelineBuilder:
                 f"changes of the curve of {curve.of} closer together than {end / most:.1f} s: "
                 "the worst of them is drawn"
             )
-            worst = min if curve.label == ANSWERING else max
+            worst = min if curve.label == SERVING_LABEL else max
             points = [(at, worst(values)) for at, values in _bucketed(points, end / most)]
         return msgspec.structs.replace(
             curve, points=tuple((round(max(t, start), 3), round(value, 3)) for t, value in points)
@@ -246,7 +251,7 @@ class _TimelineBuilder:
 def _badness(curve: Curve) -> float:
     """Return a sort key that puts the worst curve first: fewest serving pods, or most lost requests."""
     values = [value for _, value in curve.points]
-    return min(values) if curve.label == ANSWERING else -max(values)
+    return min(values) if curve.label == SERVING_LABEL else -max(values)
 
 
 def timelines(

@@ -37,7 +37,7 @@ def undecided_in(findings: Iterable[Finding]) -> list[str]:
     return [f"{one.id}: {one.summary}" for one in findings if one.figures.get(UNDECIDED) and not one.accepted]
 
 
-def own_properties(properties: Iterable[Property], examples: Sequence[Example]) -> tuple[PropertyResult, ...]:
+def user_property_results(properties: Iterable[Property], examples: Sequence[Example]) -> tuple[PropertyResult, ...]:
     """Return the user-defined properties with their counts, for the result."""
     counts: dict[str, int] = {}
     broken: dict[str, int] = {}

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Property
-from kchaos.engine.environment.static_volumes import settled
+from kchaos.engine.environment.static_volumes import pinned_volumes
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
 from kchaos.models.api.request import USER, Request
@@ -18,7 +18,7 @@ from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import AssumptionTable, Cluster, Image
 from kchaos.models.node.static_pods import is_static, mirror
-from kchaos.models.security.webhooks import WebhookTable, place_of
+from kchaos.models.security.webhooks import WebhookTable, webhook_address
 from kchaos.models.topology import Topology
 from kchaos.models.webhookbackends import backed
 
@@ -29,9 +29,9 @@ STILL_S = 240.0
 """After this long without a change, only retries remain that always fail (a quota, an admission rule)."""
 BACKENDS_S = 300.0
 """Workloads that serve webhooks have this long to start before the webhooks are configured."""
-CONFIGURATIONS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
-ANSWERING = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
-WORKLOAD_KINDS = (*ANSWERING, "Job", "CronJob")
+WEBHOOK_KINDS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
+SERVING_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
+WORKLOAD_KINDS = (*SERVING_KINDS, "Job", "CronJob")
 INSTALL_ORDER = (
     "Namespace",
     "NetworkPolicy",
@@ -124,14 +124,14 @@ def install_order(objects: Sequence[Obj]) -> list[Obj]:
     return sorted(objects, key=lambda obj: rank.get(obj["kind"], len(rank)))
 
 
-def staged(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:
+def install_stages(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:
     """Split objects into (those to apply first, webhook configurations, workloads that webhooks may reject).
 
     The pods of a webhook that fails closed must run before it is configured, or it would reject them too. If none of
     the objects serves a webhook, all are applied first.
     """
-    configurations = [obj for obj in objects if obj["kind"] in CONFIGURATIONS]
-    behind = backing_of(configurations, objects)
+    configurations = [obj for obj in objects if obj["kind"] in WEBHOOK_KINDS]
+    behind = webhook_backends(configurations, objects)
     if not behind:
         return list(objects), [], []
     kept = {id(obj) for obj in behind}
@@ -140,15 +140,17 @@ def staged(objects: Sequence[Obj]) -> tuple[list[Obj], list[Obj], list[Obj]]:
     return [obj for obj in objects if id(obj) not in deferred], configurations, waits
 
 
-def backing_of(configurations: Sequence[Obj], objects: Sequence[Obj]) -> list[Obj]:
+def webhook_backends(configurations: Sequence[Obj], objects: Sequence[Obj]) -> list[Obj]:
     """Return the workloads among ``objects`` that serve the webhooks."""
-    places = {place_of(hook) for one in configurations for hook in one.get("webhooks") or ()}
+    places = {webhook_address(hook) for one in configurations for hook in one.get("webhooks") or ()}
     services = [
         obj
         for obj in objects
         if obj["kind"] == "Service" and f"{namespace(obj)}/{obj['metadata'].get('name')}" in places
     ]
-    return [obj for obj in objects if obj["kind"] in ANSWERING and any(backed(service, [obj]) for service in services)]
+    return [
+        obj for obj in objects if obj["kind"] in SERVING_KINDS and any(backed(service, [obj]) for service in services)
+    ]
 
 
 def boot(system: System, seed: int = 0) -> Boot:
@@ -164,14 +166,14 @@ def boot(system: System, seed: int = 0) -> Boot:
 
 def _boot(cluster: Cluster, system: System) -> Boot:
     cluster.run_for(5.0)
-    first, configurations, later = staged(install_order(system.objects))
+    first, configurations, later = install_stages(install_order(system.objects))
     refused = _apply(cluster, [*system.context, *first])
     if configurations:
         cluster.run_until_quiet(BACKENDS_S)
         refused += _apply(cluster, [*configurations, *later])
     at_rest = cluster.run_until_quiet(BOOT_S, QUIET_S) or cluster.still(STILL_S)
     store = cluster.control.store
-    for volume in settled(
+    for volume in pinned_volumes(
         store.table("persistentvolumes").values(), store.table("pods").values(), store.table("nodes")
     ):
         cluster.execute(

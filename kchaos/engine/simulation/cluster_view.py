@@ -10,11 +10,11 @@ from kchaos.models.api.pods import ready, terminating
 from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
-from kchaos.models.faults.objects import place
-from kchaos.models.faults.targets import parts, pods_of
+from kchaos.models.faults.objects import parse_object_target
+from kchaos.models.faults.targets import parse_workload_target, pods_of
 
 
-class Seen:
+class ClusterView:
     """A read-only view of a cluster. Objects are shared JSON trees: never modify them."""
 
     __slots__ = ("_cluster",)
@@ -31,7 +31,7 @@ class Seen:
 
     def pods(self, workload: str) -> list[Obj]:
         """Return the pods of ``Kind/namespace/name``, sorted by name. Raises InvalidScenario if it never existed."""
-        parts(workload)
+        parse_workload_target(workload)
         found = pods_of(self._cluster, workload)
         if not found and not self._ever_existed(workload):
             raise InvalidScenario(f"there is no {workload}, and never was", hint=self._hint(workload))
@@ -43,7 +43,7 @@ class Seen:
 
     def get(self, target: str) -> Obj | None:
         """Return the object ``Kind/namespace/name`` (``Kind/name`` if it has no namespace), None if there is none."""
-        resource, space, name = place(target)
+        resource, space, name = parse_object_target(target)
         found: Obj | None = self._cluster.control.store.get(resource.plural, f"{space}/{name}" if space else name)
         return found
 
@@ -57,7 +57,7 @@ class Seen:
 
     def _ever_existed(self, target: str) -> bool:
         """Return whether an object existed at any time in the run."""
-        resource, space, name = place(target)
+        resource, space, name = parse_object_target(target)
         key, history = f"{space}/{name}", self._cluster.recorder.so_far()
         if self.get(target) is not None or key in history.header.initial.get(resource.plural, {}):
             return True

@@ -10,7 +10,7 @@ from kchaos.history.record import Mark, Run
 DEFAULT_RATE = 10.0
 
 
-class Back(NamedTuple):
+class RecoveryTime(NamedTuple):
     """How long a workload had fewer serving pods than when chaos began.
 
     ``when`` says when it recovered: during ``chaos``, only once ``healed``, or ``never``.
@@ -25,7 +25,7 @@ class Figures(NamedTuple):
 
     outage_s: dict[str, float]
     lost: dict[str, float]
-    back: dict[str, Back]
+    back: dict[str, RecoveryTime]
 
 
 def measure(run: Run, rates: Mapping[str, float]) -> Figures:
@@ -69,7 +69,7 @@ class _ServingPods:
         self._down_since: dict[str, float] = {}
         self._degraded_since: dict[str, float] = {}
         self.outage: dict[str, float] = {}
-        self.back: dict[str, Back] = {}
+        self.back: dict[str, RecoveryTime] = {}
 
     def phase(self, name: str) -> None:
         """Begin a phase."""
@@ -94,7 +94,7 @@ class _ServingPods:
             self._recovered(t, workload, "chaos" if self._phase == "chaos" else "healed")
 
     def _recovered(self, t: float, workload: str, when: str) -> None:
-        took = Back(round(t - self._degraded_since.pop(workload), 1), when)
+        took = RecoveryTime(round(t - self._degraded_since.pop(workload), 1), when)
         known = self.back.get(workload)
         if known is None or took.s > known.s:
             self.back[workload] = took

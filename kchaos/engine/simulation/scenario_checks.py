@@ -8,26 +8,26 @@ from typing import Any
 
 import msgspec
 
-from kchaos.engine.simulation.boot import CONFIGURATIONS, System
-from kchaos.engine.simulation.system import of_scenario
-from kchaos.engine.simulation.targets import FIXED, webhook_places
+from kchaos.engine.simulation.boot import WEBHOOK_KINDS, System
+from kchaos.engine.simulation.system import system_from_scenario
+from kchaos.engine.simulation.targets import FIXED_TARGETS, webhook_targets
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import did_you_mean
-from kchaos.models.api.decode_quantities import unreadable
+from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import RESOURCES, by_kind
-from kchaos.models.api.schema import misfits
+from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import job_of
-from kchaos.models.faults.objects import as_target, place
+from kchaos.models.faults.objects import as_target, parse_object_target
 from kchaos.models.faults.symbolic_targets import OWNERS, Scope, check
 from kchaos.models.topology import NodeSpec
 from kchaos.scenario import Nth, Scenario, Step, load, wrong
 from kchaos.sim.noise import Noise
 
-PLURALS = tuple(one.plural for kind in (*OWNERS, *CONFIGURATIONS) if (one := by_kind(None, kind)) is not None)
+PLURALS = tuple(one.plural for kind in (*OWNERS, *WEBHOOK_KINDS) if (one := by_kind(None, kind)) is not None)
 """Resources that steps can target."""
 EVENT = ("on", "verb", "resource", "subresource", "name", "namespace", "actor", "type", "key", "phase")
 
@@ -36,12 +36,12 @@ def load_system(path: Path) -> tuple[Scenario, System]:
     """Return a scenario and its system. Raises InvalidScenario with the file for anything that can't run."""
     scenario = load(path)
     try:
-        return scenario, checked(scenario)
+        return scenario, validated_system(scenario)
     except InvalidScenario as error:
         raise InvalidScenario(error.message, location=Location(str(path)), hint=error.hint) from error
 
 
-def checked(scenario: Scenario) -> System:
+def validated_system(scenario: Scenario) -> System:
     """Validate a scenario and return its system. Raises InvalidScenario."""
     try:
         msgspec.convert(scenario.noise, Noise)
@@ -51,7 +51,7 @@ def checked(scenario: Scenario) -> System:
     for name in ("objects", "context"):
         _check_objects(f"inputs.{name}", scenario.inputs.get(name))
     _check_topology(scenario.topology)
-    system = of_scenario(scenario)
+    system = system_from_scenario(scenario)
     check_steps(scenario.steps, system)
     return system
 
@@ -88,7 +88,7 @@ def _check_objects(where: str, found: Any) -> None:
         is_object = isinstance(obj, dict) and isinstance(obj.get("metadata"), dict)
         if not is_object or not all(isinstance(obj.get(key), str) and obj[key] for key in ("apiVersion", "kind")):
             raise InvalidScenario(f"{at} is not a Kubernetes object", hint="write apiVersion, kind and metadata")
-        for one in [bad for bad in misfits(obj) if not bad.unknown] or unreadable(obj):
+        for one in [bad for bad in schema_errors(obj) if not bad.unknown] or invalid_quantities(obj):
             raise InvalidScenario(f"{at}: {one.message}", hint=one.hint)
 
 
@@ -117,7 +117,7 @@ def _check_step(where: str, step: Step, scope: Scope) -> None:
     try:
         args = kind.complete(step.args)
         if kind.target == "object":
-            place(target)
+            parse_object_target(target)
         else:
             check(kind, kind.target, target, scope)
         for one in kind.arguments:
@@ -143,7 +143,7 @@ def _applied(where: str, step: Step) -> Obj:
 def scope_of(system: System) -> Scope:
     """Return the valid targets in a system, by type of target."""
     return {
-        **FIXED,
+        **FIXED_TARGETS,
         "node": [node.name for node in system.topology.nodes],
         "zone": system.topology.zones,
         "master": [f"master-{index}" for index in range(system.topology.masters)],
@@ -153,7 +153,7 @@ def scope_of(system: System) -> Scope:
             "user",
         ],
         "resource": [one.plural for one in RESOURCES],
-        "webhook": ["*", *webhook_places([*system.objects, *system.context])],
+        "webhook": ["*", *webhook_targets([*system.objects, *system.context])],
         "workload": [
             name
             for obj in [*system.objects, *system.context]

@@ -25,14 +25,14 @@ from kchaos.models.api.request import Request
 from kchaos.models.apiserver.store import Event
 from kchaos.models.cluster import SOON_S, Cluster
 from kchaos.models.faults.catalog import catalog, faults_with
-from kchaos.models.faults.jobs import job_of, runs
-from kchaos.models.faults.objects import Asked
+from kchaos.models.faults.jobs import job_of, rerunnable_jobs
+from kchaos.models.faults.objects import ObjectOperation
 from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Evidence, Trait
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.corruption import attributed
-from kchaos.properties.preemption import one_cause
+from kchaos.properties.corruption import blame_corruption
+from kchaos.properties.preemption import blame_preemption
 from kchaos.scenario import At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviations, Noise
 from kchaos.sim.world import EPOCH_S
@@ -61,7 +61,7 @@ class Outcome(NamedTuple):
     """The choices that schedule noise made. Replaying them gives the same run."""
 
 
-Look = Callable[[Cluster, bool], Iterable[tuple[Property, Violation]]]
+ClusterCheck = Callable[[Cluster, bool], Iterable[tuple[Property, Violation]]]
 """Checks a cluster without changing it. The second argument is true at the end, after healing and settling."""
 
 
@@ -90,7 +90,7 @@ class Session:
         booted: Boot,
         scenario: Scenario,
         properties: Sequence[Property] | None = None,
-        look: Look | None = None,
+        look: ClusterCheck | None = None,
     ) -> None:
         noise: Noise = msgspec.convert(scenario.noise, Noise)
         self._scenario = scenario
@@ -106,7 +106,7 @@ class Session:
             assumptions=system.assumptions,
             image=booted.image,
             webhooks=system.webhooks,
-            jobs=runs(list(system.objects)),
+            jobs=rerunnable_jobs(list(system.objects)),
         )
         self._loop = self.cluster.world.loop
         self._began_s = self._loop.time()
@@ -147,7 +147,7 @@ class Session:
         cluster.traffic_changed()
         cluster.run_for(0.001)
         cluster.recorder.mark("phase", name="chaos")
-        cluster.attended(False)
+        cluster.set_operator_present(False)
         self._start_s = self._loop.time()
         if self._nemesis.listens:
             self._listen()
@@ -224,7 +224,7 @@ class Session:
 
     def answered(self, index: int) -> bool:
         """Return whether the API server has responded to all user requests of a step."""
-        return all(one.answered for one in self._nemesis.injected(index) if isinstance(one, Asked))
+        return all(one.answered for one in self._nemesis.injected(index) if isinstance(one, ObjectOperation))
 
     def follow(self) -> None:
         """Inject and undo the scenario's timed steps when they are due, up to the time limit for chaos."""
@@ -249,7 +249,7 @@ class Session:
         cluster.traffic.finish()
         cluster.recorder.mark("phase", name="heal")
         self._nemesis.heal()
-        cluster.attended(True)
+        cluster.set_operator_present(True)
         cluster.traffic_changed()
         cluster.recorder.mark("phase", name="settle")
         cluster.run_until_quiet(scenario.budget.settle_s, QUIET_S)
@@ -270,7 +270,7 @@ class Session:
         )
         deviations = cluster.world.picker.made() if cluster.world.picker is not None else Deviations()
         finished = cluster.recorder.finish()
-        found = attributed(one_cause(violations), finished)
+        found = blame_corruption(blame_preemption(violations), finished)
         return Outcome(
             scenario, finished, found, steps, self._loop.time() - self._began_s, self._monitors.exercised(), deviations
         )
@@ -366,7 +366,7 @@ def run(
     booted: Boot,
     scenario: Scenario,
     properties: Sequence[Property] | None = None,
-    look: Look | None = None,
+    look: ClusterCheck | None = None,
 ) -> Outcome:
     """Run one scenario from the booted image and judge it."""
     session = Session(system, booted, scenario, properties, look)

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from kchaos.canonical import digest, encode
-from kchaos.engine.environment.assumed_objects import assumed
+from kchaos.engine.environment.assumed_objects import objects_to_assume
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import System
 from kchaos.errors import InvalidScenario
@@ -35,7 +35,7 @@ def inputs_of(
     return {
         "kubernetes": kubernetes,
         "objects": list(objects),
-        "context": [*context, *assumed(objects, context)],
+        "context": [*context, *objects_to_assume(objects, context)],
         "assumptions": {"defaults": settings.defaults, "workloads": settings.workloads},
         **({"webhooks": settings.webhooks} if settings.webhooks else {}),
         **({PROPERTIES: msgspec.to_builtins(list(properties))} if properties else {}),
@@ -115,7 +115,7 @@ def _requests(objects: Sequence[Obj], table: Mapping[str, Assumptions], base: As
     return {"rates": rates, "kept": kept, "looked_up": looked_up}
 
 
-def of_scenario(scenario: Scenario) -> System:
+def system_from_scenario(scenario: Scenario) -> System:
     """Return the system that a saved scenario describes."""
     if scenario.system != "kubernetes":
         raise InvalidScenario(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from kchaos.engine.simulation.boot import CONFIGURATIONS, Boot, System
+from kchaos.engine.simulation.boot import WEBHOOK_KINDS, Boot, System
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
@@ -12,10 +12,10 @@ from kchaos.models.cluster import Cluster
 from kchaos.models.faults.controlplane import COMPONENTS
 from kchaos.models.faults.corruption import applies
 from kchaos.models.faults.objects import KLASS
-from kchaos.models.security.webhooks import place_of
+from kchaos.models.security.webhooks import webhook_address
 from kchaos.nemesis.fault import Catalog, Needs
 
-FIXED = {
+FIXED_TARGETS = {
     "component": COMPONENTS,
     "cluster": ("cluster",),
     "resource": ("pods", "replicasets", "endpointslices"),
@@ -59,17 +59,17 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
     elif kind.target == "client":
         yield from (*(node.name for node in system.topology.nodes if node.name in nodes), "user")
     elif kind.target == "webhook":
-        yield from webhook_places(system.objects)
-    elif kind.target in FIXED:
-        yield from FIXED[kind.target]
+        yield from webhook_targets(system.objects)
+    elif kind.target in FIXED_TARGETS:
+        yield from FIXED_TARGETS[kind.target]
     else:
         raise InvalidScenario(f"{name} has a type of target that the sweep does not know: {kind.target}")
 
 
-def webhook_places(objects: Iterable[Obj]) -> list[str]:
+def webhook_targets(objects: Iterable[Obj]) -> list[str]:
     """Return the services (or URLs) behind the admission webhooks among some objects."""
-    hooks = (hook for obj in objects if obj["kind"] in CONFIGURATIONS for hook in obj.get("webhooks") or ())
-    return list(dict.fromkeys(place_of(hook) for hook in hooks))
+    hooks = (hook for obj in objects if obj["kind"] in WEBHOOK_KINDS for hook in obj.get("webhooks") or ())
+    return list(dict.fromkeys(webhook_address(hook) for hook in hooks))
 
 
 def _fits(needs: Needs, workload: str, booted: Boot) -> bool:

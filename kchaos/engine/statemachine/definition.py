@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import msgspec
 
 from kchaos.check.property import BaseMonitor, Guarantee, Property, Severity, Violation
-from kchaos.check.verdict import prints
-from kchaos.engine.campaign.sweep import choose, sweep
-from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.check.verdict import fingerprints_of
+from kchaos.engine.campaign.sweep import parse_faults, sweep
+from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.inputs.decorators import MARK
 from kchaos.engine.inputs.files import read_paths
 from kchaos.engine.inputs.settings import Accept, Settings, load_settings
-from kchaos.engine.pipeline import Question, prepare
+from kchaos.engine.pipeline import RunRequest, prepare
 from kchaos.engine.simulation.boot import Boot, System
-from kchaos.engine.simulation.cluster_view import Seen
-from kchaos.engine.simulation.session import Look
+from kchaos.engine.simulation.cluster_view import ClusterView
+from kchaos.engine.simulation.session import ClusterCheck
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
@@ -41,7 +41,7 @@ OWN_RULES = ("pod-kill",)
 """Faults that have their own rule and bundle. In the menu as well, they would run twice as often."""
 
 
-class Claim(NamedTuple):
+class MethodProperty(NamedTuple):
     """A user-defined property that is a method of the state machine."""
 
     function: Callable[[Any], None]
@@ -69,13 +69,13 @@ def _assertion_message(error: AssertionError) -> str:
 class NotCheckable(Exception):
     """A property cannot be checked from a scenario alone: it raised something other than AssertionError."""
 
-    def __init__(self, claim: Claim, error: Exception) -> None:
+    def __init__(self, claim: MethodProperty, error: Exception) -> None:
         frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
         where = f" at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
         super().__init__(f"{claim.property.source} can't be checked{where}: {type(error).__name__}: {error}")
 
 
-class Subject(NamedTuple):
+class Definition(NamedTuple):
     """A ClusterMachine class, ready to run."""
 
     name: str
@@ -91,11 +91,11 @@ class Subject(NamedTuple):
     scaled: tuple[str, ...]
     """Workloads that have a number of replicas."""
     objects: tuple[Obj, ...]
-    claims: tuple[Claim, ...]
+    claims: tuple[MethodProperty, ...]
     accepts: tuple[Accept, ...]
     fail_on: Severity
 
-    def look(self, machine: Any, whole: bool = True) -> Look | None:
+    def look(self, machine: Any, whole: bool = True) -> ClusterCheck | None:
         """Return a callback that checks the user's properties on ``machine``, or None if there are none.
 
         Pass ``whole=False`` for an instance on which no rules ran. An exception in a property then means that it cannot
@@ -105,7 +105,7 @@ class Subject(NamedTuple):
             return None
 
         def ask(cluster: Cluster, at_end: bool) -> Iterable[tuple[Property, Violation]]:
-            machine.cluster = Seen(cluster)
+            machine.cluster = ClusterView(cluster)
             for claim in self.claims:
                 if at_end or not claim.at_end_only:
                     try:
@@ -130,7 +130,7 @@ class Subject(NamedTuple):
 
 def accepted_by(accepts: Sequence[Accept], ident: str, violation: Violation) -> bool:
     """Return whether kchaos.yaml accepts a violation."""
-    return bool(accepted(accepts, ident, prints(ident, violation), (violation.object,)))
+    return bool(accepted(accepts, ident, fingerprints_of(ident, violation), (violation.object,)))
 
 
 def _severity(name: str) -> Severity:
@@ -139,9 +139,9 @@ def _severity(name: str) -> Severity:
     return Severity(name)
 
 
-def subject_of(machine: type[ClusterMachine]) -> Subject:
+def definition_of(machine: type[ClusterMachine]) -> Definition:
     """Return the cached definition of a class. Raises InvalidScenario for mistakes in the class."""
-    found: Subject | None = machine.__dict__.get("_kchaos_subject")
+    found: Definition | None = machine.__dict__.get("_kchaos_subject")
     if found is None:
         found = _build_definition(machine)
         machine._kchaos_subject = found
@@ -154,17 +154,17 @@ def folder_of(machine: type) -> Path:
     return Path(file).resolve().parent if file else Path.cwd()
 
 
-def _build_definition(machine: type[ClusterMachine]) -> Subject:
+def _build_definition(machine: type[ClusterMachine]) -> Definition:
     name, folder = machine.__name__, folder_of(machine)
     where = Location(f"class {name}")
     if not machine.manifests:
         raise InvalidScenario("no manifests", location=where, hint='write manifests = ("shop/*.yaml",), or YAML text')
     settings = load_settings(folder / machine.config) if machine.config else Settings()
     prepared = prepare(
-        Question(
+        RunRequest(
             texts=texts_of(machine.manifests, folder, f"{name}.manifests"),
             context=texts_of(machine.context, folder, f"{name}.context"),
-            machines=_node_factory(machine, folder),
+            cluster_nodes=_node_factory(machine, folder),
             settings=settings,
             seed=machine.seed or 0,
             kubernetes=settings.kubernetes or DEFAULT,
@@ -184,7 +184,7 @@ def _build_definition(machine: type[ClusterMachine]) -> Subject:
         system, booted, [one for one in names if catalog().get(one).klass != KLASS and one not in OWN_RULES]
     ).level1
     kinds = {workload: workload.partition("/")[0] for workload in booted.workloads}
-    return Subject(
+    return Definition(
         name=name,
         folder=folder,
         system=system,
@@ -214,30 +214,30 @@ def texts_of(manifests: Sequence[str] | str, folder: Path, name: str) -> list[Te
     return out
 
 
-def _node_factory(machine: type[ClusterMachine], folder: Path) -> Callable[[Sequence[Obj]], Machines]:
+def _node_factory(machine: type[ClusterMachine], folder: Path) -> Callable[[Sequence[Obj]], ClusterNodes]:
     topology = machine.topology
     if isinstance(topology, str):
-        found = of_file(folder / topology)
+        found = nodes_from_file(folder / topology)
         return lambda objects: found
     nodes, zones = topology if topology is not None else (None, None)
-    return lambda objects: of_numbers(nodes, zones, objects)
+    return lambda objects: nodes_from_counts(nodes, zones, objects)
 
 
 def _fault_names(faults: Sequence[str] | None) -> list[str]:
     """Return a class's faults with groups expanded. None gives the faults of level 1."""
     kinds = catalog()
     if faults is None:
-        return choose(None, kinds)
+        return parse_faults(None, kinds)
     out: dict[str, None] = {}
     for one in [faults] if isinstance(faults, str) else faults:
         if one in kinds and kinds.get(one).klass == KLASS:
             out[one] = None
         else:
-            out |= dict.fromkeys(choose(one, kinds))
+            out |= dict.fromkeys(parse_faults(one, kinds))
     return list(out)
 
 
-def _method_properties(machine: type[ClusterMachine]) -> Iterable[Claim]:
+def _method_properties(machine: type[ClusterMachine]) -> Iterable[MethodProperty]:
     for name, function in inspect.getmembers(machine, inspect.isfunction):
         when = getattr(function, MARK, "")
         if when:
@@ -251,4 +251,4 @@ def _method_properties(machine: type[ClusterMachine]) -> Iterable[Claim]:
                 liveness=when == "eventually",
                 monitor=BaseMonitor,
             )
-            yield Claim(function, prop, when == "eventually")
+            yield MethodProperty(function, prop, when == "eventually")

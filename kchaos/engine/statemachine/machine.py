@@ -28,10 +28,10 @@ from hypothesis.stateful import invariant as after_each_rule
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.inputs.decorators import eventually, invariant
-from kchaos.engine.simulation.cluster_view import Seen
+from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.scenario_checks import check_now
 from kchaos.engine.simulation.session import Outcome, Session
-from kchaos.engine.statemachine.definition import Subject, subject_of
+from kchaos.engine.statemachine.definition import Definition, definition_of
 from kchaos.engine.statemachine.failure import Broken, type_for
 from kchaos.engine.statemachine.search import DEFAULT_CORPUS, DEFAULT_STEPS, explore
 from kchaos.errors import InvalidScenario
@@ -40,7 +40,7 @@ from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.load import Text, load
 from kchaos.nemesis.fault import Trait
-from kchaos.properties.disruption import FELT_S
+from kchaos.properties.disruption import AFTER_EFFECT_S
 from kchaos.scenario import Step
 
 __all__ = ["Broken", "ClusterMachine", "eventually", "invariant"]
@@ -121,14 +121,14 @@ class ClusterMachine(RuleBasedStateMachine):
     under_way: Bundle[int] = Bundle("under_way")
     """Steps that can be undone, by index."""
 
-    _kchaos_subject: ClassVar[Subject]
+    _kchaos_subject: ClassVar[Definition]
     _kchaos_idle: ClassVar[str] = ""
     """Why the last search tested nothing; empty if it tested something."""
     TestCase = _TestCase()  # type: ignore[assignment]  # Hypothesis' own property has a type of its own
 
     def __init__(self) -> None:
         super().__init__()
-        self._subject = subject_of(type(self))
+        self._subject = definition_of(type(self))
         self._on_broken: Callable[[Broken], None] = _ignore
         self._on_finished: Callable[[Outcome], None] = _ignore
         self._sequential = False
@@ -140,7 +140,7 @@ class ClusterMachine(RuleBasedStateMachine):
         self._judged = 0
         subject = self._subject
         self._session = Session(subject.system, subject.booted, subject.scenario, look=subject.look(self))
-        self.cluster = Seen(self._session.cluster)
+        self.cluster = ClusterView(self._session.cluster)
 
     # -- building blocks for rules -------------------------------------------------------------------------------------
 
@@ -165,7 +165,7 @@ class ClusterMachine(RuleBasedStateMachine):
         self._may_wait = True
         if what not in DONE_AT_ONCE:
             self._lasting[index] = None
-        self._effects_end_s = math.ceil(self.t + FELT_S)
+        self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
         self.sleep(PACE_S)
         return index
 
@@ -174,7 +174,7 @@ class ClusterMachine(RuleBasedStateMachine):
         if index in self._lasting:
             del self._lasting[index]
             self._session.undo(index)
-            self._effects_end_s = math.ceil(self.t + FELT_S)
+            self._effects_end_s = math.ceil(self.t + AFTER_EFFECT_S)
             self.sleep(PACE_S)
 
     def sleep(self, seconds: float) -> None:

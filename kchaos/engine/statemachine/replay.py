@@ -13,10 +13,10 @@ import msgspec
 from kchaos.check.property import Severity
 from kchaos.engine.inputs.settings import Accept, Settings, load_settings
 from kchaos.engine.simulation.boot import boot
-from kchaos.engine.simulation.scenario_checks import checked, load_system
-from kchaos.engine.simulation.session import Look, run
+from kchaos.engine.simulation.scenario_checks import load_system, validated_system
+from kchaos.engine.simulation.session import ClusterCheck, run
 from kchaos.engine.simulation.system import PROPERTIES, inputs_of
-from kchaos.engine.statemachine.definition import NotCheckable, Subject, accepted_by, subject_of, texts_of
+from kchaos.engine.statemachine.definition import Definition, NotCheckable, accepted_by, definition_of, texts_of
 from kchaos.engine.story.sentences import story
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.load import load
@@ -62,14 +62,14 @@ def replay(
         found = msgspec.structs.replace(
             load_scenario(path), topology=subject.scenario.topology, inputs=subject.scenario.inputs
         )
-        system, booted, accepts, least = checked(found), subject.booted, subject.accepts, subject.fail_on
+        system, booted, accepts, least = validated_system(found), subject.booted, subject.accepts, subject.fail_on
     else:
         found = load_scenario(path)
         if manifests or config:
             settings = load_settings(Path(config)) if config else Settings()
             accepts = settings.accept
             found = _with_current_files(found, [str(one) for one in manifests], settings, bool(config), namespace)
-            system = checked(found)
+            system = validated_system(found)
         else:
             found, system = load_system(path)
         booted = boot(system, found.seed)
@@ -105,7 +105,7 @@ def _with_current_files(
     return msgspec.structs.replace(scenario, inputs=inputs)
 
 
-def _load_machine(place: str) -> tuple[Subject, Look | None]:
+def _load_machine(place: str) -> tuple[Definition, ClusterCheck | None]:
     """Load ``path/test_shop.py::Shop``. Return its definition and the callback that checks its properties."""
     file, _, name = place.partition("::")
     path = Path(file).resolve()
@@ -126,5 +126,5 @@ def _load_machine(place: str) -> tuple[Subject, Look | None]:
     found = getattr(loaded, name, None)
     if found is None or not hasattr(found, "manifests"):
         raise InvalidScenario(f"no ClusterMachine {name}", location=Location(str(path)), hint=hint)
-    subject = subject_of(found)
+    subject = definition_of(found)
     return subject, subject.look(found.__new__(found), whole=False)

@@ -22,16 +22,16 @@ from hypothesis.errors import FlakyStrategyDefinition
 from hypothesis.stateful import run_state_machine_as_test
 
 from kchaos.check.property import Property, Violation
-from kchaos.engine.campaign.examples import call_of
-from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
-from kchaos.engine.results.replay_command import again, replay_command
-from kchaos.engine.results.saved_failure import Saved, mark_of, test_name_of, write
+from kchaos.engine.campaign.examples import describe_step
+from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.results.replay_command import replay_command, replay_options
+from kchaos.engine.results.saved_failure import FailureToSave, short_fingerprint, test_name_of, write
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import Outcome, run
-from kchaos.engine.statemachine.definition import NotCheckable, Subject, subject_of
+from kchaos.engine.statemachine.definition import Definition, NotCheckable, definition_of
 from kchaos.engine.statemachine.failure import Broken
 from kchaos.engine.story.sentences import story
-from kchaos.engine.support.signals import listening
+from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.scenario import Scenario, load
 
@@ -43,7 +43,7 @@ DEFAULT_STEPS = 20
 SUFFIX = ".scenario.json"
 
 
-class Wish(NamedTuple):
+class Overrides(NamedTuple):
     """Options of a test run that override those of the class. None keeps the class's value."""
 
     seed: int | None = None
@@ -118,7 +118,7 @@ def search_with(make: Callable[[], ClusterMachine], settings: hypothesis.setting
 
 
 def explore(
-    machine: type[ClusterMachine], settings: hypothesis.settings | None = None, wish: Wish | None = None
+    machine: type[ClusterMachine], settings: hypothesis.settings | None = None, wish: Overrides | None = None
 ) -> None:
     """Replay a state machine's saved failures, then search for new ones.
 
@@ -126,8 +126,8 @@ def explore(
     a failure found by then is saved and raised as Stopped.
     """
     __tracebackhide__ = True
-    wish = wish or Wish()
-    subject = subject_of(machine)
+    wish = wish or Overrides()
+    subject = definition_of(machine)
     corpus = wish.corpus if wish.corpus is not None and machine.corpus == DEFAULT_CORPUS else Path(machine.corpus)
     folder = corpus / key_of(machine)
     _replay_saved(machine, subject, [wish.replay] if wish.replay is not None else sorted(folder.glob(f"*{SUFFIX}")))
@@ -147,7 +147,7 @@ def explore(
         hypothesis.seed(seed)(make)
     ours = profile(machine, settings)
     try:
-        with listening():
+        with handling_signals():
             search_with(make, ours if wish.examples is None else hypothesis.settings(ours, max_examples=wish.examples))
     except (Broken, _BudgetSpent):
         pass  # the failure is in search.best
@@ -159,7 +159,7 @@ def explore(
             raise
         search.stopped = True
     if search.best is not None:
-        with listening():
+        with handling_signals():
             text = _report_failure(machine, subject, search, search.best, folder)
         raise (Stopped if search.stopped else Failed)(text) from None
     machine._kchaos_idle = ""
@@ -177,7 +177,7 @@ def key_of(machine: type) -> str:
     return re.sub(r"[^A-Za-z0-9._]+", "-", f"{machine.__module__}.{machine.__qualname__}")
 
 
-def _replay_saved(machine: type[ClusterMachine], subject: Subject, paths: Sequence[Path]) -> None:
+def _replay_saved(machine: type[ClusterMachine], subject: Definition, paths: Sequence[Path]) -> None:
     """Replay saved failures on the current application and nodes."""
     __tracebackhide__ = True
     for path in paths:
@@ -210,17 +210,17 @@ def _replay_saved(machine: type[ClusterMachine], subject: Subject, paths: Sequen
             ) from None
 
 
-def _worst(subject: Subject, outcome: Outcome) -> tuple[Property, Violation] | None:
+def _worst(subject: Definition, outcome: Outcome) -> tuple[Property, Violation] | None:
     bad = [found for found in outcome.violations if subject.counts(*found)]
     return min(bad, key=lambda one: (one[1].severity.rank, one[1].t), default=None)
 
 
 def _report_failure(
-    machine: type[ClusterMachine], subject: Subject, search: _Search, best: Broken, folder: Path
+    machine: type[ClusterMachine], subject: Definition, search: _Search, best: Broken, folder: Path
 ) -> str:
     """Confirm, shrink and save a failure, and return its report."""
     head = f"{subject.name} found after {search.examples} example{'s' if search.examples > 1 else ''}: "
-    wanted = Wanted.of(best.property, best.violation)
+    wanted = ShrinkGoal.of(best.property, best.violation)
     user_defined = any(claim.property.id == best.property.id for claim in subject.claims)
     scenario = msgspec.structs.replace(
         best.scenario, name=f"{_test_name(subject.name)}: {_title(best.property, best.violation)}"[:300]
@@ -242,7 +242,7 @@ def _report_failure(
             f"{_title(best.property, best.violation)}, but the scenario of that run does not show it: "
             "please report this"
         )
-    systems = Systems()
+    systems = SystemCache()
     systems.add(scenario, subject.system, subject.booted)
     found = shrink_scenario(
         scenario, wanted, systems, tries=0 if search.stopped else machine.shrinks, whole=False, look=look
@@ -261,19 +261,19 @@ def _report_failure(
 
 def _case(
     machine: type[ClusterMachine],
-    subject: Subject,
+    subject: Definition,
     scenario: Scenario,
     prop: Property,
     violation: Violation,
     user_defined: bool,
-) -> tuple[Saved, list[str]]:
+) -> tuple[FailureToSave, list[str]]:
     """Return the failure to save, and warnings about files that cannot be generated."""
     file = getattr(sys.modules.get(machine.__module__), "__file__", None)
     importable = file is not None and "." not in machine.__qualname__
     name = _file_of(prop, violation)
     manifests = [machine.manifests] if isinstance(machine.manifests, str) else machine.manifests
     written = () if any("\n" in one for one in manifests) else tuple(str(subject.folder / one) for one in manifests)
-    case = Saved(
+    case = FailureToSave(
         who=_test_name(subject.name),
         scenario=scenario,
         prop=prop.name,
@@ -294,7 +294,7 @@ def _case(
 
 def _file_of(prop: Property, violation: Violation) -> str:
     """Return the name of the scenario file of a problem, the same each time."""
-    return f"{prop.name}-{mark_of(prop.id, violation.root or violation.object)}{SUFFIX}"
+    return f"{prop.name}-{short_fingerprint(prop.id, violation.root or violation.object)}{SUFFIX}"
 
 
 def _test_name(name: str) -> str:
@@ -321,7 +321,7 @@ def _steps(scenario: Scenario, before: int) -> list[str]:
     return [
         "",
         f"after {count} step{'s' if count != 1 else ''}{smaller}:",
-        *(f"  {call_of(step)}" for step in scenario.steps),
+        *(f"  {describe_step(step)}" for step in scenario.steps),
     ]
 
 
@@ -329,7 +329,7 @@ def _story_lines(outcome: Outcome, violation: Violation) -> list[str]:
     return ["", "how it happened:", *(f"  {sentence}" for sentence in story(outcome.run, violation.object))]
 
 
-def _command(machine: type[ClusterMachine], subject: Subject, prop: Property, *places: Path) -> str:
+def _command(machine: type[ClusterMachine], subject: Definition, prop: Property, *places: Path) -> str:
     """Return the command that reproduces a failure on the current manifests. A class's own property needs pytest."""
     user_defined = any(claim.property.id == prop.id for claim in subject.claims)
     tests = [place for place in places if place.suffix == ".py"]
@@ -340,7 +340,7 @@ def _command(machine: type[ClusterMachine], subject: Subject, prop: Property, *p
     return replay_command(str(scenarios[0]), _input_options(machine, subject)) if scenarios else ""
 
 
-def _input_options(machine: type[ClusterMachine], subject: Subject) -> str:
+def _input_options(machine: type[ClusterMachine], subject: Definition) -> str:
     """Return the options that make `kchaos replay` read a class's files."""
 
     def found(names: Sequence[str] | str) -> tuple[str, ...]:
@@ -349,7 +349,7 @@ def _input_options(machine: type[ClusterMachine], subject: Subject) -> str:
 
     topology = machine.topology
     nodes, zones = topology if isinstance(topology, tuple) else (None, None)
-    return again(
+    return replay_options(
         found(machine.manifests),
         {
             "nodes": nodes,

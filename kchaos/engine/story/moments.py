@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from kchaos.engine.story.lanes import natural, state_of
-from kchaos.engine.story.object_facts import OPAQUE, TOLD, Facts, endpoints, facts
+from kchaos.engine.story.object_facts import OPAQUE, REPORTED_RESOURCES, Facts, endpoints, facts
 from kchaos.engine.story.related_objects import RelatedObjects
 from kchaos.engine.story.sentences import Sentence
-from kchaos.engine.story.timeline import SAME, THERE, UNPLACED, Change, Moment, Place
+from kchaos.engine.story.timeline import EXISTS, SAME, UNPLACED, Change, Moment, Place
 from kchaos.history.record import Entry, Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import condition
@@ -103,7 +103,7 @@ class _Reader:
     def feed(self, entry: Entry) -> None:
         """Process one entry of the run."""
         if isinstance(entry, Write):
-            if entry.resource in TOLD or entry.resource == "endpointslices":
+            if entry.resource in REPORTED_RESOURCES or entry.resource == "endpointslices":
                 self._first.setdefault((entry.resource, entry.key), self._view.get(entry.resource, entry.key))
             if entry.resource == "pods" and entry.type == "DELETED":
                 self._pods.pop(entry.key, None)
@@ -212,8 +212,8 @@ def _differing(past: Facts | None, now: Facts | None) -> Iterator[tuple[str, str
         if (past is None) != (now is None):
             yield (
                 "",
-                "" if past is None else past.get("", THERE)[:MAX_TEXT],
-                "" if now is None else now.get("", THERE)[:MAX_TEXT],
+                "" if past is None else past.get("", EXISTS)[:MAX_TEXT],
+                "" if now is None else now.get("", EXISTS)[:MAX_TEXT],
             )
         return
     for label, after in now.items():
@@ -223,7 +223,7 @@ def _differing(past: Facts | None, now: Facts | None) -> Iterator[tuple[str, str
 
 
 def _rank(resource: str) -> int:
-    return TOLD.index("services" if resource == "endpointslices" else resource)
+    return REPORTED_RESOURCES.index("services" if resource == "endpointslices" else resource)
 
 
 def _named(workload: str) -> str:

@@ -15,7 +15,7 @@ Facts = Mapping[str, str]
 """Short texts by label. The empty label describes the object as a whole."""
 OPAQUE = ("template", "data")
 """Facts whose values are hidden: only a change is reported."""
-TOLD = (
+REPORTED_RESOURCES = (
     "nodes",
     "services",
     "deployments",

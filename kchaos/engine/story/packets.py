@@ -143,7 +143,7 @@ class Losses:
 
     def _describe_loss(self, service: str, zones: Zones) -> str:
         reasons = sorted(self._lost[service].items(), key=lambda one: (-one[1], one[0]))
-        shares = zip(whole([count for _, count in reasons]), reasons, strict=True)
+        shares = zip(round_parts([count for _, count in reasons]), reasons, strict=True)
         counted = [(count, REASONS.get(why, why)) for count, (why, _) in shares if count]
         total = f"{sum(count for count, _ in counted)} requests"
         if len(counted) == 1:
@@ -163,7 +163,7 @@ class Losses:
         return f" ({'; '.join(parts[:3])}{'; …' if len(parts) > 3 else ''})" if parts else ""
 
 
-def whole(parts: Sequence[float]) -> list[int]:
+def round_parts(parts: Sequence[float]) -> list[int]:
     """Return whole numbers that add up to the rounded sum (largest remainders)."""
     out = [math.floor(part) for part in parts]
     left = round(sum(parts)) - sum(out)

@@ -66,7 +66,7 @@ class Curve(msgspec.Struct, frozen=True, kw_only=True):
     points: tuple[tuple[float, float], ...]
 
 
-THERE = "there"
+EXISTS = "there"
 """The state of an object for which only its existence is reported."""
 SAME = "same"
 """The ``before`` of a change whose values are hidden."""
@@ -82,11 +82,11 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
     def words(self) -> str:
         """Return ``3/3 → 2/3``, ``new: Running`` or ``gone``."""
         if not self.before:
-            return "new" if self.after == THERE else f"new: {self.after}"
+            return "new" if self.after == EXISTS else f"new: {self.after}"
         if self.before == SAME:
             return self.after
         after = self.after or "gone"
-        return after if self.before == THERE else f"{self.before} → {after}"
+        return after if self.before == EXISTS else f"{self.before} → {after}"
 
 
 class Place(msgspec.Struct, frozen=True, kw_only=True):

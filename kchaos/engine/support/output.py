@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from kchaos.models.manifests.load import visible
+from kchaos.models.manifests.load import replace_controls
 
 FOLDER = ".kchaos"
 PATCH = "fix.patch"
@@ -19,17 +19,17 @@ UNFINISHED = "unfinished.json"
 _RUN = re.compile(r"[A-Za-z][A-Za-z0-9._-]*-[0-9a-f]{8}\.run\.jsonl")
 
 
-def harmless(text: object) -> str:
+def terminal_safe(text: object) -> str:
     """Replace control characters except newlines, so that file names cannot control the terminal."""
-    return "\n".join(visible(line) for line in str(text).replace("\r\n", "\n").split("\n"))
+    return "\n".join(replace_controls(line) for line in str(text).replace("\r\n", "\n").split("\n"))
 
 
-def mute() -> None:
+def discard_stdout() -> None:
     """Discard everything that is still written to standard output."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
-def name_of(paths: tuple[str, ...]) -> str:
+def output_name(paths: tuple[str, ...]) -> str:
     """Return a folder name for the first input path."""
     first = Path(paths[0]).resolve().name if paths and paths[0] != "-" else "stdin"
     stem = first.rsplit(".", 1)[0] if first.lower().endswith((".yaml", ".yml", ".json")) else first
@@ -40,7 +40,7 @@ Files = Mapping[str, Callable[[Path], object]]
 """File name -> a function that writes the file to a given path."""
 
 
-def whole(path: Path, write: Callable[[Path], object]) -> None:
+def write_atomically(path: Path, write: Callable[[Path], object]) -> None:
     """Write a file atomically, so that a full disk leaves no partial file."""
     part = path.with_name(path.name + ".part")
     try:
@@ -78,7 +78,7 @@ def write_all(folder: Path, files_at: Callable[[Path], Files], keep: bool = Fals
                     old.unlink()
             for name, write in files_at(where).items():
                 (where / name).parent.mkdir(exist_ok=True)
-                whole(where / name, write)
+                write_atomically(where / name, write)
             return where, problems
         except OSError as error:
             place = str(folder) if index == 0 else "a temporary folder"

@@ -80,7 +80,7 @@ def _send(number: signal.Signals) -> None:
 
 
 @contextmanager
-def listening(received: list[KeyboardInterrupt] | None = None) -> Iterator[None]:
+def handling_signals(received: list[KeyboardInterrupt] | None = None) -> Iterator[None]:
     """Raise KeyboardInterrupt on Ctrl-C, and Terminated on SIGTERM and SIGHUP. Ignored signals stay ignored.
 
     If ``received`` is given, the first signal is appended to it instead, for work that must finish, such as writing
@@ -109,7 +109,7 @@ def listening(received: list[KeyboardInterrupt] | None = None) -> Iterator[None]
 
 
 @contextmanager
-def cancelling(task: asyncio.Task[object]) -> Iterator[list[KeyboardInterrupt]]:
+def cancel_on_signal(task: asyncio.Task[object]) -> Iterator[list[KeyboardInterrupt]]:
     """Cancel a task on the first Ctrl-C, SIGTERM or SIGHUP, and ignore later ones. The list records that signal.
 
     An exception from a handler would surface in whichever task is running, and end the loop before the others finish.
@@ -144,7 +144,7 @@ def cancelling(task: asyncio.Task[object]) -> Iterator[list[KeyboardInterrupt]]:
                 signal.signal(number, old)
 
 
-def deaf() -> None:
+def ignore_signals() -> None:
     """Ignore Ctrl-C, SIGTERM and SIGHUP from now on, because the process is about to exit."""
     for number in (signal.SIGINT, signal.SIGTERM, *([signal.SIGHUP] if hasattr(signal, "SIGHUP") else [])):
         signal.signal(number, signal.SIG_IGN)

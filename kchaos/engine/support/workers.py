@@ -29,7 +29,7 @@ BUFFERED = 4
 IGNORED_SIGNALS = tuple(getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name))
 
 
-class WorkerGone(HarnessError):
+class WorkerDied(HarnessError):
     """A worker process died, for example because the system ran out of memory."""
 
 
@@ -49,7 +49,7 @@ def seldom_collect() -> None:
 
 
 @contextmanager
-def not_collecting() -> Generator[None]:
+def gc_paused() -> Generator[None]:
     """Pause the cyclic garbage collector, for code that creates many objects without cycles.
 
     Measured: it saves a fifth of the time to check a saved etcd run with 233,000 operations.
@@ -139,10 +139,10 @@ class Workers:
         except OSError as error:
             raise self._ended(pipe) from error
 
-    def _ended(self, pipe: Connection) -> WorkerGone:
+    def _ended(self, pipe: Connection) -> WorkerDied:
         process = self._pipes[pipe]
         process.join(5.0)
-        return WorkerGone(
+        return WorkerDied(
             f"a worker process died (exit code {process.exitcode}); a lower -j leaves more memory for each"
         )
 

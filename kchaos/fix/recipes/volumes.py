@@ -12,8 +12,8 @@ from kchaos.fix.edits import Edit, Op
 from kchaos.fix.weakness import Option, Scene, Weakness, pod_path
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.datastores import Store, Worth, store
-from kchaos.models.datavolume import SIZE, Plan, members, own_image, plan
+from kchaos.models.datastores import Importance, Store, store
+from kchaos.models.datavolume import SIZE, Plan, is_custom_image, needs_statefulset, plan
 
 NEEDS = "a default StorageClass that provisions disks, and a dump of the existing data: the change recreates the pods"
 NEEDS_RECREATION = (
@@ -27,7 +27,13 @@ def persistent_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterato
     """Give a database a persistent volume where it writes."""
     obj = scene.obj(subject)
     found = store(obj, scene.config_maps(subject)) if obj is not None else None
-    if obj is None or found is None or found.worth is not Worth.DATA or members(obj, found) or own_image(found):
+    if (
+        obj is None
+        or found is None
+        or found.worth is not Importance.DATA
+        or needs_statefulset(obj, found)
+        or is_custom_image(found)
+    ):
         return  # a custom image may write elsewhere
     wanted = plan(obj, found)
     if wanted.moved:

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, Protocol
 from kchaos.nemesis.fault import Kind
 from kchaos.nemesis.targets import Call, Resolved
 from kchaos.real.cluster import Cluster
-from kchaos.real.probe import peer_trouble, serves
+from kchaos.real.probe import peer_failures, serves
 
 RETRY_S = 0.02
 SERVES_WITHIN_S = 15.0
@@ -155,7 +155,7 @@ class Target:
     def trouble(self) -> dict[str, float]:
         """Return the number of broken peer connections for each member that responds."""
         running = [name for name in self.cluster.members if self.cluster.state(name) == "running"]
-        found = {name: peer_trouble(self.cluster.endpoint(name)) for name in running}
+        found = {name: peer_failures(self.cluster.endpoint(name)) for name in running}
         reported = {name: one for name, one in found.items() if one is not None}
         if reported != self._troubles:
             self._troubles, self._quiet_since = reported, self.now()

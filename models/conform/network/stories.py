@@ -45,7 +45,7 @@ def judge_network(story: Obj) -> list[Fact]:
     return list(JUDGES[story["group"]](story))
 
 
-def unheld(story: Obj, why: str) -> list[Fact]:
+def failed_facts(story: Obj, why: str) -> list[Fact]:
     """Return a failed fact for each expected result of a recording that could not be checked."""
     cases = next(story[key] for key in _CASE_KEYS if key in story)
     probes = [probe for case in cases if isinstance(case, dict) for probe in case.get("probes") or (case,)]

@@ -15,8 +15,8 @@ import pytest
 import kchaos.engine.campaign.rounds as campaigns
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import BudgetOption, Example
-from kchaos.engine.environment.nodes import of_numbers
-from kchaos.engine.pipeline import Answer, Known, Listener, Question, execute
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.pipeline import Listener, PartialResult, RunOutput, RunRequest, execute
 from kchaos.engine.support.signals import Terminated
 from kchaos.engine.support.workers import Workers
 from kchaos.errors import HarnessError
@@ -41,9 +41,9 @@ class Interrupter(Listener):
 def test_partial_result_is_kept_and_marked_interrupted(after: int, says: str, error: KeyboardInterrupt) -> None:
     """Even after level 1 is complete, a pass says that it was interrupted."""
     file = SITUATIONS / "one-replica.healthy.yaml"
-    question = Question(
+    question = RunRequest(
         texts=[Text(file.name, file.read_bytes())],
-        machines=lambda objects: of_numbers(None, None, objects),
+        cluster_nodes=lambda objects: nodes_from_counts(None, None, objects),
         budget=BudgetOption(30),
     )
     answer = execute(question, Interrupter(after, error))
@@ -162,22 +162,22 @@ class Collector(Listener):
     """Collects the partial results."""
 
     def __init__(self) -> None:
-        self.seen: list[Known] = []
+        self.seen: list[PartialResult] = []
 
-    def known(self, known: Known) -> None:
+    def known(self, known: PartialResult) -> None:
         self.seen.append(known)
 
 
 @cache
-def undisturbed() -> Answer:
+def undisturbed() -> RunOutput:
     return execute(drain_request())
 
 
-def drain_request(**more: Any) -> Question:
+def drain_request(**more: Any) -> RunRequest:
     texts = [Text(PAIR.name, PAIR.read_bytes())]
-    return Question(
+    return RunRequest(
         texts,
-        lambda objects: of_numbers(None, None, objects),
+        lambda objects: nodes_from_counts(None, None, objects),
         faults="drain",
         fail_on=Severity.WARNING,
         budget=BudgetOption(6),

@@ -10,11 +10,11 @@ import pytest
 from hypothesis import strategies as st
 
 from kchaos.engine.campaign.coverage import Coverage, transitions
-from kchaos.engine.campaign.examples import Sort
-from kchaos.engine.campaign.random_scenarios import MOST_KINDS, MOST_STEPS, Space, draw_scenarios
+from kchaos.engine.campaign.examples import CaseKind
+from kchaos.engine.campaign.random_scenarios import MOST_KINDS, MOST_STEPS, SearchSpace, draw_scenarios
 from kchaos.engine.campaign.rounds import BudgetOption, campaign
-from kchaos.engine.campaign.sweep import space, sweep
-from kchaos.engine.campaign.trigger_sweep import vocabulary
+from kchaos.engine.campaign.sweep import search_space, sweep
+from kchaos.engine.campaign.trigger_sweep import event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import run
@@ -26,12 +26,12 @@ from tests.support import SITUATIONS, system_of
 
 
 @functools.cache
-def prepared() -> tuple[System, Boot, Space]:
+def prepared() -> tuple[System, Boot, SearchSpace]:
     system = system_of(TEXT)
     booted = boot(system)
-    whole = space(system, booted, [kind.name for kind in catalog()], 0)
+    whole = search_space(system, booted, [kind.name for kind in catalog()], 0)
     rollout = Scenario(steps=(Step(do="rollout", args={"target": "Deployment/default/api"}),))
-    return system, booted, whole._replace(words={"rollout": vocabulary(run(system, booted, rollout).run)})
+    return system, booted, whole._replace(words={"rollout": event_patterns(run(system, booted, rollout).run)})
 
 
 def test_a_seed_generates_the_same_everywhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -135,12 +135,12 @@ def test_one_process_or_two(monkeypatch: pytest.MonkeyPatch) -> None:
     system = system_of((SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8"))
     booted = boot(system)
     plan = sweep(system, booted, ["drain", "rollout"])
-    whole = space(system, booted, ["drain", "rollout", "leader-crash", "pod-kill", "answer-lost"], 0)
+    whole = search_space(system, booted, ["drain", "rollout", "leader-crash", "pod-kill", "answer-lost"], 0)
     budget = BudgetOption(examples=len(plan.level1) + 18)
     alone = campaign(system, booted, plan, budget=budget, space=whole)
     together = campaign(system, booted, plan, budget=budget, space=whole, jobs=2)
     assert alone == together
-    assert alone.count(Sort.DRAWN) >= 9 and len(alone.examples) == budget.examples
+    assert alone.count(CaseKind.DRAWN) >= 9 and len(alone.examples) == budget.examples
     sorts = [one.case.sort for one in alone.examples]
-    assert sorts[: len(plan.level1)] == [Sort.LEVEL1] * len(plan.level1)
+    assert sorts[: len(plan.level1)] == [CaseKind.LEVEL1] * len(plan.level1)
     assert alone.coverage.faults[0] >= 4 and alone.coverage.transitions > 20

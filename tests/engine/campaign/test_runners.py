@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from kchaos.engine.campaign import runners
-from kchaos.engine.campaign.rounds import BudgetOption, Done, campaign
+from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign
 from kchaos.engine.campaign.runners import AUTO
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.simulation.boot import boot
@@ -43,7 +43,7 @@ def test_a_container_limits_the_processors(
     assert processors(tmp_path / "none", tmp_path / "none") == 8
 
 
-def ran(jobs: int) -> Done:
+def ran(jobs: int) -> CampaignRun:
     system = system_of((SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8"))
     booted = boot(system)
     return campaign(system, booted, sweep(system, booted), budget=BudgetOption(examples=12), jobs=jobs)

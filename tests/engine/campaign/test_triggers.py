@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kchaos.engine.campaign.trigger_sweep import triggered, vocabulary
+from kchaos.engine.campaign.trigger_sweep import event_patterns, triggered
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.scenario import Nth, Scenario
@@ -20,7 +20,7 @@ def test_every_triggered_fault_fires(do: str, target: str) -> None:
     system = system_of(TEXT)
     booted = boot(system)
     operation = step(do, target)
-    words = vocabulary(one(system, operation, booted=booted).run)
+    words = event_patterns(one(system, operation, booted=booted).run)
     assert {word.actor for word in words} >= {"kubelet", "user", f"{target.partition('/')[0].lower()}-controller"}
     found_by_word = {
         tuple(found.when.event.items()): found
@@ -35,7 +35,7 @@ def test_every_triggered_fault_fires(do: str, target: str) -> None:
 def test_the_sweep_is_every_fault_at_every_event() -> None:
     """There is one step per event and requested fault that fits it."""
     system = system_of(TEXT)
-    words = vocabulary(one(system, step("scale-down", "StatefulSet/default/store")).run)
+    words = event_patterns(one(system, step("scale-down", "StatefulSet/default/store")).run)
     crashes = list(triggered(words, ["leader-crash"]))
     commits = [word for word in words if word.event["on"] == "commit"]
     assert len(crashes) == sum(word.times for word in commits)

@@ -8,9 +8,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from kchaos.engine.environment.assumed_objects import assumed
-from kchaos.engine.environment.nodes import of_numbers
-from kchaos.engine.environment.volume_claims import SHOWN
+from kchaos.engine.environment.assumed_objects import objects_to_assume
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.environment.volume_claims import FROM_TOPOLOGY
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.lint.cluster_classes import classes
 from kchaos.engine.lint.references import references
@@ -18,7 +18,7 @@ from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.models.api.tree import get
 from kchaos.models.manifests.load import Text, load
-from kchaos.models.storageclasses import Sort, sort_given
+from kchaos.models.storageclasses import VolumeType, volume_type_of_class
 
 STATEFUL = """\
 apiVersion: apps/v1
@@ -56,8 +56,8 @@ def booted(text: str, context: Sequence[dict[str, Any]] = ()) -> tuple[dict[str,
     """Boot a text. Return counts of pods and rejected objects, and (level, message) of the notes on classes."""
     loaded = load([Text("app.yaml", text.encode())])
     objects = [one.obj for one in loaded.manifests]
-    machines = msgspec.to_builtins(of_numbers(3, 3, objects).topology)
-    found = boot(build(machines, inputs_of(objects, list(context), Settings(), "1.34")))
+    cluster_nodes = msgspec.to_builtins(nodes_from_counts(3, 3, objects).topology)
+    found = boot(build(cluster_nodes, inputs_of(objects, list(context), Settings(), "1.34")))
     pods = found.image.store.tables.get("pods", {}).values()
     placed = sum(1 for pod in pods if get(pod, "spec", "nodeName"))
     return {"placed": placed, "of": len(pods), "refused": len(found.refused)}, [
@@ -68,29 +68,29 @@ def booted(text: str, context: Sequence[dict[str, Any]] = ()) -> tuple[dict[str,
 @pytest.mark.parametrize(
     ("name", "sort"),
     [
-        ("managed-csi", Sort.ZONAL),
-        ("gp3", Sort.ZONAL),
-        ("standard-rwo", Sort.ZONAL),
-        ("premium-rwo", Sort.ZONAL),
-        ("ebs-sc", Sort.ZONAL),
-        ("local-path", Sort.NODE),
-        ("hostpath", Sort.NODE),
-        ("csi-hostpath-sc", Sort.NODE),
-        ("openebs-hostpath", Sort.NODE),
-        ("do-block-storage", Sort.NETWORK),
-        ("longhorn", Sort.NETWORK),
-        ("rook-ceph-block", Sort.NETWORK),
-        ("azurefile-csi", Sort.SHARED),
-        ("standard-rwx", Sort.SHARED),
-        ("efs-sc", Sort.SHARED),
-        ("nfs-client", Sort.SHARED),
-        ("rook-cephfs", Sort.SHARED),
+        ("managed-csi", VolumeType.ZONAL),
+        ("gp3", VolumeType.ZONAL),
+        ("standard-rwo", VolumeType.ZONAL),
+        ("premium-rwo", VolumeType.ZONAL),
+        ("ebs-sc", VolumeType.ZONAL),
+        ("local-path", VolumeType.NODE),
+        ("hostpath", VolumeType.NODE),
+        ("csi-hostpath-sc", VolumeType.NODE),
+        ("openebs-hostpath", VolumeType.NODE),
+        ("do-block-storage", VolumeType.NETWORK),
+        ("longhorn", VolumeType.NETWORK),
+        ("rook-ceph-block", VolumeType.NETWORK),
+        ("azurefile-csi", VolumeType.SHARED),
+        ("standard-rwx", VolumeType.SHARED),
+        ("efs-sc", VolumeType.SHARED),
+        ("nfs-client", VolumeType.SHARED),
+        ("rook-cephfs", VolumeType.SHARED),
     ],
 )
-def test_volume_type_from_class_name(name: str, sort: Sort) -> None:
+def test_volume_type_from_class_name(name: str, sort: VolumeType) -> None:
     """A class is a zonal disk unless its name suggests another type."""
-    found = {one["metadata"]["name"]: one for one in assumed(objects_of(STATEFUL.format(name=name)), [])}
-    assert list(found) == ["standard", name] and sort_given(found[name]) is sort
+    found = {one["metadata"]["name"]: one for one in objects_to_assume(objects_of(STATEFUL.format(name=name)), [])}
+    assert list(found) == ["standard", name] and volume_type_of_class(found[name]) is sort
 
 
 @pytest.mark.parametrize("name", ["managed-csi", "local-path", "azurefile-csi", "longhorn"])
@@ -107,7 +107,7 @@ def test_class_missing_from_the_topology() -> None:
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
         "provisioner": "ebs.csi.aws.com",
-        "metadata": {"name": "gp3", "annotations": {SHOWN: "true"}},
+        "metadata": {"name": "gp3", "annotations": {FROM_TOPOLOGY: "true"}},
     }
     pods, reported = booted(STATEFUL.format(name="gp2"), [shown])
     assert pods["placed"] == 0 and [level for level, _ in reported] == ["error"]
@@ -123,7 +123,7 @@ def test_priority_classes() -> None:
         "apiVersion": "scheduling.k8s.io/v1",
         "kind": "PriorityClass",
         "value": 5,
-        "metadata": {"name": "other", "annotations": {SHOWN: "true"}},
+        "metadata": {"name": "other", "annotations": {FROM_TOPOLOGY: "true"}},
     }
     assert booted(job, [shown])[0]["of"] == 0
 
@@ -138,7 +138,11 @@ def test_claims_of_others(claim: str, is_there: bool) -> None:
         "spec: {accessModes: [ReadWriteOnce]}\n"
     )
     text = JOB.format(more=MOUNT.format(name=claim)) + cache + "---\n" + STATEFUL.format(name="gp3")
-    found = [one["metadata"]["name"] for one in assumed(objects_of(text), []) if one["kind"] == "PersistentVolumeClaim"]
+    found = [
+        one["metadata"]["name"]
+        for one in objects_to_assume(objects_of(text), [])
+        if one["kind"] == "PersistentVolumeClaim"
+    ]
     assert found == ([claim] if is_there else [])
 
 

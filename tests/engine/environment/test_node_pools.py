@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.environment.nodes import Machines, of_numbers
+from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts
 
 
-def nodes_for(*selections: dict[str, Any]) -> Machines:
+def nodes_for(*selections: dict[str, Any]) -> ClusterNodes:
     """Return the nodes for one Deployment per given pod spec fragment."""
     objects = []
     for index, spec in enumerate(selections):
@@ -22,7 +22,7 @@ def nodes_for(*selections: dict[str, Any]) -> Machines:
                 "spec": {"template": template},
             }
         )
-    return of_numbers(None, None, objects)
+    return nodes_from_counts(None, None, objects)
 
 
 def affinity(*terms: list[dict[str, Any]]) -> dict[str, Any]:
@@ -31,7 +31,7 @@ def affinity(*terms: list[dict[str, Any]]) -> dict[str, Any]:
     return {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": found}}}
 
 
-def extra_nodes(found: Machines) -> list[tuple[str, str, dict[str, str]]]:
+def extra_nodes(found: ClusterNodes) -> list[tuple[str, str, dict[str, str]]]:
     """Return (name, zone, labels) of the nodes beyond the usual six."""
     return [(node.name, node.zone, node.labels) for node in found.topology.nodes[6:]]
 
@@ -71,7 +71,7 @@ def test_a_pool_of_one_zone_is_more_than_one_node() -> None:
     """Otherwise a finding about its only node would rest on a guess."""
     spec = {"containers": [], "nodeSelector": {"pool": "db"}}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}
-    assert [node.labels for node in of_numbers(1, 1, [pod]).topology.nodes] == [{}, *[{"pool": "db"}] * 3]
+    assert [node.labels for node in nodes_from_counts(1, 1, [pod]).topology.nodes] == [{}, *[{"pool": "db"}] * 3]
 
 
 def test_one_pool_for_all_who_select_it() -> None:
@@ -118,7 +118,7 @@ def test_a_pool_fits_autoscaled_replicas() -> None:
         "metadata": {"name": "web"},
         "spec": {"scaleTargetRef": {"kind": "Deployment", "name": "web"}, "minReplicas": 12, "maxReplicas": 20},
     }
-    found = of_numbers(None, None, [web, scaler]).topology.nodes
+    found = nodes_from_counts(None, None, [web, scaler]).topology.nodes
     assert sum(node.labels == {"pool": "db"} for node in found) == 9  # half full
 
 
@@ -149,7 +149,7 @@ def keeps_apart(name: str, replicas: int, *others: str) -> dict[str, Any]:
     ],
 )
 def test_enough_nodes_for_anti_affinity(objects: list[dict[str, Any]], nodes: int) -> None:
-    assert len(of_numbers(None, None, objects).topology.nodes) == nodes
+    assert len(nodes_from_counts(None, None, objects).topology.nodes) == nodes
 
 
 def test_ports_of_the_host_keep_pods_apart() -> None:
@@ -159,4 +159,4 @@ def test_ports_of_the_host_keep_pods_apart() -> None:
         "containers": [{"name": "c", "ports": [{"containerPort": 80}]}],
         "hostNetwork": True,
     }
-    assert len(of_numbers(None, None, [found]).topology.nodes) == 9
+    assert len(nodes_from_counts(None, None, [found]).topology.nodes) == 9

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.environment.nodes import Machines, of_file, of_numbers
+from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.errors import InvalidScenario
 from kchaos.models.topology import default_labels
 
@@ -67,7 +67,7 @@ def workload(replicas: int = 1, cpu: str = "", memory: str = "", **spec: Any) ->
     }
 
 
-def shape(found: Machines) -> tuple[int, int, str, str]:
+def shape(found: ClusterNodes) -> tuple[int, int, str, str]:
     """Return nodes, zones, and a node's CPU and memory."""
     node = found.topology.nodes[0]
     return len(found.topology.nodes), len(found.topology.zones), node.cpu, node.memory
@@ -89,7 +89,7 @@ def shape(found: Machines) -> tuple[int, int, str, str]:
 )
 def test_sized_by_the_requests(objects: list[dict[str, Any]], expected: tuple[int, int, str, str]) -> None:
     """There are three zones of at least two nodes, at half load. The description says how they were sized."""
-    found = of_numbers(None, None, objects)
+    found = nodes_from_counts(None, None, objects)
     assert shape(found) == expected
     assert (
         f"{expected[0]} nodes of {expected[2]} CPU" in found.words and "sized by what the pods request" in found.words
@@ -109,7 +109,7 @@ def test_sized_by_the_requests(objects: list[dict[str, Any]], expected: tuple[in
 )
 def test_two_numbers(nodes: int | None, zones: int | None, expected: tuple[int, int]) -> None:
     """--nodes and --zones; every zone has a valid name."""
-    found = of_numbers(nodes, zones, [])
+    found = nodes_from_counts(nodes, zones, [])
     assert shape(found)[:2] == expected
     assert all(zone.replace("-", "").isalnum() for zone in found.topology.zones)
 
@@ -117,12 +117,12 @@ def test_two_numbers(nodes: int | None, zones: int | None, expected: tuple[int, 
 def test_more_zones_than_nodes() -> None:
     """The error suggests a node count that works."""
     with pytest.raises(InvalidScenario, match=r"4 zones need at least 4 nodes, not 3 \(write --nodes 4\)"):
-        of_numbers(3, 4, [])
+        nodes_from_counts(3, 4, [])
 
 
 def test_workloads_that_select_the_control_plane() -> None:
     """Control-plane nodes are added with label and taint, and the description says why."""
-    found = of_numbers(3, 3, [workload(nodeSelector={"node-role.kubernetes.io/control-plane": ""})])
+    found = nodes_from_counts(3, 3, [workload(nodeSelector={"node-role.kubernetes.io/control-plane": ""})])
     masters = [node for node in found.topology.nodes if node.name.startswith("control-plane")]
     assert len(masters) == 3 and all(one.taints[0]["effect"] == "NoSchedule" for one in masters)
     assert "because Deployment w selects them" in found.words
@@ -151,7 +151,7 @@ def test_what_kubectl_prints(form: str, file: Path) -> None:
         assert isinstance(document, Document)
         text = json.dumps(document.value, indent=4)
     file.write_text(text, encoding="utf-8")
-    found = of_file(file)
+    found = nodes_from_file(file)
     assert found.words == f"2 nodes in 2 zones, from {file}"
     node = found.topology.nodes[0]
     assert (node.name, node.zone, node.region, node.cpu, node.memory, node.pods) == (
@@ -179,7 +179,7 @@ def test_nodes_without_zones_stay_without(file: Path) -> None:
     """Invented zones would let pods run that stay Pending in the real cluster."""
     rows = "".join(f"- {{apiVersion: v1, kind: Node, metadata: {{name: {name}, labels: {{a: b}}}}}}\n" for name in "ab")
     file.write_text(f"apiVersion: v1\nkind: List\nitems:\n{rows}", encoding="utf-8")
-    found = of_file(file)
+    found = nodes_from_file(file)
     assert found.words == f"2 nodes without zones (no node has the label topology.kubernetes.io/zone), from {file}"
     assert found.topology.zones == () and not any("topology" in key for key in default_labels(found.topology.nodes[0]))
 
@@ -188,7 +188,7 @@ def test_nodes_without_zones_stay_without(file: Path) -> None:
 def test_masters_stay_masters(masters: int, servers: int, file: Path) -> None:
     """They keep their taint, and three of them mean three API servers."""
     file.write_text("---\n".join([ONE, *(MASTER % (f"m{n}", "z1", f"m{n}") for n in range(masters))]), encoding="utf-8")
-    found = of_file(file).topology
+    found = nodes_from_file(file).topology
     assert ([node.name for node in found.nodes], found.masters) == (["a", *(f"m{n}" for n in range(masters))], servers)
     assert all(any(taint["effect"] == "NoSchedule" for taint in node.taints) for node in found.nodes[1:])
 
@@ -196,7 +196,7 @@ def test_masters_stay_masters(masters: int, servers: int, file: Path) -> None:
 def test_a_cluster_of_masters_only(file: Path) -> None:
     """Such as kind or minikube with a taint: its node is a worker."""
     file.write_text(MASTER % ("m", "z1", "m"), encoding="utf-8")
-    assert [node.name for node in of_file(file).topology.nodes] == ["m"]
+    assert [node.name for node in nodes_from_file(file).topology.nodes] == ["m"]
 
 
 @pytest.mark.parametrize(
@@ -216,7 +216,7 @@ def test_a_cluster_of_masters_only(file: Path) -> None:
 def test_the_native_format(text: str, nodes: int, zones: int, masters: int, file: Path) -> None:
     """The file gives counts or a list of nodes."""
     file.write_text(text, encoding="utf-8")
-    found = of_file(file).topology
+    found = nodes_from_file(file).topology
     assert (len(found.nodes), len(found.zones), found.masters) == (nodes, zones, masters)
 
 
@@ -253,7 +253,7 @@ def test_mistakes(text: str, line: int, expected_text: str, hint: str, file: Pat
     """The error has a file, line, message and hint."""
     file.write_text(text, encoding="utf-8")
     with pytest.raises(InvalidScenario) as caught:
-        of_file(file)
+        nodes_from_file(file)
     assert str(caught.value.location) == f"{file}:{line}"
     assert expected_text in caught.value.message and hint in caught.value.hint
 
@@ -261,7 +261,7 @@ def test_mistakes(text: str, line: int, expected_text: str, hint: str, file: Pat
 def test_a_file_that_is_not_there(file: Path) -> None:
     """The error names the file."""
     with pytest.raises(InvalidScenario, match=r"mine\.yaml: can't read the topology: No such file"):
-        of_file(file)
+        nodes_from_file(file)
 
 
 @pytest.mark.needs("kubectl")
@@ -271,5 +271,5 @@ def test_kubectls_own_list(file: Path) -> None:
     command = ["kubectl", "annotate", "--local", "-f", "-", "a=b", "-o", "yaml"]
     done = subprocess.run(command, input=text.encode("utf-8"), capture_output=True, timeout=60, check=True)
     file.write_bytes(done.stdout)
-    found = of_file(file)
+    found = nodes_from_file(file)
     assert ([node.zone for node in found.topology.nodes], len(found.objects)) == (["z1", "z2"], 3)

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.environment.nodes import of_file, of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts, nodes_from_file
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.lint.cluster_classes import classes
 from kchaos.engine.simulation.boot import Boot, boot
@@ -60,8 +60,8 @@ def booted(text: str, context: Sequence[Obj] = ()) -> tuple[Boot, list[tuple[str
     """Boot a text. Return the boot, and (level, message) of the notes on classes and volumes."""
     loaded = load([Text("app.yaml", text.encode())])
     objects = [one.obj for one in loaded.manifests]
-    machines = msgspec.to_builtins(of_numbers(3, 3, objects).topology)
-    found = boot(build(machines, inputs_of(objects, list(context), Settings(), "1.34")))
+    cluster_nodes = msgspec.to_builtins(nodes_from_counts(3, 3, objects).topology)
+    found = boot(build(cluster_nodes, inputs_of(objects, list(context), Settings(), "1.34")))
     return found, [(one.level, one.message) for one in classes(loaded.manifests, found)]
 
 
@@ -189,6 +189,6 @@ def test_volumes_of_the_topology(
     file = tmp_path_factory.mktemp("topology") / "mine.yaml"
     file.write_text(node + bound % ("data-1", "5Gi", "ReadWriteOnce", 'storageClassName: "",'))
     claim = CLAIM.replace("media}", f"media{notes}}}") % ("ReadWriteOnce", f'volumeName: {named}, storageClassName: ""')
-    found, reported = booted(claim + WEB, of_file(file).objects)
+    found, reported = booted(claim + WEB, nodes_from_file(file).objects)
     assert all_placed(found) is placed
     assert reported == [] if placed else "which it names, is not in the topology" in reported[0][1]

@@ -21,7 +21,7 @@ from kchaos.engine.etcd.tasks import cancel_all, freeze_gc, sleep_or_stop
 from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data, operation_of
 from kchaos.history.record import Mark
 from kchaos.real.failures import CallError
-from kchaos.real.messages import Answer, KeyValue
+from kchaos.real.messages import KeyValue, Response
 
 CAS = Call("cas", (("r/00", 4),), (("r/00", "7-0"),), ("r/00",))
 
@@ -88,7 +88,7 @@ def test_values_are_the_process_and_a_number_and_unknown_keys_are_compared_as_ab
 
 def test_a_response_becomes_an_operation_that_round_trips() -> None:
     call = Call("txn", (("r/01", 3),), (("r/01", "7-0"), ("r/02", None)), ("r/01", "r/05"))
-    answer = Answer(9, 2, ((KeyValue("r/01", "1-1", 3, 2, 1),), (), (), ()), deleted=1)
+    answer = Response(9, 2, ((KeyValue("r/01", "1-1", 3, 2, 1),), (), (), ()), deleted=1)
     operation = answered(7, "m2", call, 1.5, 2.0, answer)
     assert operation.seen == (KeyState("r/01", "1-1", 3, 2, 1), KeyState("r/05", None))
     assert (operation.revision, operation.deleted, operation.succeeded, operation.outcome) == (9, 1, True, Outcome.OK)
@@ -99,15 +99,15 @@ def test_a_response_becomes_an_operation_that_round_trips() -> None:
 def test_known_revisions_follow_acknowledged_calls_only() -> None:
     known = {"r/09": 1}
     update_revisions(
-        known, answered(0, "m1", CAS, 0, 1, Answer(9, 1, ((KeyValue("r/00", "x", 8, 1, 8),),), succeeded=False))
+        known, answered(0, "m1", CAS, 0, 1, Response(9, 1, ((KeyValue("r/00", "x", 8, 1, 8),),), succeeded=False))
     )
     assert known == {"r/09": 1, "r/00": 8}
-    update_revisions(known, answered(0, "m1", CAS, 0, 1, Answer(10, 1, ((KeyValue("r/00", "x", 8, 1, 8),), ()))))
+    update_revisions(known, answered(0, "m1", CAS, 0, 1, Response(10, 1, ((KeyValue("r/00", "x", 8, 1, 8),), ()))))
     assert known["r/00"] == 10
     update_revisions(known, unanswered(0, "m1", CAS, 0, 1, CallError("DEADLINE_EXCEEDED", "")))
     assert known["r/00"] == 10
     update_revisions(
-        known, answered(0, "m1", Call("delete", (), (("r/00", None),), ()), 0, 1, Answer(11, 1, ((),), deleted=1))
+        known, answered(0, "m1", Call("delete", (), (("r/00", None),), ()), 0, 1, Response(11, 1, ((),), deleted=1))
     )
     assert known["r/00"] == 0
 

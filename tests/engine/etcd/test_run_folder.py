@@ -74,9 +74,8 @@ def test_each_failing_run_is_moved_to_its_own_folder(tmp_path: Path) -> None:
         "earlier-1",
         "etcd.run.jsonl",
     ]
-    assert (
-        write_run(tmp_path, run_of(3, lost=True)) == Verdict.FAIL
-    )  # the second run was not checked, so it is moved too
+    # the second run was not checked, so it is moved too
+    assert write_run(tmp_path, run_of(3, lost=True)) == Verdict.FAIL
     assert save(run_of(4), tmp_path)[1] == tmp_path / "earlier-3"
     assert [seed_in(tmp_path / f"earlier-{n}" / "etcd.run.jsonl") for n in (1, 2, 3)] == [1, 2, 3]
     assert seed_in(tmp_path / "etcd.run.jsonl") == 4

@@ -7,13 +7,13 @@ import pytest
 
 from kchaos.check.verdict import fingerprint
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.findings.grouping import accepted
-from kchaos.engine.findings.outages import others, words
+from kchaos.engine.findings.outages import describe_other_outages, other_outages
 from kchaos.engine.inputs.settings import Accept
-from kchaos.engine.pipeline import Question, execute
-from kchaos.engine.results.baseline import against
-from kchaos.engine.results.compare import compared
+from kchaos.engine.pipeline import RunRequest, execute
+from kchaos.engine.results.baseline import apply_baseline
+from kchaos.engine.results.compare import with_comparison
 from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import Result
 from kchaos.models.manifests.load import Text
@@ -33,9 +33,9 @@ UNPLANNED, PLANNED = (fingerprint("KC202", f"single replica {manner}") for manne
 
 @pytest.fixture(scope="module")
 def found() -> Result:
-    question = Question(
+    question = RunRequest(
         texts=[Text("app.yaml", APP.encode())],
-        machines=lambda objects: of_numbers(3, 3, objects),
+        cluster_nodes=lambda objects: nodes_from_counts(3, 3, objects),
         faults="node-pause,drain,pod-kill",
         budget=BudgetOption.of("10"),
         jobs=1,
@@ -61,10 +61,10 @@ def stored(now: Result, *prints: str) -> Result:
 def test_an_older_baseline(found: Result, prints: tuple[str, ...], known: bool) -> None:
     """The finding is known if the baseline has all its parts. No part counts as fixed."""
     before = stored(found, *prints)
-    now = against(found, before, "before.json")
+    now = apply_baseline(found, before, "before.json")
     assert [one.known for one in now.findings] == [known]
     assert now.baseline is not None and not now.baseline.mended and not now.baseline.untried
-    beside = compared(found, before, "before.json").comparison
+    beside = with_comparison(found, before, "before.json").comparison
     assert beside is not None and (len(beside.still), len(beside.new), beside.mended) == (
         int(known),
         int(not known),
@@ -109,8 +109,11 @@ def test_merged_shards_give_the_same_summary(found: Result) -> None:
 def test_description_of_other_faults() -> None:
     """One fault is listed per weakness, unbounded outages first. Long lists end with a count."""
     outages = [("node-pause", 90.0), ("drain", 6.0), ("pod-kill", 5.0), ("oom-kill", 7.0), ("rollout", None)]
-    rest = others(outages, "node-power-loss")
+    rest = other_outages(outages, "node-power-loss")
     assert rest == {"rollout": None, "drain": 6.0, "oom-kill": 7.0} and list(rest) == ["rollout", "oom-kill", "drain"]
-    assert words({"others": rest}) == "; also during rollout, oom-kill (7 s) and drain (6 s)"
-    assert words({"others": {**rest, "scale-down": 2.0}}) == "; also during rollout, oom-kill (7 s) and 2 more"
-    assert words({}) == ""
+    assert describe_other_outages({"others": rest}) == "; also during rollout, oom-kill (7 s) and drain (6 s)"
+    assert (
+        describe_other_outages({"others": {**rest, "scale-down": 2.0}})
+        == "; also during rollout, oom-kill (7 s) and 2 more"
+    )
+    assert describe_other_outages({}) == ""

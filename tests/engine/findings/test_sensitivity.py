@@ -10,14 +10,14 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.shard import Shard
-from kchaos.engine.findings.sensitivity import TRIES, Tried, tries_of
+from kchaos.engine.findings.sensitivity import TRIES, AssumptionTrial, tries_of
 from kchaos.engine.inputs.settings import Settings
-from kchaos.engine.pipeline import Answer
+from kchaos.engine.pipeline import RunOutput
 from kchaos.engine.results.merge_shards import merge
 from tests.support import SITUATIONS, ask
 
 
-def run_drain(**options: Any) -> Answer:
+def run_drain(**options: Any) -> RunOutput:
     """Drain a workload of one pod, with as many reruns as a campaign of hundreds of examples would allow."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("kchaos.engine.pipeline.tries_of", lambda *_: TRIES)
@@ -25,12 +25,12 @@ def run_drain(**options: Any) -> Answer:
 
 
 @cache
-def drained() -> Answer:
+def drained() -> RunOutput:
     """Return the run in which the pod takes ten seconds to start."""
     return run_drain(settings=Settings(defaults={"start_s": 10}))
 
 
-def changes_of(answer: Answer, assumption: str) -> dict[str, Tried]:
+def changes_of(answer: RunOutput, assumption: str) -> dict[str, AssumptionTrial]:
     """Return the effects of changing one assumption, by value."""
     return {one.value: one for one in answer.result.flips.tried if one.assumption == assumption}
 

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kchaos.engine.findings.shrink import Answer, shrink
-from kchaos.engine.findings.shrink_system import Systems, Wanted, shrink_scenario
+from kchaos.engine.findings.shrink import TrialResult, shrink
+from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
@@ -24,12 +24,12 @@ def steps(*names: str) -> tuple[Step, ...]:
     return tuple(Step(do=name, args={"target": "x", "extra": 3}, when=At(37.5), for_s=4.0) for name in names)
 
 
-def planted(*needed: str) -> Callable[[Scenario], Answer]:
+def planted(*needed: str) -> Callable[[Scenario], TrialResult]:
     """Return a trial that fails if the scenario has all these steps in this order."""
 
-    def attempt(scenario: Scenario) -> Answer:
+    def attempt(scenario: Scenario) -> TrialResult:
         names = iter([step.do for step in scenario.steps])
-        return Answer(all(name in names for name in needed))
+        return TrialResult(all(name in names for name in needed))
 
     return attempt
 
@@ -50,8 +50,8 @@ def test_an_event_that_matters_keeps_its_number() -> None:
     """Needs the third event or a later one: neither a time nor the first event will do."""
     scenario = Scenario(steps=(Step(do="a", args={"target": "x"}, when=Nth({"verb": "create"}, 17)),))
 
-    def attempt(one: Scenario) -> Answer:
-        return Answer(any(isinstance(step.when, Nth) and step.when.n >= 3 for step in one.steps))
+    def attempt(one: Scenario) -> TrialResult:
+        return TrialResult(any(isinstance(step.when, Nth) and step.when.n >= 3 for step in one.steps))
 
     assert shrink(scenario, attempt).scenario.steps[0].when == Nth({"verb": "create"}, 3)
 
@@ -59,12 +59,12 @@ def test_an_event_that_matters_keeps_its_number() -> None:
 def test_schedule_noise_becomes_the_few_deviations_that_matter() -> None:
     made = tuple(Deviation("node-1", nth, 2) for nth in range(1, 41))
 
-    def attempt(one: Scenario) -> Answer:
+    def attempt(one: Scenario) -> TrialResult:
         noise = msgspec.convert(one.noise, Quiet | Seeded | Deviations)
         if isinstance(noise, Seeded):
-            return Answer(True, Deviations(made))
+            return TrialResult(True, Deviations(made))
         nths = [each.nth for each in noise.of] if isinstance(noise, Deviations) else []
-        return Answer({5, 23} <= set(nths))
+        return TrialResult({5, 23} <= set(nths))
 
     found = shrink(Scenario(noise={"type": "seeded", "seed": 1, "p": 0.1}), attempt)
     assert msgspec.convert(found.scenario.noise, Deviations) == Deviations(
@@ -109,9 +109,9 @@ def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
     )
     outcome = run(system, booted, scenario)
     prop, violation = next((p, v) for p, v in outcome.violations if p.id == "KC203")
-    wanted = Wanted.of(prop, violation)
-    found = shrink_scenario(scenario, wanted, Systems())
-    again = run(*Systems().of(found.scenario), found.scenario)
+    wanted = ShrinkGoal.of(prop, violation)
+    found = shrink_scenario(scenario, wanted, SystemCache())
+    again = run(*SystemCache().of(found.scenario), found.scenario)
     assert wanted.best(again.violations)
     assert [step.do for step in found.scenario.steps] == ["drain"]
     assert found.scenario.noise == {"type": "quiet"}
@@ -151,7 +151,7 @@ def test_the_smaller_system_fails_for_the_same_reason() -> None:
     scenario = Scenario(steps=drains, topology=msgspec.to_builtins(system.topology), inputs=inputs)
     prop, violation = next((p, v) for p, v in run(system, boot(system), scenario).violations if p.id == "KC203")
     assert "at its limit of 1 of 3 pods unavailable" in violation.advice
-    found = shrink_scenario(scenario, Wanted.of(prop, violation)).scenario
-    again = Wanted.of(prop, violation).best(run(*Systems().of(found), found).violations)
+    found = shrink_scenario(scenario, ShrinkGoal.of(prop, violation)).scenario
+    again = ShrinkGoal.of(prop, violation).best(run(*SystemCache().of(found), found).violations)
     assert again is not None and "at its limit of 1 of 3 pods unavailable" in again.advice
     assert [obj["spec"].get("replicas") for obj in found.inputs["objects"] if obj["kind"] == "StatefulSet"] == [3]

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Accept, Settings, load_settings
-from kchaos.engine.pipeline import Question, execute
+from kchaos.engine.pipeline import RunRequest, execute
 from kchaos.engine.results.result import Result
 from kchaos.models.manifests.load import Text
 from tests.support import SITUATIONS
@@ -38,9 +38,9 @@ def result_of(
     text: str, faults: str = "none", budget: str | None = None, name: str = "app.yaml", settings: Settings | None = None
 ) -> Result:
     """Run kchaos on one file and return the result."""
-    question = Question(
+    question = RunRequest(
         texts=[Text(name, text.encode("utf-8"))],
-        machines=lambda objects: of_numbers(6, 3, objects),
+        cluster_nodes=lambda objects: nodes_from_counts(6, 3, objects),
         faults=faults,
         budget=BudgetOption.of(budget),
         settings=settings or Settings(),

@@ -9,7 +9,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.results.baseline import against
+from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.result import BaselineResult, Counts, FaultResult, Result
 from kchaos.reports.junit import junit
 from kchaos.reports.markdown import markdown
@@ -57,9 +57,9 @@ def compared(one: Result) -> BaselineResult:
 def test_only_new_findings_decide() -> None:
     """The same findings pass; one more fails, and comes first."""
     before = result(finding(1), finding(2))
-    same = against(before, before, "before.json")
+    same = apply_baseline(before, before, "before.json")
     assert (same.verdict, same.exit_code, compared(same).known) == ("pass", 0, 2)
-    more = against(result(finding(1), finding(3), finding(2)), before, "before.json")
+    more = apply_baseline(result(finding(1), finding(3), finding(2)), before, "before.json")
     assert (more.verdict, more.exit_code) == ("fail", 1)
     assert [(one.object[-1], one.known) for one in more.findings] == [("3", False), ("1", True), ("2", True)]
 
@@ -67,14 +67,14 @@ def test_only_new_findings_decide() -> None:
 def test_fail_on_applies_to_new_findings() -> None:
     """A new warning fails only with --fail-on warning."""
     now = result(finding(1, Severity.WARNING))
-    assert against(now, result(), "").verdict == "pass"
-    assert against(msgspec.structs.replace(now, fail_on="warning"), result(), "").verdict == "fail"
+    assert apply_baseline(now, result(), "").verdict == "pass"
+    assert apply_baseline(msgspec.structs.replace(now, fail_on="warning"), result(), "").verdict == "fail"
 
 
 def test_unknown_stays_unknown() -> None:
     """An undecided check may hide a new finding."""
     before = result(finding(1))
-    found = against(result(finding(1), reasons=("why",)), before, "")
+    found = apply_baseline(result(finding(1), reasons=("why",)), before, "")
     assert (found.verdict, found.exit_code) == ("unknown", 3)
 
 
@@ -93,17 +93,19 @@ def test_unknown_stays_unknown() -> None:
 )
 def test_fixed_only_if_tried_again(gone: Finding, now: Result, mended: bool) -> None:
     """Leaving out a fault or running fewer examples fixes nothing."""
-    assert [one.fingerprint for one in compared(against(now, result(gone), "")).mended] == [gone.fingerprint] * mended
+    assert [one.fingerprint for one in compared(apply_baseline(now, result(gone), "")).mended] == [
+        gone.fingerprint
+    ] * mended
 
 
 def test_reports_show_known_and_fixed_findings() -> None:
     """The headline and Markdown count them, and known findings are not failures in JUnit."""
     before = result(finding(1), finding(2))
-    found = against(result(finding(1)), before, "before.json")
+    found = apply_baseline(result(finding(1)), before, "before.json")
     assert headline(found).startswith("PASS: no new finding (1 known, 1 fixed) in the manifests")
     assert "1 known (in the baseline)" in (page := markdown(found)) and "1 fixed" in page
     assert b"<failure" not in junit(found) and b'message="known: in the baseline">error: Deployment/d/1' in junit(found)
-    assert headline(against(result(finding(1), finding(3)), before, "")).startswith(
+    assert headline(apply_baseline(result(finding(1), finding(3)), before, "")).startswith(
         "FAIL: 1 new error (1 known, 1 fixed)"
     )
     assert json.loads(found.to_json())["baseline"]["mended"][0]["object"] == "Deployment/d/2"

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from kchaos.cli import run_cli
-from kchaos.engine.results.compare import compared
-from kchaos.engine.results.matrix import Judged, Matrix, Violated
+from kchaos.engine.results.compare import with_comparison
+from kchaos.engine.results.matrix import Matrix, MatrixRow, Violated
 from kchaos.engine.results.result import Cell, Result, WorkloadResult
 from kchaos.errors import InvalidScenario
 from tests.reports.hostile import finding, result
@@ -24,11 +24,10 @@ def of(**fields: Any) -> Result:
 
 def test_findings() -> None:
     """Findings match by fingerprint. One that is gone is fixed only if it was tried again."""
-    elsewhere = msgspec.structs.replace(
-        finding("d", 4), fault="zone-power-loss of zone-a"
-    )  # the new run does not have this fault
+    # the new run does not have this fault
+    elsewhere = msgspec.structs.replace(finding("d", 4), fault="zone-power-loss of zone-a")
     worse = msgspec.structs.replace(finding("b", 2), summary="b was down for longer")
-    found = compared(
+    found = with_comparison(
         of(findings=(finding("a", 1), worse)), of(findings=(finding("b", 2), finding("c", 3), elsewhere)), "old.json"
     ).comparison
     assert found is not None
@@ -45,10 +44,10 @@ def test_cells() -> None:
     def matrix(node: int, zone: int, *violated: str) -> Matrix:
         bad = {name: Violated(examples=1, first="x") for name in violated}
         return Matrix(
-            classes={"node": node, "zone": zone}, properties=(Judged(id="KC202", name="served", violated=bad),)
+            classes={"node": node, "zone": zone}, properties=(MatrixRow(id="KC202", name="served", violated=bad),)
         )
 
-    found = compared(of(matrix=matrix(4, 2)), of(matrix=matrix(5, 0, "node", "zone")), "old").comparison
+    found = with_comparison(of(matrix=matrix(4, 2)), of(matrix=matrix(5, 0, "node", "zone")), "old").comparison
     assert found is not None
     assert [(one.klass, one.before, one.now) for one in found.cells] == [("node", (4, 5), (4, 4))]
 
@@ -71,7 +70,7 @@ def test_figures() -> None:
         crash=Cell(examples=3),
         same=Cell(outage_s=0.5, examples=1),
     )
-    found = compared(of(workloads=(now,)), of(workloads=(before,)), "old").comparison
+    found = with_comparison(of(workloads=(now,)), of(workloads=(before,)), "old").comparison
     assert found is not None
     assert [(one.fault, one.outage_s, one.lost_requests) for one in found.workloads] == [
         ("drain", (5, 65), (0, 0)),
@@ -83,14 +82,14 @@ def test_differing_options_and_files() -> None:
     """Files match whatever folder the application is in."""
     before = of(inputs={"/a/b/web.yaml": "1", "/a/b/db/sts.yaml": "2", "/a/b/old.yaml": "3"}, seed=1)
     now = of(inputs={"k8s/web.yaml": "1", "k8s/db/sts.yaml": "9", "k8s/new.yaml": "3"}, seed=2)
-    found = compared(now, before, "old").comparison
+    found = with_comparison(now, before, "old").comparison
     assert found is not None and found.differs == (
         "seed: 1 → 2",
         "changed files: db/sts.yaml",
         "new files: new.yaml",
         "removed files: old.yaml",
     )
-    same = compared(now, now, "old").comparison
+    same = with_comparison(now, now, "old").comparison
     assert same is not None and same.differs == ()
 
 
@@ -100,7 +99,7 @@ def test_another_application() -> None:
     with pytest.raises(
         InvalidScenario, match=r"no workload is in both results: here Deployment/a/a, in old\.json Deployment/d/other"
     ):
-        compared(of(), other, "old.json")
+        with_comparison(of(), other, "old.json")
 
 
 def test_the_command(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:

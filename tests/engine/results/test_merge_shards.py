@@ -10,12 +10,12 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
-from kchaos.engine.campaign.examples import Sort
-from kchaos.engine.campaign.rounds import BudgetOption, Done, campaign, planned
+from kchaos.engine.campaign.examples import CaseKind
+from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign, planned
 from kchaos.engine.campaign.shard import Shard
-from kchaos.engine.campaign.sweep import space, sweep
-from kchaos.engine.environment.nodes import of_numbers
-from kchaos.engine.pipeline import Question, execute
+from kchaos.engine.campaign.sweep import search_space, sweep
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.pipeline import RunRequest, execute
 from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import CoverageResult, FaultResult, Result
 from kchaos.engine.simulation.boot import boot
@@ -30,9 +30,9 @@ FAULTS = "drain,rollout,pod-kill"
 
 def answer(shard: Shard = Shard(), budget: str | None = None) -> Result:  # noqa: B008  # immutable
     """Return the result of a shard; without pairs beyond the budget."""
-    question = Question(
+    question = RunRequest(
         texts=[Text(FILE.name, FILE.read_bytes())],
-        machines=lambda objects: of_numbers(None, None, objects),
+        cluster_nodes=lambda objects: nodes_from_counts(None, None, objects),
         faults=FAULTS,
         budget=BudgetOption.of(budget),
         fail_on=Severity.WARNING,
@@ -68,23 +68,23 @@ def test_shards_run_what_one_process_would() -> None:
     system = system_of((SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8"))
     booted = boot(system)
     plan = sweep(system, booted, ["drain", "rollout", "pod-kill"])
-    whole = space(system, booted, ["drain", "rollout", "pod-kill"], 0)
+    whole = search_space(system, booted, ["drain", "rollout", "pod-kill"], 0)
     budget = BudgetOption(examples=len(plan.level1) + 11)
 
-    def ran(shard: Shard) -> Done:
+    def ran(shard: Shard) -> CampaignRun:
         done = campaign(system, booted, plan, budget=budget, space=whole, shard=shard)
         assert len(done.examples) == planned(plan, budget, whole, shard) and done.complete
         return done
 
-    def steps(found: list[Done], *sorts: Sort) -> list[str]:
+    def steps(found: list[CampaignRun], *sorts: CaseKind) -> list[str]:
         return sorted(
             str((one.case.sort, one.case.scenario)) for done in found for one in done.examples if one.case.sort in sorts
         )
 
     alone, parts = ran(Shard()), [ran(Shard(n, 3)) for n in (1, 2, 3)]
-    assert steps(parts, Sort.LEVEL1, Sort.PAIR) == steps([alone], Sort.LEVEL1, Sort.PAIR)
-    drawn = steps(parts, Sort.DRAWN)
-    assert len(drawn) == len(dict.fromkeys(drawn)) == alone.count(Sort.DRAWN) > 0
+    assert steps(parts, CaseKind.LEVEL1, CaseKind.PAIR) == steps([alone], CaseKind.LEVEL1, CaseKind.PAIR)
+    drawn = steps(parts, CaseKind.DRAWN)
+    assert len(drawn) == len(dict.fromkeys(drawn)) == alone.count(CaseKind.DRAWN) > 0
     assert ran(Shard(2, 3)) == parts[1]
 
 

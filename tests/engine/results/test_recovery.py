@@ -8,9 +8,9 @@ import pytest
 
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.results.merge_shards import merge
-from kchaos.engine.results.recovery import Recovery, together
+from kchaos.engine.results.recovery import Recovery, merge_recoveries
 from kchaos.engine.results.result import Result
-from kchaos.engine.simulation.figures import Back, measure
+from kchaos.engine.simulation.figures import RecoveryTime, measure
 from kchaos.history.record import Header, Mark, Run
 from tests.support import GUESTBOOK, ask
 
@@ -34,15 +34,15 @@ BEGIN = ((0.0, "phase", "boot"), (1.0, "pods", 3), (5.0, "phase", "chaos"))
 @pytest.mark.parametrize(
     ("marks", "back"),
     [
-        ([(6.0, "pods", 2), (9.0, "pods", 3)], Back(3.0, "chaos")),
-        ([(6.0, "pods", 2), (7.0, "pods", 1), (16.0, "pods", 4)], Back(10.0, "chaos")),
-        ([(6.0, "pods", 2), (7.0, "pods", 3), (8.0, "pods", 0), (18.0, "pods", 3)], Back(10.0, "chaos")),
-        ([(6.0, "pods", 2), (9.0, "phase", "heal"), (11.0, "pods", 3)], Back(5.0, "healed")),
-        ([(6.0, "pods", 2), (9.0, "phase", "final")], Back(3.0, "never")),
+        ([(6.0, "pods", 2), (9.0, "pods", 3)], RecoveryTime(3.0, "chaos")),
+        ([(6.0, "pods", 2), (7.0, "pods", 1), (16.0, "pods", 4)], RecoveryTime(10.0, "chaos")),
+        ([(6.0, "pods", 2), (7.0, "pods", 3), (8.0, "pods", 0), (18.0, "pods", 3)], RecoveryTime(10.0, "chaos")),
+        ([(6.0, "pods", 2), (9.0, "phase", "heal"), (11.0, "pods", 3)], RecoveryTime(5.0, "healed")),
+        ([(6.0, "pods", 2), (9.0, "phase", "final")], RecoveryTime(3.0, "never")),
         ([(6.0, "pods", 4), (9.0, "pods", 3)], None),
     ],
 )
-def test_how_long_pods_were_missing(marks: list[tuple[float, str, Any]], back: Back | None) -> None:
+def test_how_long_pods_were_missing(marks: list[tuple[float, str, Any]], back: RecoveryTime | None) -> None:
     """The longest period with fewer pods than at the start of chaos counts. Extra pods do not."""
     assert measure(run(*BEGIN, *marks), {}).back.get(WEB) == back
 
@@ -50,15 +50,15 @@ def test_how_long_pods_were_missing(marks: list[tuple[float, str, Any]], back: B
 def test_an_outage_means_no_serving_pod() -> None:
     """Having fewer pods is not an outage."""
     found = measure(run(*BEGIN, (6.0, "pods", 1), (8.0, "pods", 0), (10.0, "pods", 1), (20.0, "pods", 3)), {})
-    assert found.outage_s == {WEB: 2.0} and found.back == {WEB: Back(14.0, "chaos")}
+    assert found.outage_s == {WEB: 2.0} and found.back == {WEB: RecoveryTime(14.0, "chaos")}
 
 
 def test_counts_add_up() -> None:
     """Examples with equal times are added up."""
     one = Recovery(times=((5.0, 2), (7.0, 1)), healed=1)
     other = Recovery(times=((3.0, 1), (5.0, 1)), never=2)
-    assert together([one, other]) == Recovery(times=((3.0, 1), (5.0, 3), (7.0, 1)), healed=1, never=2)
-    assert together([one, other]).n == 8 and together([]).n == 0
+    assert merge_recoveries([one, other]) == Recovery(times=((3.0, 1), (5.0, 3), (7.0, 1)), healed=1, never=2)
+    assert merge_recoveries([one, other]).n == 8 and merge_recoveries([]).n == 0
 
 
 def test_an_application() -> None:

@@ -39,9 +39,9 @@ def test_times_fit() -> None:
         for bar in lane.bars:
             assert bar.parts[0].start >= found.start_s and bar.parts[-1].end <= found.end_s
             assert all(one.end == two.start for one, two in zip(bar.parts, bar.parts[1:], strict=False))
-    assert (found.curves[0].of, found.curves[0].label) == (finding.object, timelines_module.ANSWERING)
+    assert (found.curves[0].of, found.curves[0].label) == (finding.object, timelines_module.SERVING_LABEL)
     assert (found.violated_s, 0.0) in found.curves[0].points
-    services = [one for one in found.curves if one.label == timelines_module.LOST]
+    services = [one for one in found.curves if one.label == timelines_module.LOST_LABEL]
     assert services and all(max(value for _, value in one.points) > 0 for one in services)
     assert any("of other objects" in one for one in found.left_out)
     assert len(result.timelines) <= TIMELINES

@@ -16,8 +16,8 @@ import yaml
 from kchaos import ClusterMachine
 from kchaos.check.property import Property
 from kchaos.cli import run_cli
-from kchaos.engine.environment.nodes import of_numbers
-from kchaos.engine.pipeline import Question
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.pipeline import RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import run
@@ -26,7 +26,7 @@ from kchaos.engine.statemachine.search import Failed, explore
 from kchaos.history.record import Mark, Write
 from kchaos.models.manifests.load import Text
 from kchaos.properties.user.declared import Declared, property_of
-from kchaos.properties.user.expression import Watch, compiled
+from kchaos.properties.user.expression import ExpressionPredicate, compiled
 from kchaos.properties.user.state import MARKS, SOURCES, State
 from kchaos.reports.matrix import table
 from kchaos.scenario import Scenario, Step, load
@@ -350,7 +350,7 @@ def guestbook() -> tuple[System, Boot]:
     from kchaos.engine.pipeline import prepare
 
     texts = [Text(file.name, file.read_bytes()) for file in sorted(GUESTBOOK.glob("*.yaml"))]
-    prepared = prepare(Question(texts=texts, machines=lambda objects: of_numbers(6, 3, objects)))
+    prepared = prepare(RunRequest(texts=texts, cluster_nodes=lambda objects: nodes_from_counts(6, 3, objects)))
     return prepared.system, prepared.booted
 
 
@@ -360,7 +360,7 @@ class _Compared:
     def __init__(self, context: Any) -> None:
         self.context = context
         self.state = State(context)
-        self.watches = [Watch(compiled(source), self.state) for source in EXPRESSIONS]
+        self.watches = [ExpressionPredicate(compiled(source), self.state) for source in EXPRESSIONS]
         self.serving: dict[str, int] = {}
         self.compared = 0
         self.wrong: list[tuple[str, object, object]] = []
@@ -384,7 +384,7 @@ class _Compared:
             getattr(entry, "key", ""), None if getattr(entry, "type", "") == "DELETED" else getattr(entry, "obj", None)
         )
         for source, watch in zip(EXPRESSIONS, self.watches, strict=True):
-            now, then = watch.value(), Watch(compiled(source), fresh).value()
+            now, then = watch.value(), ExpressionPredicate(compiled(source), fresh).value()
             self.compared += 1
             if now != then:
                 self.wrong.append((source, now, then))

@@ -13,7 +13,7 @@ import pytest
 from kchaos.cli import run_cli
 from kchaos.engine.campaign.sweep import sweep
 from kchaos.engine.simulation.boot import boot
-from kchaos.engine.simulation.scenario_checks import checked, load_system
+from kchaos.engine.simulation.scenario_checks import load_system, validated_system
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import KLASS
 from tests.support import GUESTBOOK
@@ -144,7 +144,7 @@ def test_every_step_of_the_sweep_can_be_saved(saved: Path) -> None:
         "request-refused",
         "clock-skew",
     }
-    checked(msgspec.structs.replace(scenario, steps=tuple(steps)))
+    validated_system(msgspec.structs.replace(scenario, steps=tuple(steps)))
 
 
 LINES: dict[str, tuple[Callable[[list[str]], list[str]], str]] = {

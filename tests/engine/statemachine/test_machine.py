@@ -18,13 +18,13 @@ from hypothesis.stateful import rule
 
 from kchaos import ClusterMachine, eventually, invariant, replay
 from kchaos.engine.simulation.session import Outcome, run
-from kchaos.engine.statemachine.definition import subject_of
+from kchaos.engine.statemachine.definition import definition_of
 from kchaos.engine.statemachine.failure import Broken
 from kchaos.engine.statemachine.search import Failed, Stopped, explore, profile, search_with
 from kchaos.errors import InvalidScenario
 from kchaos.models.faults.catalog import catalog
 from kchaos.scenario import load
-from kchaos.testing.state_machines import plain
+from kchaos.testing.state_machines import report_entry
 from tests.random_scenarios import TEXT
 from tests.support import ROOT, SITUATIONS
 
@@ -78,7 +78,7 @@ class Never:
 
 def test_a_machine_run_is_its_scenario_run() -> None:
     """For fifty random examples, replaying the recorded scenario gives the same digest."""
-    subject = subject_of(Everything)
+    subject = definition_of(Everything)
     outcomes = collected(Everything)
     assert len(outcomes) >= 50
     done: dict[str, None] = {}
@@ -161,7 +161,7 @@ def test_planted_bugs_are_found_and_small(name: str, tmp_path: Path, monkeypatch
     (saved,) = (tmp_path / "kchaos-corpus").rglob("*.scenario.json")
     scenario = load(saved)
     assert 1 <= len(scenario.steps) <= 3
-    subject = subject_of(machine)
+    subject = definition_of(machine)
     outcome = run(subject.system, subject.booted, scenario, look=subject.look(machine.__new__(machine)))
     assert BUGS[name]["finds"] in [prop.id for prop, violation in outcome.violations if subject.counts(prop, violation)]
     with pytest.raises(Failed, match="still broken"):
@@ -184,7 +184,7 @@ def test_nothing_is_found_where_nothing_is_wrong(tmp_path: Path, monkeypatch: py
 
 def test_one_machine_serves_many_examples() -> None:
     """Manifests are booted once per class, not once per example."""
-    assert subject_of(Everything) is subject_of(Everything)
+    assert definition_of(Everything) is definition_of(Everything)
 
 
 # -- files that others run ---------------------------------------------------------------------------------------------
@@ -343,7 +343,7 @@ def test_mistakes_are_reported(body: dict[str, Any], message: str) -> None:
 )
 def test_steps_of_users_are_checked(step: dict[str, Any], message: str, tmp_path: Path) -> None:
     """A scenario with an invalid user operation is rejected with the reason."""
-    subject = subject_of(planted("a drain that a PDB blocks"))
+    subject = definition_of(planted("a drain that a PDB blocks"))
     path = tmp_path / "x.scenario.json"
     subject.scenario.save(path)
     path.write_text(json.dumps({**json.loads(path.read_text()), "steps": [step]}), encoding="utf-8")
@@ -353,7 +353,7 @@ def test_steps_of_users_are_checked(step: dict[str, Any], message: str, tmp_path
 
 def test_a_scenario_can_apply_a_workload_and_scale_it(tmp_path: Path) -> None:
     """A step may target an object that an earlier step applied."""
-    subject = subject_of(planted("a drain that a PDB blocks"))
+    subject = definition_of(planted("a drain that a PDB blocks"))
     path = tmp_path / "x.scenario.json"
     subject.scenario.save(path)
     web = next(obj for obj in subject.objects if obj["kind"] == "Deployment")
@@ -388,7 +388,7 @@ def test_no_precondition_reads_the_cluster() -> None:
     """Preconditions can be evaluated on an object that has no cluster."""
 
     class Bare:
-        _subject: ClassVar = subject_of(Everything)
+        _subject: ClassVar = definition_of(Everything)
         _may_wait = False
 
     for one in Everything.setup_state().rules:
@@ -446,7 +446,7 @@ def test_too_few_steps_give_a_warning() -> None:
         match=r"Short: nothing was done to the application in 2 examples: this tested nothing \(.* write steps = 20",
     ):
         explore(Short)
-    assert plain("test_shop.py::TestShop", None, Short._kchaos_idle)["verdict"] == "unknown"
+    assert report_entry("test_shop.py::TestShop", None, Short._kchaos_idle)["verdict"] == "unknown"
 
 
 class Interrupted(ClusterMachine):

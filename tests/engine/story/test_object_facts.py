@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.engine.story.object_facts import TOLD, endpoints, facts, pod_status
+from kchaos.engine.story.object_facts import REPORTED_RESOURCES, endpoints, facts, pod_status
 
 
 def pod(phase: str, ready: bool = False, node: str = "node-1", **more: Any) -> dict[str, Any]:
@@ -79,7 +79,7 @@ def test_endpoints() -> None:
     assert endpoints({"endpoints": [{}, {"conditions": {"ready": False}}, {"conditions": {"ready": True}}]}) == 2
 
 
-@pytest.mark.parametrize("resource", [*TOLD, "leases", "events"])
+@pytest.mark.parametrize("resource", [*REPORTED_RESOURCES, "leases", "events"])
 def test_empty_objects(resource: str) -> None:
     """Missing fields do not cause an error."""
     assert isinstance(facts(resource, {"metadata": {"name": "x"}, "spec": {}}), dict)

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kchaos.engine.story.packets import Losses, lost_paths, whole
+from kchaos.engine.story.packets import Losses, lost_paths, round_parts
 from kchaos.engine.story.sentences import story
 from kchaos.models.cluster import Cluster
 from tests.support import SITUATIONS, one, step, system_of
@@ -118,6 +118,6 @@ def test_a_cut_between_nodes_shows_in_the_paths_of_packets() -> None:
 @given(st.lists(st.floats(0, 1e4), max_size=6))
 def test_parts_add_up_to_the_sum(parts: list[float]) -> None:
     """Each part is off by less than one, and the text never reads "lost 244: 240 and 3"."""
-    rounded = whole(parts)
+    rounded = round_parts(parts)
     assert sum(rounded) == round(sum(parts))
     assert all(abs(one - part) < 1 + 1e-9 for one, part in zip(rounded, parts, strict=True))

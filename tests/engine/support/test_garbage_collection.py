@@ -6,7 +6,7 @@ import gc
 
 import pytest
 
-from kchaos.engine.support.workers import not_collecting
+from kchaos.engine.support.workers import gc_paused
 
 
 @pytest.mark.parametrize("before", [True, False])
@@ -14,7 +14,7 @@ def test_the_collector_is_restored(before: bool) -> None:
     was = gc.isenabled()
     try:
         (gc.enable if before else gc.disable)()
-        with pytest.raises(ZeroDivisionError), not_collecting():
+        with pytest.raises(ZeroDivisionError), gc_paused():
             assert not gc.isenabled()
             _ = 1 / 0
         assert gc.isenabled() is before

@@ -45,9 +45,8 @@ def test_heartbeats_are_observed_per_pass() -> None:
     assert same.probe_s == 5.0
     assert observed(same, _node(), _lease("2026-01-01T00:00:11Z"), 15.0).probe_s == 15.0
     assert observed(same, _node(beat="2026-01-01T00:05:00Z"), None, 15.0).probe_s == 15.0
-    assert (
-        observed(same, _node(), _lease("2025-12-31T23:59:59Z"), 15.0).probe_s == 5.0
-    )  # an older Lease from a stale server
+    # an older Lease from a stale server
+    assert observed(same, _node(), _lease("2025-12-31T23:59:59Z"), 15.0).probe_s == 5.0
 
 
 def test_swaps() -> None:

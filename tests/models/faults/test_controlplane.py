@@ -7,8 +7,8 @@ import functools
 import msgspec
 import pytest
 
-from kchaos.engine.campaign.sweep import choose, sweep
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.campaign.sweep import parse_faults, sweep
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Outcome, run
@@ -32,7 +32,7 @@ MOVES = (
 @functools.cache
 def booted(masters: int) -> tuple[System, Boot]:
     objects = [one.obj for one in loaded(TEXT).manifests]
-    topology = msgspec.structs.replace(of_numbers(6, 3, objects).topology, masters=masters)
+    topology = msgspec.structs.replace(nodes_from_counts(6, 3, objects).topology, masters=masters)
     system = build(msgspec.to_builtins(topology), inputs_of(objects, [], Settings(), "1.34"))
     return system, boot(system)
 
@@ -52,7 +52,7 @@ def _cases() -> list[tuple[str, str, int]]:
     out = []
     for masters in (1, 3):
         system, image = booted(masters)
-        plan = sweep(system, image, choose("process,api,watch,network,clock", catalog()))
+        plan = sweep(system, image, parse_faults("process,api,watch,network,clock", catalog()))
         counts: dict[str, int] = {}
         for (step,) in plan.level1[1:]:
             counts[step.do] = counts.get(step.do, 0) + 1
@@ -117,12 +117,12 @@ def test_invalid_steps_are_rejected(do: str, target: str, args: dict[str, object
 def test_the_default_sweep_skips_control_plane_faults() -> None:
     """They are tried only when selected by name or by group."""
     kinds = catalog()
-    assert "leader-crash" not in choose(None, kinds)
-    assert choose("process", kinds) == [
+    assert "leader-crash" not in parse_faults(None, kinds)
+    assert parse_faults("process", kinds) == [
         "leader-crash",
         "leader-loss",
         "two-leaders",
         "apiserver-crash",
         "stale-apiserver",
     ]
-    assert set(choose("all", kinds)) == {kind.name for kind in kinds if kind.klass != KLASS}
+    assert set(parse_faults("all", kinds)) == {kind.name for kind in kinds if kind.klass != KLASS}

@@ -7,7 +7,7 @@ import functools
 import msgspec
 import pytest
 
-from kchaos.engine.environment.nodes import of_numbers
+from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import scope_of
@@ -18,7 +18,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.history.record import CORRUPTION
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.faults.symbolic_targets import SYMBOLS, actor_of, check, resolve, words_for
+from kchaos.models.faults.symbolic_targets import SYMBOLS, actor_of, check, resolve, symbols_for
 from kchaos.nemesis.targets import Resolved
 from kchaos.scenario import At, Scenario, Step
 from tests.random_scenarios import TEXT
@@ -30,7 +30,7 @@ API, STORE = "Deployment/default/api", "StatefulSet/default/store"
 @functools.cache
 def booted(masters: int = 3) -> tuple[System, Boot]:
     objects = [one.obj for one in loaded(TEXT).manifests]
-    topology = msgspec.structs.replace(of_numbers(6, 3, objects).topology, masters=masters)
+    topology = msgspec.structs.replace(nodes_from_counts(6, 3, objects).topology, masters=masters)
     system = build(msgspec.to_builtins(topology), inputs_of(objects, [], Settings(), "1.34"))
     return system, boot(system)
 
@@ -153,7 +153,7 @@ def test_invalid_targets_are_rejected(do: str, target: str, expected: str) -> No
 
 
 def test_every_symbol_fits_a_fault() -> None:
-    used = {word for kind in catalog() for word in words_for(kind, kind.target)}
+    used = {word for kind in catalog() for word in symbols_for(kind, kind.target)}
     assert used == set(SYMBOLS)
 
 

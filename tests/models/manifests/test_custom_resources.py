@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kchaos.models.manifests.custom_resources import MAKERS
+from kchaos.models.manifests.custom_resources import POD_CREATORS
 from kchaos.models.manifests.load import Loaded, Text, load
 
 
@@ -141,8 +141,8 @@ def test_settings_override_the_table() -> None:
 
 def test_the_table() -> None:
     """Each row names a group and kinds, and its source."""
-    assert all(key.count("/") == 1 and "." in key.partition("/")[0] for key in MAKERS)
-    assert all(one.source.count("/") == 4 for one in MAKERS.values())
+    assert all(key.count("/") == 1 and "." in key.partition("/")[0] for key in POD_CREATORS)
+    assert all(one.source.count("/") == 4 for one in POD_CREATORS.values())
 
 
 def test_a_scaled_object_is_simulated() -> None:

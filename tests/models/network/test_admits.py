@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kchaos.models.network.admits import Gate, Port, admits, blocks, looks_up
+from kchaos.models.network.admits import Gate, Port, admits, blocks, policies_blocking_dns
 from kchaos.models.network.policy import Subject
 
 Obj = dict[str, Any]
@@ -58,7 +58,7 @@ def test_the_same_port_must_be_let_in_and_out() -> None:
 
 def test_node_local_or_other_dns_is_not_reported_as_blocked() -> None:
     def out(*rules: Obj) -> list[Obj]:
-        return looks_up([_policy({"policyTypes": ["Egress"], "egress": list(rules)})], WEB)
+        return policies_blocking_dns([_policy({"policyTypes": ["Egress"], "egress": list(rules)})], WEB)
 
     udp = {"port": 53, "protocol": "UDP"}
     assert out({"to": [{"ipBlock": {"cidr": "169.254.20.10/32"}}], "ports": [udp]}) == []

@@ -125,10 +125,11 @@ def test_eviction_message() -> None:
 def test_pods_are_evicted_one_by_one() -> None:
     """DiskPressure and its taint appear at once, and end five minutes after space is freed. A pod goes every 10 s."""
     found = outcome()
+    # the disk was last full at 100 s, just before healing
     assert transitions(found)[1:] == [
         ("True", 0.0),
         ("False", 400.0),
-    ]  # the disk was last full at 100 s, just before healing
+    ]
     gone = [pod for pod in evicted(found) if not pod["status"]["message"].startswith("Pod was rejected")]
     assert {pod["metadata"]["labels"]["app"] for pod in gone} == {"web", "agent"}
     for pod in gone:

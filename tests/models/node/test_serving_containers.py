@@ -6,7 +6,7 @@ import pytest
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.node.assumptions import Assumptions
-from kchaos.models.node.pod_state import PodMachine
+from kchaos.models.node.pod_state import PodState
 from tests.support import one, step, system_of
 
 SHIPPER: Obj = {"name": "shipper"}
@@ -54,7 +54,7 @@ def test_containers_for_ports(ports: list[tuple[str, int]], names: list[str]) ->
         "metadata": {"uid": "u"},
         "spec": {"initContainers": [{"name": "init"}, PROXY], "containers": [APP, SHIPPER]},
     }
-    assert [c.name for c in PodMachine.of(pod, "default/p", Assumptions()).containers_for(ports)] == names
+    assert [c.name for c in PodState.of(pod, "default/p", Assumptions()).containers_for(ports)] == names
 
 
 @pytest.mark.parametrize(

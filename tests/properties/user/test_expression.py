@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from kchaos.check.property import Context
 from kchaos.errors import InvalidScenario
 from kchaos.history.view import View
-from kchaos.properties.user.expression import Watch, _environment, compiled
+from kchaos.properties.user.expression import ExpressionPredicate, _environment, compiled
 from kchaos.properties.user.state import MAPS, ROWS, State, Undecided
 from tests.properties.objects import pod
 
@@ -150,7 +150,7 @@ def test_what_it_reads_is_enough(source: str) -> None:
         assert error.hint
         return
     cluster = state(pod("web-0", ready=True, labels={"app": "web"}), pod("web-1", ready=False))
-    watch = Watch(found, cluster)
+    watch = ExpressionPredicate(found, cluster)
     value = watch.value()
     whole = {
         name: cluster.tables[name].projection(tuple(one.__struct_fields__), None)
@@ -165,7 +165,7 @@ def test_what_it_reads_is_enough(source: str) -> None:
 def test_values() -> None:
     """The value follows the pods, and the left side is explained."""
     cluster = state(pod("web-0", ready=True, labels={"app": "web"}), pod("web-1", ready=False, labels={"app": "web"}))
-    watch = Watch(compiled(TWO), cluster)
+    watch = ExpressionPredicate(compiled(TWO), cluster)
     assert watch.value() is False
     assert watch.explain() == TWO.partition(" >= ")[0] + " was 1"
 
@@ -182,15 +182,18 @@ def test_values() -> None:
 )
 def test_no_value(source: str, why: str) -> None:
     """An error of evaluation is neither true nor false, and says why."""
-    value = Watch(compiled(source), state(pod("web-0", ready=True))).value()
+    value = ExpressionPredicate(compiled(source), state(pod("web-0", ready=True))).value()
     assert isinstance(value, Undecided) and why in value.why
 
 
 def test_errors_are_absorbed_as_the_language_says() -> None:
     """The other side of || and && may decide alone."""
     cluster = state(pod("web-0", ready=True))
-    assert Watch(compiled('pods.all(p, p.labels.app == "web") || true'), cluster).value() is True
-    assert Watch(compiled('pods.all(p, !has(p.labels.app) || p.labels.app == "web")'), cluster).value() is True
+    assert ExpressionPredicate(compiled('pods.all(p, p.labels.app == "web") || true'), cluster).value() is True
+    assert (
+        ExpressionPredicate(compiled('pods.all(p, !has(p.labels.app) || p.labels.app == "web")'), cluster).value()
+        is True
+    )
 
 
 def test_without_the_library(monkeypatch: pytest.MonkeyPatch) -> None:

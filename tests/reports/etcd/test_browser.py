@@ -13,7 +13,7 @@ from kchaos.reports.etcd.page import html
 from tests.reports.browser import Browser
 from tests.reports.etcdrun import etcd_result, etcd_run
 from tests.reports.hostile import NASTY
-from tests.reports.test_browser import ALL_OPEN, TOLD, told, violations
+from tests.reports.test_browser import ALL_OPEN, OUTPUT_ELEMENT, script_output, violations
 
 HOSTILE = "".join(NASTY)
 
@@ -60,7 +60,7 @@ def test_it_loads_nothing(hostile: Path, etcd_page: Path, tmp_path: Path) -> Non
     """Even without the Content-Security-Policy, and with all sections open, the browser requests nothing else."""
     script = "told.textContent = JSON.stringify(performance.getEntriesByType('resource').map((one) => one.name));"
     for page in (hostile, etcd_page):
-        assert told(Browser(tmp_path).document(page, f"{ALL_OPEN}{TOLD}{script}")) == []
+        assert script_output(Browser(tmp_path).document(page, f"{ALL_OPEN}{OUTPUT_ELEMENT}{script}")) == []
 
 
 @pytest.mark.needs("browser")
@@ -71,7 +71,7 @@ def test_the_page_has_no_horizontal_overflow(hostile: Path, tmp_path: Path, widt
         "told.textContent = JSON.stringify([document.documentElement.scrollWidth, "
         "document.documentElement.clientWidth]);"
     )
-    wide, have = told(Browser(tmp_path).document(hostile, f"{ALL_OPEN}{TOLD}{script}", width=width))
+    wide, have = script_output(Browser(tmp_path).document(hostile, f"{ALL_OPEN}{OUTPUT_ELEMENT}{script}", width=width))
     assert wide <= have
 
 
@@ -92,5 +92,5 @@ def test_the_timeline_can_be_zoomed(etcd_page: Path, tmp_path: Path) -> None:
     const same = JSON.stringify(before) === JSON.stringify(state());
     told.textContent = JSON.stringify({count: diagrams.length, was, now, term, same});
     """
-    found = told(Browser(tmp_path).document(etcd_page, f"{TOLD}{script}"))
+    found = script_output(Browser(tmp_path).document(etcd_page, f"{OUTPUT_ELEMENT}{script}"))
     assert found["count"] == 1 and abs(found["now"] - 2 * found["was"]) < 0.5 and found["term"] == 1.2 and found["same"]

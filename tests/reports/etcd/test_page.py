@@ -24,7 +24,7 @@ from kchaos.reports.etcd.page import html, listed
 from kchaos.reports.etcd.timeline import draw_timeline
 from kchaos.reports.etcd.witness import NumberedOperation, clashes, draw_witnesses, witnesses
 from kchaos.reports.etcd.words import frequent
-from kchaos.reports.offline import MOST
+from kchaos.reports.offline import MAX_PAGE_BYTES
 from tests.reports.etcdrun import MEMBERS, etcd_result, etcd_run, killed_often, lost_write
 from tests.reports.hostile import NASTY
 from tests.reports.test_html import ATTRIBUTES, DRAWN, TAGS, Page
@@ -74,7 +74,7 @@ def test_a_long_run_is_a_small_page(name: str) -> None:
     """With 30,000 operations, long keys, an hour of faults and 100 findings, lists are shortened with a note."""
     run, result = etcd_run(30_000, 3600.0, name), etcd_result(Verdict.FAIL, name, findings=100, seconds=3600.0)
     text = html(result, run)
-    assert len(text.encode("utf-8")) <= MOST and "more" in text
+    assert len(text.encode("utf-8")) <= MAX_PAGE_BYTES and "more" in text
     assert len(result.faults) > 1000 and "each kind has one row" in text and "of them had an effect" in text
 
 
@@ -85,7 +85,7 @@ def test_ten_thousand_kills_are_a_small_page(members: tuple[str, ...]) -> None:
     result = etcd_result(Verdict.FAIL, seconds=600.0, findings=20)
     result = msgspec.structs.replace(result, faults=(*kills, *(one for one in result.faults if one.name != "kill")))
     text = html(result, run)
-    assert len(text.encode("utf-8")) <= MOST
+    assert len(text.encode("utf-8")) <= MAX_PAGE_BYTES
     visible = page_text(Page(text))
     assert (
         sum(int(number.replace(",", "")) for number in re.findall(r"([\d,]+) more kill,", visible))
