@@ -133,7 +133,13 @@ def apply_patch(old: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
 
 
 def encode_entries(header: Header, entries: Iterable[Entry]) -> Iterator[bytes]:
-    """Yield each entry's canonical JSON."""
+    """Yield each entry's canonical JSON.
+
+    Each entry has the time ``t`` and a type ``e``. A *write* (``ADDED``, ``MODIFIED``, ``DELETED``) has the resource
+    ``r``, key ``k``, resourceVersion ``rv`` and actor ``by``, with the object ``o`` or a merge patch ``d``. Any other
+    entry is a *mark* with its own fields, such as ``phase``, ``fault``, ``operation``, ``members``, ``traffic``,
+    ``event`` or ``evidence``.
+    """
     for entry in entries:
         if isinstance(entry, Mark):
             yield encode({"t": round(entry.t, 6), "e": entry.what, **entry.data})
@@ -217,7 +223,7 @@ def _header(raw: bytes, where: str) -> Header:
         raise InvalidScenario(
             f"run format version {found.get('version')} is not known to this kchaos, which reads version {VERSION}",
             location=Location(where, 1),
-            hint="use the kchaos that wrote it" if (found.get("version") or 0) > VERSION else "run it again",
+            hint="use the kchaos that wrote it" if found.get("version") else "run it again",
         )
     try:
         return msgspec.convert(found, Header)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -54,12 +55,12 @@ def test_an_edited_line_is_named(tmp_path: Path) -> None:
     assert caught.value.location is not None and caught.value.location.line == 3
 
 
-@pytest.mark.parametrize("version", [0, 2, 99])
-def test_unknown_versions_are_refused(tmp_path: Path, version: int) -> None:
+@pytest.mark.parametrize("version", [0, 2, 99, [1]])
+def test_unknown_versions_are_refused(tmp_path: Path, version: object) -> None:
     """The message names the version."""
     path = tmp_path / "x.run.jsonl"
     sample().save(path)
     text = path.read_text(encoding="utf-8").replace('"version":1', f'"version":{version}', 1)
     path.write_text(text, encoding="utf-8")
-    with pytest.raises(InvalidScenario, match=f"version {version}"):
+    with pytest.raises(InvalidScenario, match=re.escape(f"version {version}")):
         load(path)

@@ -124,9 +124,9 @@ class AdaptiveRunner:
         """Return how many processes the remaining work justifies."""
         if self._max_workers <= 1 or self._ran < SAMPLE_SIZE:
             return 1
-        examples, seconds = self._left()
+        examples, seconds = self._left()  # either may be infinite
         return (
-            min(self._max_workers, int(examples / MIN_EXAMPLES_PER_WORKER))
+            int(min(self._max_workers, examples / MIN_EXAMPLES_PER_WORKER))
             if min(seconds, examples * self._took_s / self._ran) >= MIN_PARALLEL_WORK_S
             else 1
         )

@@ -148,13 +148,14 @@ def _findings(parts: Sequence[Result]) -> tuple[Finding, ...]:
 
     kinds = catalog()
 
-    def key(one: Finding) -> tuple[bool, bool, int, bool, int, int, float, int, str, str]:
+    def key(one: Finding) -> tuple[bool, bool, bool, int, bool, int, int, float, int, str, str]:
         """Sort like :mod:`kchaos.engine.findings.order`, but read the steps from the finding's label."""
         steps = [] if one.fault in ("", NO_FAULT) else [step.partition(OF)[0] for step in one.fault.split(THEN)]
         rare = sum(1 for name in steps if name in kinds and not kinds.get(name).planned)
         outage_s = float(one.figures.get("outage_s", 0.0))
         return (
             bool(one.accepted),
+            one.please_report,
             one.known,
             one.severity.rank,
             bool(steps),

@@ -11,7 +11,7 @@ import pytest
 from kchaos.engine.campaign import runners
 from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign
 from kchaos.engine.campaign.runners import AUTO
-from kchaos.engine.campaign.sweep import sweep
+from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.support import workers
 from kchaos.engine.support.cpu_count import processors
@@ -97,3 +97,28 @@ def test_work_of_a_dead_worker_runs_locally(monkeypatch: pytest.MonkeyPatch) -> 
 
     monkeypatch.setattr(workers.Workers, "answers", answers)
     assert ran(2) == alone()
+
+
+def test_workers_start_under_a_time_budget(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With `--budget 1000s`, the number of examples left is infinite."""
+
+    class Started(Exception):
+        pass
+
+    def start(count: int, *_: object) -> None:
+        raise Started(count)
+
+    monkeypatch.setattr(runners, "Workers", start)
+    monkeypatch.setattr(runners, "processors", lambda: 2)
+    system = system_of((SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8"))
+    booted = boot(system)
+    plan = sweep(system, booted)
+    with pytest.raises(Started, match="2"):
+        campaign(
+            system,
+            booted,
+            plan,
+            budget=BudgetOption.of("1000s"),
+            jobs=AUTO,
+            space=search_space(system, booted, ["drain"], 0),
+        )
