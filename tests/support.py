@@ -11,7 +11,8 @@ import msgspec
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Settings
-from kchaos.engine.pipeline import RunOutput, RunRequest, execute
+from kchaos.engine.pipeline import execute
+from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.simulation.system import build, inputs_of

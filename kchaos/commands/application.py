@@ -16,7 +16,7 @@ from kchaos.engine.inputs.files import (
     reject_special_file,
 )
 from kchaos.engine.inputs.settings import FILE, Settings, load_settings
-from kchaos.engine.pipeline import RunRequest
+from kchaos.engine.request import RunRequest
 from kchaos.engine.results.replay_command import FLAGS, given_options, replay_options
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj

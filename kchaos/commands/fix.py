@@ -11,7 +11,7 @@ from pathlib import Path
 from rich.console import Console
 from rich.status import Status
 
-from kchaos.engine.pipeline import RunOutput, RunRequest
+from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.engine.support.output import PATCH, Files
 from kchaos.fix.patch import STDIN, diff_paths

@@ -24,7 +24,8 @@ from kchaos.engine.campaign.runners import AUTO
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.findings.replays import SUFFIX, Replay
 from kchaos.engine.inputs.files import HelmOptions
-from kchaos.engine.pipeline import Listener, PartialResult, RunOutput, RunRequest, execute
+from kchaos.engine.pipeline import execute
+from kchaos.engine.request import Listener, PartialResult, RunOutput, RunRequest
 from kchaos.engine.results.corpus import FOLDER as CORPUS
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.result import Result, with_replays

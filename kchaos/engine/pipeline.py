@@ -4,21 +4,18 @@ from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import msgspec
 
-from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict
-from kchaos.engine.campaign.examples import Example, Variants
+from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.campaign.jobs import jobs_hit_by_faults
 from kchaos.engine.campaign.random_scenarios import SearchSpace
-from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign, planned
-from kchaos.engine.campaign.shard import Shard
+from kchaos.engine.campaign.rounds import CampaignRun, campaign, planned
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, search_space, sweep
 from kchaos.engine.campaign.trigger_plan import plan_triggers
-from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.deciding_scenarios import deciding
 from kchaos.engine.findings.grouping import (
     FindingWithExample,
@@ -28,11 +25,11 @@ from kchaos.engine.findings.grouping import (
     unknowns,
 )
 from kchaos.engine.findings.order import order
-from kchaos.engine.findings.replays import MAX_STORIES, SUFFIX, Replay, Stories, build_stories, name_of, named
+from kchaos.engine.findings.replays import MAX_STORIES, SUFFIX, Stories, build_stories, name_of, named
 from kchaos.engine.findings.sensitivity import SHARE, Flips, flips, tries_of
 from kchaos.engine.findings.shrink import TRIES
 from kchaos.engine.inputs.property_rules import merge_properties
-from kchaos.engine.inputs.settings import Settings, SettingsFile
+from kchaos.engine.inputs.settings import SettingsFile
 from kchaos.engine.inputs.size_limit import refuse_too_many
 from kchaos.engine.lint.idle import idle_notes
 from kchaos.engine.lint.jobs import job_notes, why_nothing_runs
@@ -40,6 +37,7 @@ from kchaos.engine.lint.manifests import manifest_notes, not_modelled
 from kchaos.engine.lint.settings import mismatched_settings, unknown_namespaces, unknown_workloads
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.lint.webhooks import mismatched_webhooks
+from kchaos.engine.request import Listener, PartialResult, Prepared, RunOutput, RunRequest
 from kchaos.engine.results.baseline import apply_baseline, decide_verdict
 from kchaos.engine.results.corpus import CorpusEntry, cases, entries_from_result, replay_summary
 from kchaos.engine.results.matrix import matrix
@@ -53,14 +51,11 @@ from kchaos.engine.simulation.system import build, inputs_of
 from kchaos.engine.support.signals import Terminated
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
-from kchaos.models.api.tree import Obj
 from kchaos.models.autoscalers import keda_autoscalers
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.manifests.load import Loaded, Text, load
+from kchaos.models.manifests.load import Loaded, load
 from kchaos.models.manifests.notes import Note
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.user.declared import Declared
-from kchaos.scenario import Scenario
 
 CORRUPTION = "corruption"
 """These faults run only when named, because the application is not to blame for a corrupted store."""
@@ -68,86 +63,6 @@ WORTH_KEEPING_S = 5.0
 """After a campaign this long, a partial result is saved before the stories are built."""
 SHRINKING = 0.5
 """Extra time or examples for shrinking, as a fraction of the budget."""
-
-
-class RunRequest(NamedTuple):
-    """The inputs and options of `kchaos run`."""
-
-    texts: Sequence[Text]
-    cluster_nodes: Callable[[Sequence[Obj]], ClusterNodes]
-    settings: Settings = Settings()
-    context: Sequence[Text] = ()
-    faults: str | None = None
-    budget: BudgetOption = BudgetOption()
-    seed: int = 0
-    fail_on: Severity = Severity.ERROR
-    jobs: int = 1
-    kubernetes: str = "1.34"
-    namespace: str = "default"
-    command: str = ""
-    again: str = ""
-    """Options that make `kchaos replay` use the current version of the same files."""
-    triggers: bool = False
-    """Run the trigger sweep instead of single faults."""
-    corpus: Sequence[CorpusEntry] = ()
-    """Failures of earlier runs, to be tried first."""
-    only_corpus: bool = False
-    """Replay the corpus and nothing else."""
-    smaller: bool = True
-    """Also shrink the cluster of failures saved to the corpus. This costs extra runs."""
-    shard: Shard = Shard()
-    """The part of the campaign to run."""
-    properties: Sequence[Declared] = ()
-    """User-defined properties, in addition to those in the settings."""
-    baseline: tuple[str, Result] | None = None
-    """The file name and content of an earlier result, whose findings do not affect the verdict."""
-
-
-class PartialResult(NamedTuple):
-    """A result without stories yet, and the scenarios of its findings, by name."""
-
-    result: Result
-    scenarios: Mapping[str, Scenario]
-
-
-class Listener:
-    """Receives progress events. This base class ignores them."""
-
-    def loaded(self, loaded: Loaded, cluster_nodes: ClusterNodes) -> None:
-        """The input was read."""
-
-    def planned(self, level1: int, total: int) -> None:
-        """The sweep was planned."""
-
-    def ran(self, one: Example) -> None:
-        """One example ran."""
-
-    def known(self, known: PartialResult) -> None:
-        """A partial result is ready to save, in case the process is killed during a long run."""
-
-
-class RunOutput(NamedTuple):
-    """The result, the replays of its findings by fingerprint, and new corpus scenarios by name."""
-
-    result: Result
-    replays: dict[str, Replay]
-    corpus: dict[str, Scenario]
-    prepared: Prepared
-    done: CampaignRun
-    terminated: bool = False
-    """Interrupted by SIGTERM rather than Ctrl-C, during the campaign or while building stories."""
-    scenarios: Mapping[str, Scenario] = {}
-    """Scenarios of the findings that got no story for lack of time, by name."""
-
-
-class Prepared(NamedTuple):
-    """The input, loaded and booted."""
-
-    loaded: Loaded
-    context: Loaded
-    cluster_nodes: ClusterNodes
-    system: System
-    booted: Boot
 
 
 class CampaignOutput(NamedTuple):

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import Case
-from kchaos.engine.pipeline import Prepared
+from kchaos.engine.request import Prepared
 from kchaos.engine.support.signals import Terminated
 from kchaos.fix.candidates import options
 from kchaos.fix.edits import Edit, Op, at

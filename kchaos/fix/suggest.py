@@ -10,7 +10,7 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
-from kchaos.engine.pipeline import Prepared, RunOutput, RunRequest
+from kchaos.engine.request import Prepared, RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.engine.support.signals import Terminated
 from kchaos.errors import HarnessError

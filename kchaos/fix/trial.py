@@ -13,7 +13,8 @@ from kchaos.engine.campaign.rounds import CampaignRun, campaign
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
 from kchaos.engine.findings.grouping import accepted, findings_from_examples, findings_from_notes
 from kchaos.engine.findings.order import order
-from kchaos.engine.pipeline import Prepared, RunRequest, assemble, input_notes
+from kchaos.engine.pipeline import assemble, input_notes
+from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.simulation.boot import Boot
 from kchaos.engine.support.signals import Terminated
 from kchaos.fix.files import Draft

@@ -17,7 +17,8 @@ from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.engine.findings.replays import name_of
 from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace
-from kchaos.engine.pipeline import NothingToRun, RunOutput, RunRequest, execute, prepare
+from kchaos.engine.pipeline import NothingToRun, execute, prepare
+from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.corpus import CorpusEntry
 from kchaos.engine.results.corpus import read as read_corpus
 from kchaos.engine.results.replay_command import replay_options

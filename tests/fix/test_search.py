@@ -10,7 +10,8 @@ from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.environment.nodes import nodes_from_counts
 from kchaos.engine.inputs.settings import Accept, Settings
-from kchaos.engine.pipeline import RunOutput, RunRequest, execute
+from kchaos.engine.pipeline import execute
+from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.fix.trial import Attempt, Lab

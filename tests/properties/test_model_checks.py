@@ -10,7 +10,7 @@ from rich.console import Console
 
 from kchaos.check.property import Severity, Violation
 from kchaos.engine.findings import grouping as findings
-from kchaos.engine.pipeline import RunOutput
+from kchaos.engine.request import RunOutput
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.model_checks import MODEL_PROPERTIES, MODEL_ROOTS, downgrade_model_bugs
 from kchaos.reports.html import html

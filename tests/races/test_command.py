@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from kchaos.check.property import Severity
-from kchaos.engine.pipeline import RunOutput
+from kchaos.engine.request import RunOutput
 from kchaos.models.faults.catalog import catalog
 from tests.races.planted import RACES, Race
 from tests.support import ask

@@ -19,7 +19,8 @@ from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.inputs.decorators import MARK
 from kchaos.engine.inputs.files import read_paths
 from kchaos.engine.inputs.settings import Accept, Settings, load_settings
-from kchaos.engine.pipeline import RunRequest, prepare
+from kchaos.engine.pipeline import prepare
+from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.session import ClusterCheck

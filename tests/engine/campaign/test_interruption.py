@@ -16,7 +16,8 @@ import kchaos.engine.campaign.rounds as campaigns
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import BudgetOption, Example
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.pipeline import Listener, PartialResult, RunOutput, RunRequest, execute
+from kchaos.engine.pipeline import execute
+from kchaos.engine.request import Listener, PartialResult, RunOutput, RunRequest
 from kchaos.engine.support.signals import Terminated
 from kchaos.engine.support.workers import Workers
 from kchaos.errors import HarnessError

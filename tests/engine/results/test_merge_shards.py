@@ -15,7 +15,8 @@ from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun, campaign, p
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.campaign.sweep import search_space, sweep
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.pipeline import RunRequest, execute
+from kchaos.engine.pipeline import execute
+from kchaos.engine.request import RunRequest
 from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import CoverageResult, FaultResult, Result
 from kchaos.engine.simulation.boot import boot

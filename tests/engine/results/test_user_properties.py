@@ -17,7 +17,7 @@ from kchaos import ClusterMachine
 from kchaos.check.property import Property
 from kchaos.cli import run_cli
 from kchaos.engine.environment.nodes import nodes_from_counts
-from kchaos.engine.pipeline import RunRequest
+from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import run

@@ -1,0 +1,101 @@
+"""What callers pass to the pipeline, and what they get back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
+
+from kchaos.check.property import Severity
+from kchaos.engine.campaign.examples import Example
+from kchaos.engine.campaign.rounds import BudgetOption, CampaignRun
+from kchaos.engine.campaign.shard import Shard
+from kchaos.engine.environment.nodes import ClusterNodes
+from kchaos.engine.findings.replays import Replay
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.results.corpus import CorpusEntry
+from kchaos.engine.results.result import Result
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.load import Loaded, Text
+from kchaos.properties.user.declared import Declared
+from kchaos.scenario import Scenario
+
+
+class RunRequest(NamedTuple):
+    """The inputs and options of `kchaos run`."""
+
+    texts: Sequence[Text]
+    cluster_nodes: Callable[[Sequence[Obj]], ClusterNodes]
+    settings: Settings = Settings()
+    context: Sequence[Text] = ()
+    faults: str | None = None
+    budget: BudgetOption = BudgetOption()
+    seed: int = 0
+    fail_on: Severity = Severity.ERROR
+    jobs: int = 1
+    kubernetes: str = "1.34"
+    namespace: str = "default"
+    command: str = ""
+    again: str = ""
+    """Options that make `kchaos replay` use the current version of the same files."""
+    triggers: bool = False
+    """Run the trigger sweep instead of single faults."""
+    corpus: Sequence[CorpusEntry] = ()
+    """Failures of earlier runs, to be tried first."""
+    only_corpus: bool = False
+    """Replay the corpus and nothing else."""
+    smaller: bool = True
+    """Also shrink the cluster of failures saved to the corpus. This costs extra runs."""
+    shard: Shard = Shard()
+    """The part of the campaign to run."""
+    properties: Sequence[Declared] = ()
+    """User-defined properties, in addition to those in the settings."""
+    baseline: tuple[str, Result] | None = None
+    """The file name and content of an earlier result, whose findings do not affect the verdict."""
+
+
+class PartialResult(NamedTuple):
+    """A result without stories yet, and the scenarios of its findings, by name."""
+
+    result: Result
+    scenarios: Mapping[str, Scenario]
+
+
+class Listener:
+    """Receives progress events. This base class ignores them."""
+
+    def loaded(self, loaded: Loaded, cluster_nodes: ClusterNodes) -> None:
+        """The input was read."""
+
+    def planned(self, level1: int, total: int) -> None:
+        """The sweep was planned."""
+
+    def ran(self, one: Example) -> None:
+        """One example ran."""
+
+    def known(self, known: PartialResult) -> None:
+        """A partial result is ready to save, in case the process is killed during a long run."""
+
+
+class RunOutput(NamedTuple):
+    """The result, the replays of its findings by fingerprint, and new corpus scenarios by name."""
+
+    result: Result
+    replays: dict[str, Replay]
+    corpus: dict[str, Scenario]
+    prepared: Prepared
+    done: CampaignRun
+    terminated: bool = False
+    """Interrupted by SIGTERM rather than Ctrl-C, during the campaign or while building stories."""
+    scenarios: Mapping[str, Scenario] = {}
+    """Scenarios of the findings that got no story for lack of time, by name."""
+
+
+class Prepared(NamedTuple):
+    """The input, loaded and booted."""
+
+    loaded: Loaded
+    context: Loaded
+    cluster_nodes: ClusterNodes
+    system: System
+    booted: Boot
