@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Context
 from kchaos.models.anti_affinity import anti_affinity_selectors, uses_host_port
 from kchaos.models.api.intstr import scaled
+from kchaos.models.api.resources import plurals
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscalers import autoscaler_of
@@ -25,14 +26,7 @@ from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice_texts import API, SCHEDULER, advice_for_message, cause_in_message, remedy
 from kchaos.properties.common import workload_of
 
-_PLURAL = {
-    "Deployment": "deployments",
-    "StatefulSet": "statefulsets",
-    "DaemonSet": "daemonsets",
-    "ReplicaSet": "replicasets",
-    "ReplicationController": "replicationcontrollers",
-    "Pod": "pods",
-}
+_PLURAL = plurals("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Pod")
 
 TWO_AT_ONCE = "it is not expected to survive two faults at once"
 SEVERAL_NODES = "a cluster-wide partition cuts off several nodes at once, which it is not expected to survive"

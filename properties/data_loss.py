@@ -12,6 +12,7 @@ from typing import NamedTuple
 from kchaos.check.property import Context, Severity, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import ended, uid
+from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.datastores import Importance, Lifetime, Store, pod_spec
 from kchaos.models.datavolume import volume_advice
@@ -20,13 +21,7 @@ from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import begins_deletion, declare, workload_of
 from kchaos.properties.disruption import Handlers, UnderFaults
 
-PLURALS = {
-    "Deployment": "deployments",
-    "StatefulSet": "statefulsets",
-    "ReplicaSet": "replicasets",
-    "ReplicationController": "replicationcontrollers",
-    "Pod": "pods",
-}
+PLURALS = plurals("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController", "Pod")
 """Kinds whose data should outlast their pods: a DaemonSet's belongs to its node, a Job's ends with it."""
 MANY = 3
 """With more workloads than this, they share one finding: the application was never meant to keep its data."""

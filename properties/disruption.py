@@ -8,7 +8,9 @@ from typing import Any
 
 from kchaos.check.property import BaseMonitor, Context, Violation
 from kchaos.history.record import Mark
+from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import get
+from kchaos.models.api.workloads import SCALED
 from kchaos.models.faults.catalog import faults_with
 from kchaos.nemesis.fault import Trait
 
@@ -120,9 +122,7 @@ class UnderFaults(BaseMonitor):
     def replicas(self, workload: str) -> int:
         """Return a workload's current desired number of pods."""
         kind, space, owner = workload.split("/")
-        plural = {"Deployment": "deployments", "StatefulSet": "statefulsets", "ReplicaSet": "replicasets"}.get(kind)
-        if kind == "ReplicationController":
-            plural = "replicationcontrollers"
+        plural = plural_of(kind) if kind in SCALED else None
         if kind == "DaemonSet":
             found = self.context.view.get("daemonsets", f"{space}/{owner}")
             return int(get(found, "status", "desiredNumberScheduled", default=1)) if found else 1

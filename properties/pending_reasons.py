@@ -10,6 +10,7 @@ from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import controller_of, ended
 from kchaos.models.api.quantity import milli
+from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.node.assumptions import DEFAULTS, probe_times
@@ -98,13 +99,7 @@ def group_reasons(waits: Iterable[tuple[str, str]]) -> str:
 
 
 CREATE_FAILURES = ("FailedCreate", "ReplicaSetCreateError")
-CREATORS = {
-    "ReplicaSet": "replicasets",
-    "StatefulSet": "statefulsets",
-    "DaemonSet": "daemonsets",
-    "Deployment": "deployments",
-    "ReplicationController": "replicationcontrollers",
-}
+CREATORS = plurals("ReplicaSet", "StatefulSet", "DaemonSet", "Deployment", "ReplicationController")
 
 
 class CreateFailures:

@@ -8,6 +8,7 @@ from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, ended, is_true, ready, terminating
+from kchaos.models.api.resources import plural_of, plurals
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import SCALED
@@ -27,13 +28,7 @@ from kchaos.properties.pending_reasons import Capacity, CreateFailures, group_re
 from kchaos.properties.preemption import ZONAL
 
 STALL_REASONS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "ReplicaSetCreateError")
-PLURALS = {
-    "Pod": "pods",
-    "Deployment": "deployments",
-    "ReplicaSet": "replicasets",
-    "StatefulSet": "statefulsets",
-    "DaemonSet": "daemonsets",
-}
+PLURALS = plurals("Pod", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet")
 OVERDUE_S = 30.0
 """A pod that still exists this long after its grace period is stuck."""
 
@@ -168,7 +163,7 @@ class _Rollouts(UnderFaults):
             kind, space, owner = target.split("/")
             if not self.was_fully_up(target):
                 continue
-            plural = {"Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets"}[kind]
+            plural = plural_of(kind)
             found = self.context.view.get(plural, f"{space}/{owner}")
             if found is None or terminating(found):
                 continue

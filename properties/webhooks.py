@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from kchaos.check.property import Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark, Write
 from kchaos.models.api.pods import controller_of
+from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import get
 from kchaos.properties.advice_texts import remedy
 from kchaos.properties.common import Obj, declare, workload_of
@@ -17,13 +18,7 @@ MIN_REPORTED_S = 15.0
 """A shorter time without new pods is not reported."""
 _FAILED = re.compile(r'failed calling webhook "([^"]+)"')
 _KINDS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
-_PLURALS = {
-    "ReplicaSet": "replicasets",
-    "StatefulSet": "statefulsets",
-    "DaemonSet": "daemonsets",
-    "Job": "jobs",
-    "ReplicationController": "replicationcontrollers",
-}
+_PLURALS = plurals("ReplicaSet", "StatefulSet", "DaemonSet", "Job", "ReplicationController")
 
 
 class _FailClosed(UnderFaults):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import platform
-import shlex
 import sys
 from functools import partial
 from pathlib import Path
@@ -20,7 +19,7 @@ from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.etcd.run_folder import REPORT, RESULT, refuse_foreign, save
 from kchaos.engine.support.folder_lock import claimed
-from kchaos.engine.support.output import discard_stdout, terminal_safe, write_all
+from kchaos.engine.support.output import command_line, discard_stdout, terminal_safe, write_all
 from kchaos.engine.support.signals import ignore_signals
 from kchaos.engine.support.workers import gc_paused
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, KchaosError
@@ -85,7 +84,7 @@ def etcd(options: dict[str, Any]) -> int:
             "named": _named(options["faults"]),
             "clients": options["clients"],
             "rate": options["rate"],
-            "command": _command(),
+            "command": command_line(),
         },
         steps=random_schedule(options["seed"], kinds, members, chaos_s),
         budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
@@ -234,15 +233,11 @@ def _seconds(text: str) -> float:
     return found
 
 
-def _command() -> str:
-    return shlex.join(["kchaos", *sys.argv[1:]])
-
-
 def _judged(run: Run, saved: str, kinds: tuple[str, ...]) -> tuple[EtcdResult, str]:
     from kchaos.engine.etcd.judge import result_of
     from kchaos.reports.etcd.page import html
 
-    result = result_of(run, command=_command(), saved=saved, kinds=kinds)
+    result = result_of(run, command=command_line(), saved=saved, kinds=kinds)
     return result, html(result, run)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 import time
 from collections.abc import Callable, Mapping
@@ -34,6 +33,7 @@ from kchaos.engine.support.output import (
     FOLDER,
     UNFINISHED,
     Files,
+    command_line,
     discard_stdout,
     output_name,
     terminal_safe,
@@ -111,7 +111,7 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         seed=options["seed"],
         fail_on=Severity(options["fail_on"]),
         jobs=options["jobs"] or AUTO,
-        command=_command(),
+        command=command_line(),
         corpus=kept,
         triggers=options["sweep"] == "triggers",
         shard=Shard.parse(options["shard"]),
@@ -276,10 +276,6 @@ def _check_sweep_options(options: dict[str, Any]) -> None:
             raise InvalidScenario(
                 f"--{name} can't be used with --sweep {options['sweep']}", hint="leave out one of the two"
             )
-
-
-def _command() -> str:
-    return shlex.join(["kchaos", *sys.argv[1:]])
 
 
 def _report(name: str, result: Result, path: Path) -> None:

@@ -196,13 +196,13 @@ class SimNetwork:
         self.disconnect(source, target)
 
     def disconnect(self, one: str, other: str) -> None:
-        """Tell the processes of both hosts that their connections to the other host are gone."""
+        """Notify the processes of both hosts that their connections to the other host are gone."""
         for here, there in ((one, other), (other, one)):
             for process in self._world.processes_on(here):
                 self._loop.soon(self._receive, (process, there, Disconnected(there)), process.owner)
 
     def closed(self, host: str, address: str) -> None:
-        """Tell one process that its connections to ``host`` were closed by the other side."""
+        """Notify one process that its connections to ``host`` were closed by the other side."""
         process = self._world.processes.get(address)
         if process is not None and not process.owner.crashed:
             notify: Callable[..., None] = self._receive

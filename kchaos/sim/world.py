@@ -234,7 +234,7 @@ class World:
         return host.disk.crash(model, self.random(f"{name}/disk/{self.loop.next_number()}"))
 
     def power_on(self, name: str) -> None:
-        """End one outage of a host; after the last, whoever registered in ``on_boot`` starts its processes."""
+        """End one outage of a host; after the last, the ``on_boot`` callbacks start its processes."""
         host = self.hosts[name]
         host.outages = max(0, host.outages - 1)
         if host.up or host.outages:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 
 
 def object_id(obj: Obj, default_namespace: str = "") -> str:
@@ -16,3 +16,13 @@ def object_id(obj: Obj, default_namespace: str = "") -> str:
 def short_id(obj: Obj) -> str:
     """Return the id without an empty namespace: ``Node/node-1``. Stored fingerprints hold both forms."""
     return object_id(obj).replace("//", "/", 1)
+
+
+def given_name(obj: Obj) -> str:
+    """Return the name in a manifest, or an empty string if it is missing or null."""
+    return str(get(obj, "metadata", "name", default=""))
+
+
+def given_namespace(obj: Obj) -> str:
+    """Return the namespace in a manifest, or an empty string if it is missing or null."""
+    return str(get(obj, "metadata", "namespace", default=""))

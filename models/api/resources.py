@@ -220,3 +220,13 @@ def _removed() -> dict[tuple[str, str], tuple[str, str, str]]:
 
 REMOVED: Mapping[tuple[str, str], tuple[str, str, str]] = _removed()
 """(apiVersion, kind) -> (Kubernetes version that removed it, apiVersion to use instead or "", what else changes)."""
+
+
+def plural_of(kind: str) -> str:
+    """Return the resource name of a built-in kind. Raises KeyError for any other."""
+    return _KIND_ALONE[kind].plural
+
+
+def plurals(*kinds: str) -> dict[str, str]:
+    """Return the resource names of built-in kinds, by kind."""
+    return {kind: plural_of(kind) for kind in kinds}

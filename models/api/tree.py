@@ -88,3 +88,8 @@ def leaves(tree: Any, path: str = "") -> Iterator[tuple[str, Any]]:
             yield from leaves(value, f"{path}[{index}]")
     else:
         yield path, tree
+
+
+def as_mapping(value: Any) -> Obj:
+    """Return ``value`` if it is a mapping, else an empty one: fields of custom resources are not validated."""
+    return value if isinstance(value, dict) else {}

@@ -12,7 +12,7 @@ from functools import partial
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import name, namespace, set_condition
 from kchaos.models.api.request import Request
-from kchaos.models.api.resources import by_kind
+from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.apiserver.store import key_of
@@ -59,7 +59,7 @@ class HorizontalPodAutoscalers(Controller):
         super().__init__(ctx)
         self._scalers = ctx.informer("horizontalpodautoscalers")
         self._scalers.add_index("target", lambda obj: (autoscaler(obj).target,))
-        self._targets = {kind: ctx.informer(_plural(kind)) for kind in SCALED}
+        self._targets = {kind: ctx.informer(plural_of(kind)) for kind in SCALED}
         self._first_s: dict[str, float] = {}
         self._queue = ctx.queue(self.name, self._sync)
 
@@ -114,7 +114,7 @@ class HorizontalPodAutoscalers(Controller):
             return
         try:
             scale = await self.api.client.request(
-                Request("get", _plural(kind), space, target, "scale", identity=self.api.identity)
+                Request("get", plural_of(kind), space, target, "scale", identity=self.api.identity)
             )
         except ApiError as error:
             if error.reason != "NotFound":
@@ -123,7 +123,7 @@ class HorizontalPodAutoscalers(Controller):
         replicas = int(get(scale, "spec", "replicas", default=0))
         wanted = self._desired_replicas(scaler, replicas)
         if wanted != replicas:
-            await self.api.update(_plural(kind), {**scale, "spec": {"replicas": wanted}}, "scale")
+            await self.api.update(plural_of(kind), {**scale, "spec": {"replicas": wanted}}, "scale")
             self.event(
                 scaler,
                 "Normal",
@@ -133,9 +133,3 @@ class HorizontalPodAutoscalers(Controller):
         status = next_status(scaler.get("status") or {}, replicas, wanted, self.ctx.now())
         if status != scaler.get("status"):
             await self.api.update("horizontalpodautoscalers", {**scaler, "status": status}, "status")
-
-
-def _plural(kind: str) -> str:
-    resource = by_kind(None, kind)
-    assert resource is not None
-    return resource.plural

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import controller_of, ended, labels, name, namespace, ready, set_condition, terminating, uid
+from kchaos.models.api.resources import plurals
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
@@ -19,12 +20,7 @@ from kchaos.models.controllers.base import Context, Controller
 
 DISRUPTED_S = 120.0
 _UNSCALED = {"DaemonSet": "daemonsets.apps", "Job": "jobs.batch"}
-_OWNERS = {
-    "ReplicaSet": "replicasets",
-    "StatefulSet": "statefulsets",
-    "ReplicationController": "replicationcontrollers",
-    "Deployment": "deployments",
-}
+_OWNERS = plurals("ReplicaSet", "StatefulSet", "ReplicationController", "Deployment")
 
 
 Scale = Callable[[Obj], tuple[str, int]]

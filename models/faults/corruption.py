@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 from kchaos.history.record import CORRUPTION
 from kchaos.models.api.pods import active, controller_of, labels
-from kchaos.models.api.resources import by_kind
+from kchaos.models.api.resources import by_kind, plural_of
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import workload_id
@@ -91,20 +91,14 @@ def _pods(store: Store, target: str) -> list[tuple[Key, Obj]]:
     ]
 
 
-def _plural(kind: str) -> str:
-    resource = by_kind(None, kind)
-    assert resource is not None
-    return resource.plural
-
-
 def _controller(store: Store, pod: Obj) -> tuple[str, Key, Obj] | None:
     """Return the direct owner of a pod, such as the ReplicaSet of a Deployment."""
     ref = controller_of(pod)
     if ref is None or by_kind(None, ref["kind"]) is None:
         return None
     key = f"{pod['metadata'].get('namespace', '')}/{ref['name']}"
-    found = store.get(_plural(ref["kind"]), key)
-    return (_plural(ref["kind"]), key, found) if found is not None else None
+    found = store.get(plural_of(ref["kind"]), key)
+    return (plural_of(ref["kind"]), key, found) if found is not None else None
 
 
 def _labels(store: Store, target: str) -> Iterable[Field]:
@@ -142,8 +136,8 @@ def _claim(store: Store, target: str) -> Iterable[Field]:
 def _workload_field(*path: str | int) -> Callable[[Store, str], Iterable[Field]]:
     def fields(store: Store, target: str) -> Iterable[Field]:
         kind, space, name = parse_workload_target(target)
-        if isinstance(value_at(store.get(_plural(kind), f"{space}/{name}"), path), int):
-            yield Field(_plural(kind), f"{space}/{name}", path)
+        if isinstance(value_at(store.get(plural_of(kind), f"{space}/{name}"), path), int):
+            yield Field(plural_of(kind), f"{space}/{name}", path)
 
     return fields
 

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from kchaos.models.api.tree import get
+from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.manifests.custom_resources import folders, folders_were_read
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, parse
@@ -50,7 +50,7 @@ def post_builds(texts: Iterable[tuple[str, bytes]]) -> list[PostBuild]:
         if wanted
         else []
     )
-    maps = {str(get(one, "metadata", "name")): _map(one.get("data")) for one in named}
+    maps = {str(get(one, "metadata", "name")): as_mapping(one.get("data")) for one in named}
     builds = [PostBuild(tuple(folders(one)), _values(one, maps)) for one in found]
     return sorted(builds, key=lambda one: -max(map(len, one.paths), default=0))  # the nearest folder first
 
@@ -61,10 +61,6 @@ def _documents(data: bytes) -> list[dict[str, Any]]:
 
 def _deploys(tree: dict[str, Any]) -> bool:
     return str(tree.get("apiVersion")).startswith(GROUP) and isinstance(get(tree, "spec", "postBuild"), dict)
-
-
-def _map(value: object) -> Mapping[str, Any]:
-    return value if isinstance(value, dict) else {}
 
 
 def _sources(tree: dict[str, Any]) -> list[Any]:
@@ -78,5 +74,5 @@ def _values(tree: dict[str, Any], maps: Mapping[str, Any]) -> dict[str, str]:
     for one in _sources(tree):
         if get(one, "kind") == "ConfigMap":
             out.update({str(key): str(value) for key, value in maps.get(str(get(one, "name")), {}).items()})
-    inline = _map(get(tree, "spec", "postBuild", "substitute"))
+    inline = as_mapping(get(tree, "spec", "postBuild", "substitute"))
     return {**out, **{str(key): str(value) for key, value in inline.items()}}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from kchaos.models.api.pods import controller_of, labels, name
+from kchaos.models.api.resources import plurals
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.informer import Informers
@@ -16,7 +17,7 @@ from kchaos.models.scheduler.spread import Constraint, Domains
 
 LOG_LIMIT = 200_000
 TABLES = 300
-OWNERS = {"ReplicationController": "replicationcontrollers", "ReplicaSet": "replicasets", "StatefulSet": "statefulsets"}
+OWNERS = plurals("ReplicationController", "ReplicaSet", "StatefulSet")
 
 
 class Cache:

@@ -29,8 +29,8 @@ def test_links(page):
 
 @pytest.mark.parametrize("page", PAGES)
 def test_line_length(page):
-    """Only table rows and URLs may be longer: Markdown cannot break them."""
-    lines = [line for line in PAGES[page].splitlines() if not line.startswith("|") and "](http" not in line]
+    """Only table rows, URLs and the code of mutants may be longer: they cannot be broken."""
+    lines = [line for line in PAGES[page].splitlines() if not re.search(r"^\||\]\(http|`: `.* → ", line)]
     assert [line for line in lines if len(line) > 120] == []
 
 

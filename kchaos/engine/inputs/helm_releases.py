@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kchaos.models.api.tree import get
+from kchaos.models.api.tree import as_mapping, get
 from kchaos.models.manifests.load import Text
 from kchaos.models.manifests.postbuild import post_builds
 from kchaos.models.manifests.text import decode, unwrap
@@ -75,11 +75,11 @@ def releases(texts: Sequence[Text]) -> list[Release]:
 def _data(tree: Tree) -> Tree:
     """Return the data of a ConfigMap or Secret as text, without SOPS-encrypted or binary values."""
     if tree["kind"] == "ConfigMap":
-        return _map(tree.get("data"))
+        return as_mapping(tree.get("data"))
     if "sops" in tree:
         return {}
-    out = _map(tree.get("stringData"))
-    for key, value in _map(tree.get("data")).items():
+    out = as_mapping(tree.get("stringData"))
+    for key, value in as_mapping(tree.get("data")).items():
         with suppress(ValueError):
             out = {key: b64decode(str(value), validate=True).decode("utf-8"), **out}
     return out
@@ -109,17 +109,12 @@ def _chart(text: Text, path: object) -> Path | None:
     return found if found is not None and (found / "Chart.yaml").is_file() else None
 
 
-def _map(value: object) -> Tree:
-    """Return the value if it is a mapping, else an empty one. Flux or Argo CD reject wrong types themselves."""
-    return value if isinstance(value, dict) else {}
-
-
 def _list(value: object) -> list[Any]:
     return value if isinstance(value, list) else []
 
 
 def _flux_releases(text: Text, tree: Tree, maps: Values) -> Iterator[Release]:
-    spec, name = _map(tree.get("spec")), str(get(tree, "metadata", "name", default=""))
+    spec, name = as_mapping(tree.get("spec")), str(get(tree, "metadata", "name", default=""))
     chart = _chart(text, get(spec, "chart", "spec", "chart"))
     if chart is None or get(spec, "chart", "spec", "sourceRef", "kind") == "HelmRepository":
         return
@@ -138,17 +133,17 @@ def _flux_releases(text: Text, tree: Tree, maps: Values) -> Iterator[Release]:
         str(spec.get("releaseName") or _short(f"{target}-{name}" if target else name)),
         target or _namespace(tree),
         tuple(one for one in files if one is not None),
-        merged(values, _map(spec.get("values"))),
+        merged(values, as_mapping(spec.get("values"))),
     )
 
 
 def _argo_releases(text: Text, tree: Tree) -> Iterator[Release]:
-    spec = _map(tree.get("spec"))
+    spec = as_mapping(tree.get("spec"))
     for source in _list(spec.get("sources")) or [spec.get("source")]:
         chart = _chart(text, get(source, "path"))
         if chart is None:
             continue
-        helm = _map(get(source, "helm"))
+        helm = as_mapping(get(source, "helm"))
         given = helm.get("values")
         values = next(_documents(given), {}) if isinstance(given, str) else {}
         parameters = [one for one in _list(helm.get("parameters")) if isinstance(one, dict)]
@@ -162,7 +157,7 @@ def _argo_releases(text: Text, tree: Tree) -> Iterator[Release]:
             str(helm.get("releaseName") or get(tree, "metadata", "name", default="")),
             str(helm.get("namespace") or get(spec, "destination", "namespace") or "default"),
             tuple(one for one in files if one is not None),
-            merged(values, _map(helm.get("valuesObject"))),
+            merged(values, as_mapping(helm.get("valuesObject"))),
             tuple(one for text, one in assignments if not text),
             tuple(one for text, one in assignments if text),
         )

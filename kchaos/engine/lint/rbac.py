@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kchaos.hints import closest
+from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Manifest
@@ -54,9 +55,13 @@ def roles(manifests: Sequence[Manifest], context: Iterable[Obj]) -> Iterator[Not
     everything = [*(one.obj for one in manifests), *context]
     builtin = [obj for _, obj in bootstrap_objects()]
     files = Known(
-        {(obj["kind"], _space(obj), _name(obj)): obj for obj in [*builtin, *everything] if obj["kind"] in ROLES},
-        {(_space(obj), _name(obj)): obj for obj in everything if obj["kind"] == "ServiceAccount"},
-        frozenset(_space(one.obj) for one in manifests if _space(one.obj)),
+        {
+            (obj["kind"], given_namespace(obj), given_name(obj)): obj
+            for obj in [*builtin, *everything]
+            if obj["kind"] in ROLES
+        },
+        {(given_namespace(obj), given_name(obj)): obj for obj in everything if obj["kind"] == "ServiceAccount"},
+        frozenset(given_namespace(one.obj) for one in manifests if given_namespace(one.obj)),
     )
     bindings = [one for one in rbac_objects if one.obj["kind"] in BINDINGS]
     yield from _summarised(
@@ -70,14 +75,6 @@ def roles(manifests: Sequence[Manifest], context: Iterable[Obj]) -> Iterator[Not
     yield from _secrets(bindings, files, everything)
 
 
-def _space(obj: Obj) -> str:
-    return str(get(obj, "metadata", "namespace", default=""))
-
-
-def _name(obj: Obj) -> str:
-    return str(get(obj, "metadata", "name", default=""))
-
-
 def _summarised(notes: list[Note], rest: str) -> Iterator[Note]:
     yield from notes[:LISTED]
     if len(notes) > LISTED:
@@ -89,7 +86,7 @@ def _missing_role(one: Manifest, files: Known) -> Iterator[Note]:
     """Report a binding whose role is missing: it grants nothing, and roleRef cannot be changed later."""
     ref = get(one.obj, "roleRef", default={})
     kind, wanted = ref.get("kind", ""), ref.get("name", "")
-    space = _space(one.obj) if kind == "Role" else ""
+    space = given_namespace(one.obj) if kind == "Role" else ""
     if kind not in ROLES or not wanted or (kind, space, wanted) in files.roles:
         return
     known = [name for k, where, name in files.roles if k == kind and where == space]
@@ -98,14 +95,14 @@ def _missing_role(one: Manifest, files: Known) -> Iterator[Note]:
     elsewhere = next((where for k, where, name in files.roles if k == kind and name == wanted), "")
     if near:
         hint = f"did you mean {near}?"
-    elif (other, _space(one.obj) if other == "Role" else "", wanted) in files.roles:
+    elif (other, given_namespace(one.obj) if other == "Role" else "", wanted) in files.roles:
         hint = f"{wanted} is a {other}: write roleRef.kind: {other}"
     elif elsewhere:
         hint = f"there is one in namespace {elsewhere}: a RoleBinding names a Role of its own namespace"
     else:
         hint = "if it exists in your cluster, give it with --context; else add it"
     text = (
-        f"{one.obj['kind']} {_name(one.obj)} names the {kind} {wanted}, which is not in these files: "
+        f"{one.obj['kind']} {given_name(one.obj)} names the {kind} {wanted}, which is not in these files: "
         f"without it the binding grants nothing"
     )
     yield Note(RULE, "warning", one.file, one.at("roleRef.name"), text, hint, one.id)
@@ -117,7 +114,7 @@ def _subjects(bindings: Iterable[Manifest], files: Known) -> list[Note]:
     more: dict[tuple[str, str], int] = {}
     for one in bindings:
         for index, subject in enumerate(get(one.obj, "subjects", default=()) or ()):
-            space, name = subject.get("namespace") or _space(one.obj), subject.get("name", "")
+            space, name = subject.get("namespace") or given_namespace(one.obj), subject.get("name", "")
             if (
                 subject.get("kind") != "ServiceAccount"
                 or not space
@@ -141,7 +138,7 @@ def _subjects(bindings: Iterable[Manifest], files: Known) -> list[Note]:
             key = (space, elsewhere or name)
             more[key] = more.get(key, -1) + 1
             text = (
-                f"{one.obj['kind']} {_name(one.obj)} binds the ServiceAccount {name} of namespace {space}, "
+                f"{one.obj['kind']} {given_name(one.obj)} binds the ServiceAccount {name} of namespace {space}, "
                 f"which is not in these files:"
                 " nobody gets these permissions"
             )
@@ -165,7 +162,7 @@ def _rules(one: Manifest) -> Iterator[Note]:
             base = str(resource).partition("/")[0]
             at = f"rules[{index}].resources"
             known = BY_PLURAL.get(base)
-            who = f"{one.obj['kind']} {_name(one.obj)}"
+            who = f"{one.obj['kind']} {given_name(one.obj)}"
             if (
                 known is not None
                 and not set(groups) & {known.group, *GROUPS.get(base, ())}
@@ -202,7 +199,7 @@ def _secrets(bindings: Iterable[Manifest], files: Known, everything: Iterable[Ob
         if isinstance(spec, dict):
             used[
                 (
-                    _space(obj) or "default",
+                    given_namespace(obj) or "default",
                     str(spec.get("serviceAccountName") or spec.get("serviceAccount") or "default"),
                 )
             ] = None

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from kchaos.canonical import encode
 from kchaos.engine.environment.volume_claims import generated_claims, near_claim
 from kchaos.hints import closest
+from kchaos.models.api.ids import given_name, given_namespace
 from kchaos.models.api.selectors import from_map
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.load import Loaded, Manifest
@@ -206,17 +207,17 @@ def _some(names: Sequence[str]) -> str:
 
 def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterator[Note]:
     found = [obj for obj in [*(m.obj for m in manifests), *context] if obj["kind"] == "Service"]
-    services, all_json = [(_space(obj), _name(obj)) for obj in found], b""
+    services, all_json = [(given_namespace(obj), given_name(obj)) for obj in found], b""
     for one in manifests:
         wanted = get(one.obj, "spec", "serviceName") if one.obj["kind"] == "StatefulSet" else None
-        space = _space(one.obj)
+        space = given_namespace(one.obj)
         if not wanted or (space, wanted) in services:
             continue
         labels = get(one.obj, "spec", "template", "metadata", "labels", default={})
         selecting = [
-            _name(obj)
+            given_name(obj)
             for obj in found
-            if _space(obj) == space and from_map(get(obj, "spec", "selector", default={}))(labels)
+            if given_namespace(obj) == space and from_map(get(obj, "spec", "selector", default={}))(labels)
         ]
         near = closest(wanted, selecting, cutoff=0.75)
         elsewhere = next((where for where, name in services if name == wanted), "")
@@ -227,7 +228,7 @@ def _governing(manifests: Sequence[Manifest], context: Sequence[Obj]) -> Iterato
         else:
             hint = f"add a headless Service {wanted} (clusterIP: None) that selects its pods, or give it with --context"
         summary = (
-            f"the Service {wanted} that StatefulSet {_name(one.obj)} names is not in these files: "
+            f"the Service {wanted} that StatefulSet {given_name(one.obj)} names is not in these files: "
             f"without it its pods get no DNS names"
         )
         all_json = all_json or b"\n".join(encode(m.obj) for m in manifests)
@@ -298,7 +299,7 @@ def _missing(
     existing: dict[tuple[str, str], dict[str, Obj]] = {}
     for obj in [*context, *(m.obj for m in manifests)]:
         if obj["kind"] in ("ConfigMap", "Secret", "ServiceAccount", CLAIM):
-            existing.setdefault((obj["kind"], _space(obj)), {})[_name(obj)] = obj
+            existing.setdefault((obj["kind"], given_namespace(obj)), {})[given_name(obj)] = obj
     gaps: dict[tuple[str, str, str], _MissingObject] = {}
     reported: dict[tuple[str, str, str, str], None] = {}
     generated = generated_claims([*context, *(m.obj for m in manifests)])
@@ -416,8 +417,8 @@ def _creators(loaded: Loaded, manifests: Sequence[Manifest]) -> list[tuple[str, 
     """Return (text, object, explanation) for each text that may name something that the object creates."""
     out: list[tuple[str, str, str]] = []
     for one in loaded.custom:
-        who = f"{one.obj['kind']} {_name(one.obj)}"
-        out += [(text, who, "may create it") for text in (_name(one.obj), *_texts(one.obj.get("spec")))]
+        who = f"{one.obj['kind']} {given_name(one.obj)}"
+        out += [(text, who, "may create it") for text in (given_name(one.obj), *_texts(one.obj.get("spec")))]
     for pods in pods_of([(one.obj, one) for one in manifests]):
         for _, container in pods.containers():
             out += [
@@ -436,11 +437,3 @@ def _texts(tree: Any) -> Iterator[str]:
     elif isinstance(tree, list):
         for below in tree:
             yield from _texts(below)
-
-
-def _space(obj: Obj) -> str:
-    return str(get(obj, "metadata", "namespace", default=""))
-
-
-def _name(obj: Obj) -> str:
-    return str(get(obj, "metadata", "name", default=""))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import sys
 import tempfile
 from collections.abc import Callable, Mapping
@@ -84,3 +85,8 @@ def write_all(folder: Path, files_at: Callable[[Path], Files], keep: bool = Fals
             place = str(folder) if index == 0 else "a temporary folder"
             problems.append(f"can't write to {place}: {error.strerror or error}")
     return None, problems
+
+
+def command_line() -> str:
+    """Return the command that started this process, quoted for a shell."""
+    return shlex.join(["kchaos", *sys.argv[1:]])
