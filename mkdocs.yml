@@ -40,10 +40,10 @@ nav:
       - result.md
       - scenario.md
       - fix.md
-      - questions.md
+      - sample-answers.md
   - Automation:
       - pytest.md
-      - machine.md
+      - state-machines.md
       - ci/README.md
   - Reference:
       - reference/faults.md
@@ -58,7 +58,7 @@ nav:
       - mutants.md
       - healthy.md
       - speed.md
-      - neighbours.md
+      - related-tools.md
       - Decisions:
           - adr/0001-boot-once.md
           - adr/0002-one-fault-at-a-time.md

@@ -76,6 +76,10 @@ def main() -> None:
     except KeyboardInterrupt:  # outside the command's signal handling: nothing has started, or all is printed
         sys.stderr.write("interrupted\n")
         sys.exit(INTERRUPTED)
+    finally:
+        # If Ctrl-C came inside an exec(), as dataclasses use at import, CPython counts it as unhandled and ends by
+        # SIGINT instead of with our exit code. Another exec() clears that flag.
+        exec("")
 
 
 if __name__ == "__main__":

@@ -26,7 +26,7 @@ from kchaos.models.controlplane import ControlPlane, node_object
 from kchaos.models.leader_labels import Leaders
 from kchaos.models.network.admits import Gate
 from kchaos.models.network.audit import audit
-from kchaos.models.network.names import Names
+from kchaos.models.network.headless import Names
 from kchaos.models.network.overlay import leased, new_lease, subnet_of
 from kchaos.models.network.proxy import Backend, Proxy
 from kchaos.models.network.state import NodeNetwork

@@ -21,7 +21,7 @@ from kchaos.models.controllers.base import Controller, EventSink
 from kchaos.models.controllers.catalog import CONTROLLERS
 from kchaos.models.controllers.manager import ControllerManager
 from kchaos.models.scheduler.shell import Scheduler
-from kchaos.models.security.seams import Security, make_bootstrap
+from kchaos.models.security.request_stages import Security, make_bootstrap
 from kchaos.models.topology import NodeSpec, default_labels
 from kchaos.sim.world import World
 

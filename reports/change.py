@@ -9,8 +9,8 @@ from rich.text import Text
 
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.models.manifests.load import replace_controls
-from kchaos.reports.columns import seconds
-from kchaos.reports.summary import first_few, plural
+from kchaos.reports.headline import first_few, plural
+from kchaos.reports.workload_table import seconds
 
 MAX_DIFF_LINES = 60
 """Maximum number of diff lines in the terminal. The patch file is complete."""

@@ -11,14 +11,15 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, recovery, summary
-from kchaos.reports.columns import COLUMNS, count, pods, ranked, seconds, text, worst
+from kchaos.reports import change, recovery
+from kchaos.reports import headline as summary
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
+from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
 from kchaos.reports.matrix import table
-from kchaos.reports.offline import MAX_PAGE_BYTES, render_page
 from kchaos.reports.pytest_snippet import pytest_file
 from kchaos.reports.topology import WIDTH as TOPOLOGY
 from kchaos.reports.topology import states, topologies
+from kchaos.reports.workload_table import COLUMNS, count, pods, ranked, seconds, text, worst
 
 
 class Limits(NamedTuple):

@@ -15,7 +15,7 @@ from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change
-from kchaos.reports.summary import by_cause, headline, object_label, open_findings, tone, what_ran
+from kchaos.reports.headline import by_cause, headline, object_label, open_findings, tone, what_ran
 
 LIMIT = 60_000
 TABLE = 35_000

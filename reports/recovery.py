@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from kchaos.engine.results.recovery import Recovery, merge_recoveries
 from kchaos.engine.results.result import Result
-from kchaos.reports.columns import COLUMNS, seconds
+from kchaos.reports.workload_table import COLUMNS, seconds
 
 QUANTILES = (0.5, 0.9, 0.99)
 FEW = 10

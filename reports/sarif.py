@@ -23,8 +23,8 @@ from kchaos.engine.results.result import PropertyResult, Result
 from kchaos.models.manifests.load import replace_controls
 from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.properties.catalog import CATALOG
+from kchaos.reports.headline import headline
 from kchaos.reports.source_locations import RENDERED, STDIN, Locator, SourceLine
-from kchaos.reports.summary import headline
 
 SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 ROOT = "SRCROOT"

@@ -12,8 +12,8 @@ import msgspec
 from jinja2 import Environment, StrictUndefined
 
 from kchaos.engine.results.result import Result
+from kchaos.reports.headline import headline, tone
 from kchaos.reports.html import html
-from kchaos.reports.summary import headline, tone
 
 ORDER = ("fail", "unknown", "pass")
 

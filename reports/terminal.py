@@ -17,8 +17,9 @@ from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result, WorkloadResult
 from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, summary
-from kchaos.reports.columns import COLUMNS, pods, ranked, text, worst
+from kchaos.reports import change
+from kchaos.reports import headline as summary
+from kchaos.reports.workload_table import COLUMNS, pods, ranked, text, worst
 
 STYLE = {
     "error": "bold red",
@@ -138,13 +139,19 @@ def _hidden_columns(
 ) -> tuple[list[str], list[str]]:
     """Choose columns to hide so that at most ``room`` remain, but at least one. Return (ok everywhere, others).
 
-    Columns that are ok everywhere go first, then those that rarely add to the rollout column, then the rightmost.
+    Columns that are ok everywhere go first, then the least severe, then those with the shortest outage.
     """
     all_ok = {name for name, faults in columns if all(text(worst(one, faults)) in ("ok", "-") for one in rows)}
     names = [name for name, _ in columns]
-    order = sorted(
-        names, key=lambda name: (name not in all_ok, name not in ("scaling", "slow start"), -names.index(name))
-    )
+    harm = {
+        name: max(
+            (cell.severity == "error", cell.severity == "warning", cell.outage_s)
+            for one in rows
+            if (cell := worst(one, faults)) is not None
+        )
+        for name, faults in columns
+    }
+    order = sorted(names, key=lambda name: (name not in all_ok, harm[name], -names.index(name)))
     gone = set(order[: max(0, len(names) - max(1, room))])
     return [name for name in names if name in gone & all_ok], [name for name in names if name in gone - all_ok]
 

@@ -21,6 +21,7 @@ from kchaos.history.etcd.run_format import MARKS
 from kchaos.history.record import Header, encode_entries
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.notes import RULES
+from kchaos.models.topology import Topology
 from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
 from kchaos.nemesis.fault import Kind
 from kchaos.properties.catalog import CATALOG
@@ -110,7 +111,7 @@ def _run() -> Iterator[str]:
         "and is refused."
     )
     yield from inspect.cleandoc(encode_entries.__doc__ or "").split("\n\n")[1:]
-    yield from _records(Header, Scenario, Seeded, Deviations)
+    yield from _records(Header, Scenario, Topology, Seeded, Deviations)
 
 
 def _etcd_run() -> Iterator[str]:

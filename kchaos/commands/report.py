@@ -17,7 +17,7 @@ from kchaos.engine.results.result import SCHEMA_VERSION, Result
 from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import HarnessError, InvalidScenario, Location
 from kchaos.reports.formats import FORMATS, parse
-from kchaos.reports.summary import headline, what_ran
+from kchaos.reports.headline import headline, what_ran
 
 
 def read_result(file: Path) -> Result:

@@ -44,6 +44,7 @@ from kchaos.engine.support.output import (
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.load import Loaded
+from kchaos.models.manifests.notes import RULES
 from kchaos.reports.formats import FORMATS, parse
 from kchaos.scenario import Scenario
 
@@ -225,7 +226,7 @@ def _keep(answer: RunOutput, folder: Path | None) -> list[str]:
 
 def _print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_in: str) -> None:
     """Print the result. A broken pipe is ignored; on other write errors the verdict goes to standard error."""
-    from kchaos.reports.summary import headline
+    from kchaos.reports.headline import headline
     from kchaos.reports.terminal import show
 
     try:
@@ -251,7 +252,8 @@ def _print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
     if result.change is not None:
         lines = how_to_apply(result.change, folder)
     else:
-        fixable = can_fix and any(one.fails(Severity.WARNING) for one in result.findings)
+        of_input = {rule.id for rule in RULES}  # --fix edits only what a simulation has shown
+        fixable = can_fix and any(one.fails(Severity.WARNING) and one.id not in of_input for one in result.findings)
         lines = [f"To search for the smallest edit that fixes this: {result.command} --fix"] if fixable else []
     for line in lines:
         click.echo(terminal_safe(line))

@@ -14,7 +14,7 @@ from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.support.output import terminal_safe
 from kchaos.history.record import Run
-from kchaos.reports.summary import headline, what_ran
+from kchaos.reports.headline import headline, what_ran
 
 LISTED = 5
 """Further findings that a failure text names; the report has all."""

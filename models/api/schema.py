@@ -157,6 +157,8 @@ def _wrong(value: Any, allowed: tuple[type, ...], path: str) -> SchemaError:
     if allowed[0] is str and isinstance(value, bool | int | float):
         text = ("true" if value else "false") if isinstance(value, bool) else str(value)
         hint = f'put it in quotes: "{text}"'
-    elif allowed[0] in (int, bool) and isinstance(value, str):
-        hint = f"write it without quotes: {value}"
+    elif allowed[0] is int and isinstance(value, str):
+        hint = f"write it without quotes: {value}" if value.removeprefix("-").isdecimal() else "write digits only"
+    elif allowed[0] is bool and isinstance(value, str):
+        hint = f"write it without quotes: {value}" if value.lower() in ("true", "false") else "write true or false"
     return SchemaError(path, False, f"{path} must be {want}, not {_kind_of(value)}", hint)

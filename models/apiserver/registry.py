@@ -23,7 +23,7 @@ from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
 from kchaos.models.apiserver.store import Key, Store
 from kchaos.models.apiserver.strategy import ServiceAllocator, job_status_error, prepare_create, prepare_update
-from kchaos.models.security.seams import Security
+from kchaos.models.security.request_stages import Security
 from kchaos.runtime import Runtime
 
 UNPATCHED_RETRIES = 5

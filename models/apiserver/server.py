@@ -20,8 +20,8 @@ from kchaos.models.apiserver.registry import Registry
 from kchaos.models.apiserver.store import Store
 from kchaos.models.apiserver.watchcache import Change, WatchCache, Watcher
 from kchaos.models.security.authentication import ANONYMOUS
+from kchaos.models.security.request_stages import Security, with_identity
 from kchaos.models.security.reviews import KINDS as REVIEWS
-from kchaos.models.security.seams import Security, with_identity
 from kchaos.runtime import Disconnected, Refused, Runtime
 
 WRITE_S = 0.0023

@@ -127,10 +127,7 @@ class _Drain:
 KINDS: tuple[Kind[Cluster], ...] = (
     Kind(
         name="drain",
-        summary=(
-            "a node is drained (kubectl drain, with --delete-emptydir-data and --force where its pods need them), "
-            "and uncordoned afterwards"
-        ),
+        summary="a node is drained as with kubectl, and uncordoned afterwards",
         target="node",
         evidence="pods evicted or refused",
         klass="node",

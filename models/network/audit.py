@@ -13,7 +13,7 @@ from typing import Any
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
 from kchaos.models.network.addresses import number, text_of
-from kchaos.models.network.base import with_masquerade
+from kchaos.models.network.base_chains import with_masquerade
 from kchaos.models.network.dns import Server, ask
 from kchaos.models.network.overlay import NETWORK
 from kchaos.models.network.policy import compile_policies

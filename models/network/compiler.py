@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.network.addresses import net, number
-from kchaos.models.network.base import FILTER, MARK_MASQ, NODE_PORTS_NOTE, frame
+from kchaos.models.network.base_chains import FILTER, MARK_MASQ, NODE_PORTS_NOTE, frame
 from kchaos.models.network.rules import Chain, Match, Rule, Table, comment, dport, random
 from kchaos.models.network.services import (
     SERVICE,

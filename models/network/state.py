@@ -11,7 +11,7 @@ from functools import lru_cache
 
 from kchaos.models.apiserver.store import Event, Store
 from kchaos.models.network.addresses import text_of
-from kchaos.models.network.base import frame, with_masquerade
+from kchaos.models.network.base_chains import frame, with_masquerade
 from kchaos.models.network.overlay import (
     NETWORK,
     Lease,

@@ -23,7 +23,7 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from kchaos.models.network.flows import FlowShare, next_timeout_s, tcp, udp
-from kchaos.models.network.names import STALE, Names
+from kchaos.models.network.headless import STALE, Names
 from kchaos.models.network.proxy import Backend, Entry
 
 Rules = Mapping[str, Entry]

@@ -22,7 +22,7 @@ from kchaos.reports.etcd.verdict import (
 from kchaos.reports.etcd.witness import WIDTH as DRAWN
 from kchaos.reports.etcd.witness import NumberedOperation, WitnessDiagram, between, draw_witnesses, witnesses
 from kchaos.reports.etcd.words import count, format_values, frequent, shortened
-from kchaos.reports.offline import MAX_PAGE_BYTES, render_page
+from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
 
 
 class Limits(NamedTuple):
@@ -92,7 +92,7 @@ GLOSSARY = (
 
 
 def html(result: EtcdResult, run: Run) -> str:
-    """Return the page, of at most :data:`kchaos.reports.offline.MAX_PAGE_BYTES` bytes."""
+    """Return the page, of at most :data:`kchaos.reports.html_page.MAX_PAGE_BYTES` bytes."""
     found = facts(run)
     page = ""
     for share in (1.0, 0.5, 0.2, 0.05):

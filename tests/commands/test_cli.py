@@ -375,3 +375,10 @@ def test_shards_merge_to_one_verdict(cli: Cli) -> None:
         2,
         2,
     ]
+
+
+def test_fix_is_not_suggested_for_a_mistake_in_the_file(cli: Cli, tmp_path: Path) -> None:
+    text = (SITUATIONS / "one-replica.healthy.yaml").read_text(encoding="utf-8")
+    (tmp_path / "typo.yaml").write_text(text.replace("replicas: 2", "replicas: two"), encoding="utf-8")
+    code, out, _ = cli("run", "typo.yaml", "--faults", "none")
+    assert code == 1 and "KC305" in out and "--fix" not in out

@@ -157,3 +157,8 @@ def test_output_that_can_not_be_written(options: tuple[str, ...], tmp_path: Path
         )
     assert done.returncode == 4 and done.stderr.startswith("FAIL: 1 error")
     assert "can't write to standard output" in done.stderr and "Traceback" not in done.stderr
+
+
+def test_an_interrupt_inside_generated_code_keeps_the_exit_code() -> None:
+    script = UP.replace("sys.stderr.flush()", "exec('raise KeyboardInterrupt')")
+    assert subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, check=False).returncode == 130

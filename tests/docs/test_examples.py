@@ -23,7 +23,7 @@ kind: Node
 metadata: {name: node-NUMBER, labels: {kubernetes.io/hostname: node-NUMBER, topology.kubernetes.io/zone: zNUMBER}}
 status: {allocatable: {cpu: "8", memory: 32Gi, pods: "110"}}
 """
-ANSWERS = re.findall(r"`kchaos run (.*?)`: \*\*(\w+)\*\*, (KC\d+)", PAGES["docs/questions.md"])
+ANSWERS = re.findall(r"`kchaos run (.*?)`: \*\*(\w+)\*\*, (KC\d+)", PAGES["docs/sample-answers.md"])
 INSTALLING = ("README.md", "docs/install.md", "docs/tutorial.md", "CONTRIBUTING.md")
 RUNNING = ("docs/commands.md", "docs/etcd.md", "docs/conform.md")
 
@@ -96,7 +96,7 @@ def test_conform_command(project):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "page", ["docs/machine.md", pytest.param("docs/pytest.md", marks=pytest.mark.needs("etcd", "toxiproxy"))]
+    "page", ["docs/state-machines.md", pytest.param("docs/pytest.md", marks=pytest.mark.needs("etcd", "toxiproxy"))]
 )
 def test_the_second_python_example(page, project):
     (project / "test_example.py").write_text(blocks(page, "python")[1], encoding="utf-8")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from kchaos.models.apiserver import admission
-from kchaos.models.security.seams import Security
+from kchaos.models.security.request_stages import Security
 from tests.mutants.applications import BASELINE, CALLING, LIMITED
 from tests.mutants.mutant import Mutants, Patch
 from tests.support import step

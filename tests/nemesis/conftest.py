@@ -14,7 +14,7 @@ from tests.nemesis.etcd_fakes import Clock, FakeCluster, calm_down
 @pytest.fixture
 def make(monkeypatch: pytest.MonkeyPatch) -> Callable[[int], Target]:
     """Return a factory for healthy targets of a given size: at 0 s, m1 leads and every member serves at once."""
-    monkeypatch.setattr(targets, "peer_trouble", lambda endpoint: 0.0)
+    monkeypatch.setattr(targets, "peer_failures", lambda endpoint: 0.0)
     monkeypatch.setattr(targets, "serves", lambda endpoint: True)
 
     def made(count: int) -> Target:

@@ -177,7 +177,7 @@ def test_a_cluster_is_not_calm_while_one_lags_or_connections_break(
     assert not target.calm()
     report_status(target, 1.5, "m3", 400)
     assert target.calm()
-    monkeypatch.setattr(targets, "peer_trouble", lambda endpoint: 1.0)
+    monkeypatch.setattr(targets, "peer_failures", lambda endpoint: 1.0)
     target.trouble()
     assert not target.calm()
     assert not target.await_calm(0.0)

@@ -27,7 +27,7 @@ from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.engine.story import lanes as lanes_
 from kchaos.engine.story import moments as moments_
 from kchaos.engine.story import timeline as data
-from kchaos.reports.columns import COLUMNS
+from kchaos.reports.workload_table import COLUMNS
 
 NASTY = (
     "<script>alert(1)</script>",

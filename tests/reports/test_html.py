@@ -15,7 +15,7 @@ from kchaos import reports
 from kchaos.cli import run_cli
 from kchaos.engine.results.result import BaselineResult
 from kchaos.reports.html import Limits, html
-from kchaos.reports.offline import MAX_PAGE_BYTES
+from kchaos.reports.html_page import MAX_PAGE_BYTES
 from tests.reports.events import many, report
 from tests.reports.hostile import NASTY, finding, large, result, whole
 from tests.support import SITUATIONS

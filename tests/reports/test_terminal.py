@@ -143,3 +143,14 @@ def test_columns_that_are_ok_everywhere_give_way_first() -> None:
     text = out.getvalue()
     assert "not shown, ok everywhere: zone lost, drain" in text
     assert text.count("353 s") == 5 and "for lack of space" not in text
+
+
+def test_a_narrow_table_keeps_the_longest_outage() -> None:
+    """The first line names it, so the table must show it."""
+    names = ("node-power-loss", "zone-power-loss", "drain", "rollout", "scale-up", "pod-kill")
+    faults = {name: Cell(outage_s=4.0, lost_requests=0, examples=1, severity="warning") for name in names}
+    faults["slow-start"] = Cell(outage_s=64.0, lost_requests=0, examples=1, severity="warning")
+    one = WorkloadResult(workload="Deployment/shop/web", replicas=3, ready=3, file="a", line=1, faults=faults)
+    out = io.StringIO()
+    show(msgspec.structs.replace(result(NASTY[:1]), workloads=(one,)), Console(file=out, width=80))
+    assert "64 s" in out.getvalue() and "lack of space: scaling, crash" in out.getvalue()

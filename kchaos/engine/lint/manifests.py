@@ -50,7 +50,7 @@ def manifest_notes(
     unknown = [one for one in loaded.custom if one.pods]
     others = pod_sources(loaded, context, booted.image.store.tables)
     if not others.anywhere and _unread(loaded):
-        others = others._replace(anywhere="they may be in the input that could not be read")
+        others = others._replace(anywhere="its pods may be in the input that could not be read")
     out += _selectors(
         loaded.manifests,
         templates,

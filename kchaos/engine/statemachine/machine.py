@@ -83,7 +83,7 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
 
 
 class ClusterMachine(RuleBasedStateMachine):
-    """Base class for state machines over a simulated cluster. See docs/machine.md.
+    """Base class for state machines over a simulated cluster. See docs/state-machines.md.
 
     A subclass specifies its ``manifests``, its ``faults`` (names and groups from `kchaos faults`, including user
     operations) and its properties (methods decorated with :func:`invariant` or :func:`eventually`). The built-in

@@ -239,7 +239,7 @@ class _StoryBuilder:
         elif state == "done":
             yield Sentence(t, f"the {what} of {target} is done")
         elif state == "given up":
-            yield Sentence(t, f"the {what} of {target} is given up with {data['left']} pods left on it")
+            yield Sentence(t, f"the {what} of {target} is cancelled; pods left: {data['left']}")
         elif state == "reverted":
             yield Sentence(t, f"the template of {_display_name(target)} is restored")
         elif state == "refused":

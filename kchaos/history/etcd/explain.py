@@ -8,8 +8,8 @@ from kchaos.history.etcd.anomaly import Anomaly, Witness, anomaly, describe_key,
 from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.operation_witnesses import failed_write, log_witness, nearest
 from kchaos.history.etcd.operations import KeyState, Operation, Outcome
-from kchaos.history.etcd.placement import FIRST_REVISION, Placed
 from kchaos.history.etcd.replay import ABSENT, Failure, Key
+from kchaos.history.etcd.revision_order import FIRST_REVISION, Placed
 
 MAX_UNANSWERED = 2
 """How many unanswered writes are shown as witnesses."""

@@ -3,7 +3,7 @@
 It has three steps:
 
 - Order the answered operations by revision, and compare that order with real time
-  (:mod:`kchaos.history.etcd.placement`).
+  (:mod:`kchaos.history.etcd.revision_order`).
 - Replay the changes in that order, and compare every response with the replayed state
   (:mod:`kchaos.history.etcd.replay`).
 - Where revisions are missing, find the unanswered writes that took them (:mod:`kchaos.history.etcd.search`).
@@ -20,8 +20,8 @@ from kchaos.history.etcd.anomaly import MAX_PER_RULE, Anomaly, Judgement, judgem
 from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.explain import Explainer
 from kchaos.history.etcd.operations import Operation
-from kchaos.history.etcd.placement import against_real_time, gaps, place, timed, two_at_one_revision
 from kchaos.history.etcd.replay import Replay
+from kchaos.history.etcd.revision_order import against_real_time, gaps, place, timed, two_at_one_revision
 from kchaos.history.etcd.search import Search
 
 EFFORT = 3_000_000

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.operations import Operation
-from kchaos.history.etcd.placement import FIRST_REVISION, Placed
+from kchaos.history.etcd.revision_order import FIRST_REVISION, Placed
 
 Key = tuple[str, str | None, int, int, int]
 """The state of a key: key, value, mod_revision, version, create_revision, as in ``operations.KeyState``."""

@@ -21,8 +21,8 @@ from typing import NamedTuple
 
 from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.operations import Operation
-from kchaos.history.etcd.placement import Placed, Timed
 from kchaos.history.etcd.replay import ABSENT, Failure, Key, Replay
+from kchaos.history.etcd.revision_order import Placed, Timed
 
 ANY = ""
 """In a class, a value that was never read. In a demand, any value. Real values have a prefix (:func:`_tagged`)."""

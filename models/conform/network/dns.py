@@ -15,7 +15,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.conform.judge import Fact
 from kchaos.models.network.autopath import follow_search_path
 from kchaos.models.network.dns import Answer, Record, Server, ask
-from kchaos.models.network.message import max_size, truncate
+from kchaos.models.network.dns_size import max_size, truncate
 from kchaos.models.network.records import Zone, zone_of
 from kchaos.models.network.resolver import search_of
 

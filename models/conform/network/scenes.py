@@ -11,7 +11,7 @@ from typing import NamedTuple
 from kchaos.models.api.tree import Obj
 from kchaos.models.conform.network.rules import zone_of_node
 from kchaos.models.network.addresses import net, number
-from kchaos.models.network.base import with_masquerade
+from kchaos.models.network.base_chains import with_masquerade
 from kchaos.models.network.compiler import Options, compile_rules
 from kchaos.models.network.rules import Table
 from kchaos.models.network.tables import Fabric, Listeners, NodeTables, Outside, Port, Route, ordered

@@ -22,7 +22,7 @@ from kchaos.engine.support.signals import Terminated
 from kchaos.engine.support.workers import Workers
 from kchaos.errors import HarnessError
 from kchaos.models.manifests.load import Text
-from kchaos.reports.summary import headline
+from kchaos.reports.headline import headline
 from tests.support import ROOT, SITUATIONS
 
 

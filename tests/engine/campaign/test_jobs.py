@@ -9,7 +9,7 @@ from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.session import run
 from kchaos.history.record import Write
-from kchaos.reports.summary import headline
+from kchaos.reports.headline import headline
 from kchaos.scenario import Scenario
 from tests.engine.lint.test_manifests import APP, result_of
 from tests.support import one, step, system_of

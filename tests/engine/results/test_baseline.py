@@ -11,9 +11,9 @@ from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.baseline import apply_baseline
 from kchaos.engine.results.result import BaselineResult, Counts, FaultResult, Result
+from kchaos.reports.headline import headline
 from kchaos.reports.junit import junit
 from kchaos.reports.markdown import markdown
-from kchaos.reports.summary import headline
 
 
 def finding(

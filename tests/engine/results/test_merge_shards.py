@@ -22,7 +22,7 @@ from kchaos.engine.results.result import CoverageResult, FaultResult, Result
 from kchaos.engine.simulation.boot import boot
 from kchaos.errors import InvalidScenario
 from kchaos.models.manifests.load import Text
-from kchaos.reports.summary import headline, inert_faults, untried_faults
+from kchaos.reports.headline import headline, inert_faults, untried_faults
 from tests.support import SITUATIONS, system_of
 
 FILE = SITUATIONS / "one-replica.yaml"

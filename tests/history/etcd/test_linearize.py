@@ -14,7 +14,7 @@ from kchaos.history.etcd.durability import durable
 from kchaos.history.etcd.events import Event, Log, log_of
 from kchaos.history.etcd.linearize import linearizable
 from kchaos.history.etcd.operations import KeyState, Operation, Outcome
-from kchaos.history.etcd.placement import place
+from kchaos.history.etcd.revision_order import place
 from tests.history.etcd import bruteforce
 from tests.history.etcd.long_histories import long_history
 from tests.history.etcd.random_histories import corrupted, corrupted_log, history, log_for, shortened

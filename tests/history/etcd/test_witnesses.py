@@ -13,7 +13,7 @@ from kchaos.history.etcd.linearize import linearizable
 from kchaos.history.etcd.member_witnesses import MemberActivity
 from kchaos.history.etcd.members import kept_running, recovered
 from kchaos.history.etcd.operations import KeyState, Operation, Outcome
-from kchaos.history.etcd.placement import place
+from kchaos.history.etcd.revision_order import place
 from kchaos.history.etcd.revisions import revisions_monotonic
 from kchaos.history.etcd.run_marks import FailedStatus, Final, Panic, ProcessEvent, Status
 from kchaos.history.etcd.serializable import past_reads

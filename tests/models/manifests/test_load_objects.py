@@ -75,6 +75,8 @@ def swapped(old: str, new: str) -> str:
             "spec.replicas must be a whole number",
             "without quotes: 2",
         ),
+        (swapped("replicas: 2", "replicas: two"), 5, "KC305", "a whole number", "write digits only"),
+        (swapped("replicas: 2", "paused: never"), 5, "KC305", "spec.paused must be", "write true or false"),
         (swapped("replicas: 2", "replicas: yes"), 5, "KC305", "not a boolean", ""),
         (
             swapped("{labels: {app: web}}", "{labels: {app: 5}}"),

@@ -11,7 +11,7 @@ from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
 from kchaos.models.network.addresses import number, text_of
-from kchaos.models.network.base import with_masquerade
+from kchaos.models.network.base_chains import with_masquerade
 from kchaos.models.network.compiler import Options, compile_rules
 from kchaos.models.network.overlay import NETWORK, base_tables, new_lease, peers_of, with_peers
 from kchaos.models.network.policy import compile_policies

@@ -14,7 +14,7 @@ from kchaos.models.conform.network.rules import difference
 from kchaos.models.conform.network.stories import is_network, judge_network
 from kchaos.models.network.autopath import follow_search_path
 from kchaos.models.network.dns import Answer, Record
-from kchaos.models.network.message import max_size, truncate
+from kchaos.models.network.dns_size import max_size, truncate
 from tests.support import ROOT
 
 RECORDINGS = ROOT / "fixtures" / "network" / "recordings"

@@ -11,7 +11,7 @@ from kchaos.history.view import View
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Identity, Request
 from kchaos.models.cluster import Cluster
-from kchaos.models.security.seams import Security
+from kchaos.models.security.request_stages import Security
 from kchaos.models.topology import spread_over_zones
 from kchaos.properties.security import PROPERTIES
 

@@ -21,9 +21,9 @@ from kchaos.models.security import (
     podsecurity,
     rbac,
     rules,
-    seams,
     webhooks,
 )
+from kchaos.models.security import request_stages as seams
 from kchaos.models.security.attributes import Attributes
 from kchaos.models.security.rbac import Binding, Grant, Rbac
 from kchaos.models.security.rules import Rule

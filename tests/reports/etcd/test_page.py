@@ -24,7 +24,7 @@ from kchaos.reports.etcd.page import html, listed
 from kchaos.reports.etcd.timeline import draw_timeline
 from kchaos.reports.etcd.witness import NumberedOperation, clashes, draw_witnesses, witnesses
 from kchaos.reports.etcd.words import frequent
-from kchaos.reports.offline import MAX_PAGE_BYTES
+from kchaos.reports.html_page import MAX_PAGE_BYTES
 from tests.reports.etcdrun import MEMBERS, etcd_result, etcd_run, killed_often, lost_write
 from tests.reports.hostile import NASTY
 from tests.reports.test_html import ATTRIBUTES, DRAWN, TAGS, Page

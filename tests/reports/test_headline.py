@@ -22,9 +22,9 @@ from kchaos.commands.report import read_result
 from kchaos.engine.results.replay_command import replay_options
 from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, Result, WorkloadResult
 from kchaos.reports import session
+from kchaos.reports.headline import application_name, by_cause, headline, tone
 from kchaos.reports.html import html
 from kchaos.reports.markdown import markdown
-from kchaos.reports.summary import application_name, by_cause, headline, tone
 from kchaos.reports.terminal import show
 from tests.support import SITUATIONS
 
