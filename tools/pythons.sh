@@ -1,16 +1,22 @@
 #!/usr/bin/env bash
-# Try the oldest and the newest Python of this machine that kchaos is said to run on, side by side, each in a clone of its own: the README's first
-# command, then the tests that depend most on Hypothesis. The oldest has the lowest versions that pyproject.toml allows of all that a run needs, the
-# newest those of constraints.txt.
+# Run `make demo` and the tests that depend most on Hypothesis on the oldest and the newest supported Python here, each
+# in its own clone. The oldest gets the lowest library versions that pyproject.toml allows, the newest the pinned ones.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-TESTS=(tests/engine/campaign/test_random_scenarios.py tests/engine/statemachine/test_machine.py)
-CHOSEN="same_everywhere or sense or nothing_is_found or own_profile or blocks"
+TESTS=(
+  tests/engine/campaign/test_random_scenarios.py::test_a_seed_generates_the_same_everywhere
+  tests/engine/campaign/test_random_scenarios.py::test_every_random_scenario_is_valid
+  tests/engine/statemachine/test_machine.py::test_nothing_is_found_where_nothing_is_wrong
+  tests/engine/statemachine/test_machine.py::test_ci_profile_is_ignored
+)
 
-found="$(for python in "${PYTHON:-python3}" /usr/bin/python3 python3.{11..20} "$HOME"/.pyenv/versions/3.*/bin/python /opt/pyenv/versions/3.*/bin/python; do
-  "$python" -c 'import sys, ensurepip; sys.version_info >= (3, 11) and print("%d.%d.%d" % sys.version_info[:3], sys.executable)' 2>/dev/null || true
+candidates=("${PYTHON:-python3}" /usr/bin/python3 python3.{11..20} {"$HOME"/.pyenv,/opt/pyenv}/versions/3.*/bin/python)
+found="$(for python in "${candidates[@]}"; do
+  "$python" -c 'import sys, ensurepip
+sys.version_info >= (3, 11) and print("%d.%d.%d" % sys.version_info[:3], sys.executable)' 2>/dev/null || true
 done | sort -V)"
-[ -n "$found" ] || { echo "needs Python 3.11 or newer with ensurepip (Debian and Ubuntu: the package python3-venv)" >&2; exit 1; }
+[ -n "$found" ] ||
+  { echo "needs Python 3.11 or newer with ensurepip (Debian and Ubuntu: the package python3-venv)" >&2; exit 1; }
 oldest="$(head -n 1 <<<"$found" | cut -d " " -f 2-)"
 newest="$(tail -n 1 <<<"$found" | cut -d " " -f 2-)"
 work="$(mktemp -d)"
@@ -25,7 +31,7 @@ try() { # NAME PYTHON REQUIREMENT...
   time make PYTHON="$python" demo
   .venv/bin/python -m pip install --quiet --disable-pip-version-check "$@"
   .venv/bin/python -m pip list --disable-pip-version-check
-  time .venv/bin/python -m pytest --noconftest -k "$CHOSEN" "${TESTS[@]}"
+  time .venv/bin/python -m pytest --noconftest "${TESTS[@]}"
 }
 
 lowest="$("$oldest" -c '

@@ -77,7 +77,7 @@ def test_unfinished_level_1_is_unknown(cli: Cli) -> None:
 
 
 def test_json_is_one_document(cli: Cli) -> None:
-    code, out, err = cli("run", BAD, "--json", "--budget", "30")
+    code, out, err = cli("run", BAD, "--json", *ROLLOUT)
     document = json.loads(out)
     assert code == document["exit_code"] == 1
     assert document["schema_version"] == 1 and document["verdict"] == "fail" and document["digest"]

@@ -123,7 +123,7 @@ def test_workers_end_with_their_parent(after_s: float, tmp_path: Path) -> None:
 
 
 def test_no_colour_codes_in_a_pipe(tmp_path: Path) -> None:
-    done = _started("run", GUESTBOOK, "--faults", "drain", folder=tmp_path)
+    done = _started("run", GUESTBOOK, "--faults", "drain", "--budget", "8", folder=tmp_path)
     out, err = done.communicate(timeout=120)
     assert "\x1b" not in out + err
 

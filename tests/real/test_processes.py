@@ -341,11 +341,11 @@ def test_a_full_disk_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
 CHILD = """
 import json, sys, time
-from kchaos.engine.support.signals import listening
+from kchaos.engine.support.signals import handling_signals
 from kchaos.real.processes import ProcessCluster
 size, etcd, toxiproxy, ready = int(sys.argv[1]), sys.argv[2], sys.argv[3], sys.argv[4]
 try:
-    with listening():
+    with handling_signals():
         cluster = ProcessCluster(size, etcd, toxiproxy=toxiproxy)
         if ready == "before":
             print("go", flush=True)

@@ -117,7 +117,7 @@ def test_work_is_consumed_lazily() -> None:
 
 LOST = """
 import os, signal, sys, time, weakref
-from kchaos.engine.support.signals import Terminated, listening
+from kchaos.engine.support.signals import Terminated, handling_signals
 
 class Destroyed:
     def __del__(self):
@@ -131,7 +131,7 @@ def gone(_reference):
     os.kill(os.getpid(), int(sys.argv[1]))
     time.sleep(0)
 
-with listening():
+with handling_signals():
     try:
         if sys.argv[2] == "destructor":
             Destroyed()
@@ -226,11 +226,11 @@ def test_partial_results_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
 
 TWICE = """
 import os, signal, sys, time
-from kchaos.engine.support.signals import listening
+from kchaos.engine.support.signals import handling_signals
 
 heard = []
 try:
-    with listening():
+    with handling_signals():
         try:
             os.kill(os.getpid(), signal.SIGINT)
             time.sleep(60)
@@ -239,7 +239,7 @@ try:
                 os.kill(os.getpid(), signal.SIGTERM)
                 time.sleep(0.01)
             print("kept")
-        with listening(heard):
+        with handling_signals(heard):
             os.kill(os.getpid(), signal.SIGTERM)
             time.sleep(0.01)
             print("written", type(heard[0]).__name__)
