@@ -264,8 +264,7 @@ class DaemonSetController(Controller):
                 self.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name(obj)}")
             else:
                 assert error is not None
-                if error.reason != "Timeout":
-                    self._expect.creation_seen(key)
+                self._expect.creation_seen(key)  # also after a timeout, or a lost request would never be retried
                 self.event(owner, "Warning", "FailedCreate", f"Error creating: {error.message}")
 
         _, failure = await slow_start(self.rt, self.api, creates, created)

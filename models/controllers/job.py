@@ -406,8 +406,7 @@ class JobController(Controller):
                 self.event(job, "Normal", "SuccessfulCreate", f"Created pod: {name(obj)}")
                 return
             assert error is not None
-            if error.reason != "Timeout":
-                self._expect.creation_seen(key)
+            self._expect.creation_seen(key)  # also after a timeout, or a lost request would never be retried
             self.event(job, "Warning", "FailedCreate", f"Error creating: {error.message}")
 
         _, failure = await slow_start(self.rt, self.api, requests, on_response)

@@ -194,8 +194,7 @@ class ReplicaSetController(Controller):
                 self.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name(obj)}")
             else:
                 assert error is not None
-                if error.reason != "Timeout":  # it may have been created: then the informer will see it
-                    self._expect.creation_seen(key)
+                self._expect.creation_seen(key)  # also after a timeout, or a lost request would never be retried
                 self.event(owner, "Warning", "FailedCreate", f"Error creating: {error.message}")
 
         _, error = await slow_start(self.rt, self.api, [request] * count, on_response)

@@ -1,4 +1,4 @@
-"""Temporary node settings: the cordon and the out-of-service taint.
+"""Temporary node settings, such as the cordon and the out-of-service taint.
 
 A setting stays until the last step that needs it ends. Requests can overtake each other and responses can be late, so
 only one step at a time writes a setting, and it always writes the currently desired value.
@@ -7,6 +7,7 @@ only one step at a time writes a setting, and it always writes the currently des
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from typing import Self
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
@@ -25,7 +26,7 @@ class Setting(ABC):
         self._busy = False
 
     @classmethod
-    def of(cls, cluster: Cluster, node: str) -> Setting:
+    def of(cls, cluster: Cluster, node: str) -> Self:
         """Return the instance that all steps on this node share."""
         return cluster.holds.shared((cls.__name__, node), lambda: cls(cluster, node))
 

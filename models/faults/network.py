@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Any
 
-from kchaos.models.api.errors import ApiError
+from kchaos.models.api.tree import Obj, get
 from kchaos.models.cluster import Cluster
-from kchaos.models.network.overlay import BACKEND_DATA, MANAGED, PUBLIC_IP, lease_of
+from kchaos.models.faults.cordon import Setting
+from kchaos.models.network.overlay import BACKEND_DATA, MANAGED, PUBLIC_IP
 from kchaos.nemesis.fault import Evidence, Kind
 
 READINESS_S = 30.0
@@ -114,39 +114,41 @@ class _DeadDns:
         return {"replica_dead_s": round(end - self._since_s, 3) if self._has_clients else 0}
 
 
+class _NoLease(Setting):
+    """A node without the annotations of its subnet lease."""
+
+    def __init__(self, cluster: Cluster, node: str) -> None:
+        super().__init__(cluster, node)
+        found = get(cluster.control.store.get("nodes", node), "metadata", "annotations", default={})
+        self._annotations = {key: found[key] for key in (PUBLIC_IP, BACKEND_DATA, MANAGED) if key in found}
+        self.removals = 0
+
+    def _read(self, node: Obj) -> bool:
+        return not self._annotations.keys() & get(node, "metadata", "annotations", default={}).keys()
+
+    async def _write(self, on: bool) -> None:
+        body = {"metadata": {"annotations": dict.fromkeys(self._annotations) if on else self._annotations}}
+        await self._cluster.user.patch("nodes", "", self._node, body, patch_type="merge")
+        self.removals += on
+
+
 class _LostLease:
     """Deletes a node's subnet lease, so other nodes remove their route, ARP and FDB entries for its pods."""
 
     def __init__(self, cluster: Cluster, node: str) -> None:
-        self._cluster = cluster
-        self._node = node
+        self._setting = _NoLease.of(cluster, node)
         self._lost = 0
-        found = cluster.control.store.get("nodes", node)
-        notes = (found or {}).get("metadata", {}).get("annotations") or {}
-        self._annotations = {key: notes[key] for key in (PUBLIC_IP, BACKEND_DATA, MANAGED) if key in notes}
-        first = cluster.holds.take(("lease", node), self._annotations)
-        if self._annotations and found is not None and lease_of(found) is not None:
-            cluster.network.touched = True
-            cluster.user.client._rt.spawn(self._patch(dict.fromkeys(self._annotations)), f"lose the lease of {node}")
-        self._annotations = first
+        self._setting.hold()
+        cluster.network.touched = True
+        cluster.user.client._rt.spawn(self._remove(), f"lose the lease of {node}")
 
-    async def _patch(self, notes: dict[str, Any]) -> None:
-        for _ in range(20):
-            try:
-                await self._cluster.user.patch(
-                    "nodes", "", self._node, {"metadata": {"annotations": notes}}, patch_type="merge"
-                )
-                if not any(notes.values()):
-                    self._lost += 1
-                return
-            except ApiError as error:
-                if error.reason == "NotFound":
-                    return
-                await self._cluster.user.client._rt.sleep(1.0)
+    async def _remove(self) -> None:
+        before = self._setting.removals
+        await self._setting.settle()
+        self._lost = self._setting.removals - before
 
     def undo(self) -> None:
-        if self._cluster.holds.release(("lease", self._node)) and self._annotations:
-            self._cluster.user.client._rt.spawn(self._patch(self._annotations), f"lease {self._node} again")
+        self._setting.release()
 
     def evidence(self) -> Evidence:
         return {"leases_lost": self._lost}

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
+from unittest import mock
 
 import pytest
 
@@ -23,6 +24,7 @@ from kchaos.models.controllers import daemonset, disruption, podcontrol, replica
 from kchaos.models.controllers.attachdetach import AttachDetachController
 from kchaos.models.controllers.deployment import DeploymentController
 from kchaos.models.controllers.endpointslice import EndpointSliceController
+from kchaos.models.controllers.expectations import Expectations
 from kchaos.models.controllers.pvbinder import PersistentVolumeBinder
 from kchaos.models.scheduler.shell import Scheduler
 from kchaos.runtime import Runtime
@@ -52,23 +54,24 @@ class Race(NamedTuple):
 # -- ReplicaSet and DaemonSet: what is expected ------------------------------------------------------------------------
 
 
-async def _every_error_is_a_timeout(
+async def _failed_creations_stay_expected(
     rt: Runtime, api: Session, requests: Sequence[Request], each: Callable[[int, podcontrol.Response], None]
 ) -> tuple[int, ApiError | None]:
     def on_response(index: int, answer: podcontrol.Response) -> None:
-        each(index, answer if answer[1] is None else (None, ApiError("Timeout", answer[1].message)))
+        with mock.patch.object(Expectations, "creation_seen"):
+            each(index, answer)
 
     return await podcontrol.slow_start(rt, api, requests, on_response)
 
 
 def replicaset_waits_for_what_failed(patch: Patch) -> None:
     """The controller keeps expecting a pod whose creation was refused, and creates no more pods."""
-    patch.setattr(replicaset, "slow_start", _every_error_is_a_timeout)
+    patch.setattr(replicaset, "slow_start", _failed_creations_stay_expected)
 
 
 def daemonset_waits_for_what_failed(patch: Patch) -> None:
     """The DaemonSet controller keeps expecting a pod whose creation was refused."""
-    patch.setattr(daemonset, "slow_start", _every_error_is_a_timeout)
+    patch.setattr(daemonset, "slow_start", _failed_creations_stay_expected)
 
 
 # -- scheduler ---------------------------------------------------------------------------------------------------------

@@ -5,17 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
 import pytest
 
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import Session
+from kchaos.history.record import Write
 from kchaos.models.cluster import Cluster
 from kchaos.models.controllers.nodelifecycle_decide import OUT_OF_SERVICE
 from kchaos.models.faults.scaling import Scale
 from kchaos.models.network.overlay import lease_of
-from kchaos.scenario import Scenario, Step
+from kchaos.scenario import At, Scenario, Step
 from tests.races.world import STORE, WEB
-from tests.support import step, system_of
+from tests.support import one, step, system_of
 
 DEPLOYMENT, STATEFULSET = "Deployment/default/web", "StatefulSet/default/store"
 
@@ -248,3 +250,15 @@ def test_one_replica_is_not_scaled_down(shop: tuple[System, Boot]) -> None:
     assert web.size() == 1
     assert (down.evidence(), more.evidence()) == ({"replicas_changed": 1}, {"replicas_changed": 0})
     session.close()
+
+
+@pytest.mark.parametrize("for_s", [1.0, 10.0])
+def test_a_lease_returns_even_if_its_removal_is_delayed(for_s: float) -> None:
+    """The request that removes the lease hangs at a silent API server until the fault is over."""
+    system = system_of(WEB)
+    system = system._replace(topology=msgspec.structs.replace(system.topology, masters=3))
+    lost = Step(do="lease-lost", args={"target": "node-1"}, when=At(5.0), for_s=for_s)
+    outcome = one(system, step("masters-apart", "server-of(user)"), lost)
+    written = [entry.obj for entry in outcome.run.entries if isinstance(entry, Write) and entry.key == "node-1"]
+    leases = [lease_of(obj) for obj in written if obj["kind"] == "Node"]
+    assert None in leases and leases[-1] is not None
