@@ -33,6 +33,8 @@ _BEGAN = pytest.StashKey[float]()
 _LEFT = pytest.StashKey[list[str]]()
 SETUPTOOLS = 77
 """As [build-system] in pyproject.toml says."""
+SLOW_TOOLS = ("browser", "docker", "etcd", "images", "toxiproxy")
+"""Tests that need these wait in real time, so all of them count as slow."""
 PREFIX = "not run: needs "
 
 # Property tests are seeded, so that a correct change always passes. `make soak` searches freely.
@@ -119,7 +121,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if getattr(getattr(item, "obj", None), "is_hypothesis_test", False):
             item.add_marker("drawn")
-        for mark in item.iter_markers("needs"):
+        for mark in list(item.iter_markers("needs")):
+            if any(name.startswith(SLOW_TOOLS) for name in mark.args):
+                item.add_marker("slow")
             missing = [name for name in mark.args if tool(name) is None]
             if missing and os.environ.get("KCHAOS_REQUIRE") != "all":
                 item.add_marker(pytest.mark.skip(reason=PREFIX + ", ".join(missing)))

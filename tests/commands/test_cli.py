@@ -50,6 +50,7 @@ def test_help_names_every_command(cli: Cli) -> None:
         assert cli(command, "--help")[0] == 0
 
 
+@pytest.mark.slow
 def test_pass_is_0(cli: Cli) -> None:
     code, out, _ = cli("run", GOOD, "--fail-on", "warning", "--budget", "25")
     assert code == 0
@@ -57,6 +58,7 @@ def test_pass_is_0(cli: Cli) -> None:
     assert "level 1" in out and "Report: " in out
 
 
+@pytest.mark.slow
 def test_error_is_1_with_file_and_line(cli: Cli) -> None:
     code, out, _ = cli("run", BAD, *ROLLOUT)
     assert code == 1
@@ -76,6 +78,7 @@ def test_unfinished_level_1_is_unknown(cli: Cli) -> None:
     assert out.startswith("UNKNOWN") and "3/" in out
 
 
+@pytest.mark.slow
 def test_json_is_one_document(cli: Cli) -> None:
     code, out, err = cli("run", BAD, "--json", *ROLLOUT)
     document = json.loads(out)
@@ -116,6 +119,7 @@ def test_json_is_one_document(cli: Cli) -> None:
     assert err == ""
 
 
+@pytest.mark.slow
 def test_a_finding_replays_with_the_same_digest(cli: Cli, tmp_path: Path) -> None:
     cli("run", BAD, "--faults", "drain,rollout", "--budget", "6", "--out", tmp_path / "out")
     scenarios = sorted((tmp_path / "out").glob("*.scenario.json"))
@@ -138,6 +142,7 @@ def test_explain_of_a_rule_names_its_source(cli: Cli) -> None:
     assert code == 2 and "KC999" in err
 
 
+@pytest.mark.slow
 def test_accepted_findings_do_not_count(cli: Cli, tmp_path: Path) -> None:
     """Findings are accepted by rule and object, or by fingerprint. Accepting another object has no effect."""
     found = [f for f in json.loads(cli("run", WARNS, *DRAIN, "--json")[1])["findings"] if f["severity"] == "warning"]
@@ -155,6 +160,7 @@ def test_accepted_findings_do_not_count(cli: Cli, tmp_path: Path) -> None:
     assert code([f"id: {f['id']}, object: Deployment/default/another" for f in found]) == 1
 
 
+@pytest.mark.slow
 def test_standard_input(cli: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
     text = BAD.read_bytes()
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(text), encoding="utf-8"))
@@ -247,6 +253,7 @@ def test_a_mistake_gets_a_short_message(name: str, cli: Cli, tmp_path: Path) -> 
     assert len(err.splitlines()) <= 8
 
 
+@pytest.mark.slow
 def test_a_folder_that_cannot_be_written_loses_no_verdict(cli: Cli, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("in the way", encoding="utf-8")
     code, out, err = cli("run", BAD, *ROLLOUT, "--out", tmp_path / "file" / "out")
@@ -254,6 +261,7 @@ def test_a_folder_that_cannot_be_written_loses_no_verdict(cli: Cli, tmp_path: Pa
     assert "warning" in err and "file" in err
 
 
+@pytest.mark.slow
 def test_a_folder_that_can_not_be_written_is_reported_first(cli: Cli, tmp_path: Path) -> None:
     """The warning comes before the run, and the verdict is still printed."""
     (tmp_path / "file").touch()
@@ -283,6 +291,7 @@ class Killed(BaseException):
     """Simulates the death of the process."""
 
 
+@pytest.mark.slow
 def test_a_killed_run_leaves_its_result(cli: Cli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The partial result has all findings and can be rendered. The next run removes it."""
 
@@ -309,6 +318,7 @@ def test_a_killed_run_leaves_its_result(cli: Cli, tmp_path: Path, monkeypatch: p
     assert not (tmp_path / "out" / "unfinished.json").exists()
 
 
+@pytest.mark.slow
 def test_ctrl_c_in_the_search_for_a_change(cli: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exit code is 130, and the findings are still printed."""
     stopped = ChangeResult(passes=False, stopped="interrupted")
@@ -317,6 +327,7 @@ def test_ctrl_c_in_the_search_for_a_change(cli: Cli, monkeypatch: pytest.MonkeyP
     assert code == 130 and out.startswith("FAIL") and "interrupted: this is the best fix found so far" in err
 
 
+@pytest.mark.slow
 def test_reports_in_every_format(cli: Cli, tmp_path: Path) -> None:
     """`kchaos report` writes the same files as `kchaos run` from result.json alone, using the run's --fail-on."""
     names = ["kchaos.sarif", "report.html", "report.md", "junit.xml", "result.json"]
@@ -332,6 +343,7 @@ def test_reports_in_every_format(cli: Cli, tmp_path: Path) -> None:
     assert cli("report", "out/result.json", "-o", "pdf")[0] == 2
 
 
+@pytest.mark.slow
 def test_a_baseline_lets_known_findings_pass(cli: Cli) -> None:
     """The same input passes against its own result, and fails against that of another; a wrong file is named."""
     assert cli("run", BAD, "--out", "out", "-o", "json", *ROLLOUT)[0] == 1

@@ -32,6 +32,7 @@ def files(folder: Path, name: str) -> None:
     (folder / "k8s" / "shop.yaml").write_bytes((SITUATIONS / f"{name}.yaml").read_bytes())
 
 
+@pytest.mark.slow
 def test_an_old_failure_on_the_current_files(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -76,6 +76,7 @@ def _alive(session: int) -> list[str]:
     return [line for line in listed.stdout.splitlines() if not line.startswith("Z")]
 
 
+@pytest.mark.slow
 @posix
 @pytest.mark.parametrize("number", list(CODES), ids=["ctrl-c", "sigterm"])
 @pytest.mark.parametrize("jobs", [1, 2])
@@ -99,6 +100,7 @@ def test_an_early_interrupt_is_quiet(after_s: float, tmp_path: Path) -> None:
     assert code == 130 and len(err.split()) < 10
 
 
+@pytest.mark.slow
 @posix
 @pytest.mark.parametrize("jobs", [1, 2])
 @pytest.mark.parametrize("pauses", [(2, 0.02), (2, 0.1), (2, 0.01, 0.01, 0.01, 0.01)], ids=["at once", "soon", "many"])
@@ -122,12 +124,14 @@ def test_workers_end_with_their_parent(after_s: float, tmp_path: Path) -> None:
     assert left == []
 
 
+@pytest.mark.slow
 def test_no_colour_codes_in_a_pipe(tmp_path: Path) -> None:
     done = _started("run", GUESTBOOK, "--faults", "drain", "--budget", "8", folder=tmp_path)
     out, err = done.communicate(timeout=120)
     assert "\x1b" not in out + err
 
 
+@pytest.mark.slow
 @posix
 def test_a_broken_pipe_keeps_the_exit_code(tmp_path: Path) -> None:
     """`kchaos run … | head -1`: the exit code is still that of the verdict."""
@@ -139,6 +143,7 @@ def test_a_broken_pipe_keeps_the_exit_code(tmp_path: Path) -> None:
     assert (running.wait(120), "rror" in err) == (1, False)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
 @pytest.mark.parametrize("options", [(), ("--json",)], ids=["text", "json"])
 def test_output_that_can_not_be_written(options: tuple[str, ...], tmp_path: Path) -> None:

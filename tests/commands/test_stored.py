@@ -81,6 +81,7 @@ REFUSED = {
 }
 
 
+@pytest.mark.slow
 def test_each_file_that_is_written(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """explain, replay, shrink and report accept each file, or name its type and the command that reads it."""
     command = [

@@ -98,6 +98,7 @@ def test_actions_have_versions() -> None:
             assert re.fullmatch(r"[a-z-]+/[a-z-]+(/[a-z-]+)?@v\d+", uses), uses
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("bash") is None, reason="the recipes are for shells")
 @pytest.mark.parametrize("name", RECIPES)
 def test_a_recipe_runs(name: str, tmp_path: Path) -> None:

@@ -53,6 +53,7 @@ def test_every_page_is_in_the_contents() -> None:
     assert sorted(listed) == sorted(there)
 
 
+@pytest.mark.slow
 def test_the_reference_names_all(site: Path) -> None:
     """Every property and every fault, as it is declared."""
     properties = (site / "reference" / "properties.html").read_text(encoding="utf-8")

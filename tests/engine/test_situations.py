@@ -27,6 +27,7 @@ LEVEL1 = BudgetOption(1, level1=True)
 BUDGETS = [pytest.param(LEVEL1, id="level 1"), pytest.param(BudgetOption(), marks=pytest.mark.soak, id="all")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("budget", BUDGETS)
 @pytest.mark.parametrize("name", sorted(EXPECTED))
 def test_the_situation_is_found(name: str, budget: BudgetOption) -> None:
@@ -41,6 +42,7 @@ def test_the_situation_is_found(name: str, budget: BudgetOption) -> None:
     assert best.story and best.replay
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("budget", BUDGETS)
 @pytest.mark.parametrize("name", sorted(EXPECTED))
 def test_the_healthy_twin_passes(name: str, budget: BudgetOption) -> None:

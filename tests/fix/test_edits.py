@@ -51,6 +51,7 @@ def edited(draw: Any) -> tuple[Written, Edit]:
     return one, Edit(op, ident, draw(st.sampled_from([*inside, *fresh])), draw(NEW))
 
 
+@pytest.mark.slow
 @settings(max_examples=4 * settings.default.max_examples)
 @given(edited())
 def test_an_edit_changes_what_it_means_and_nothing_else(case: tuple[Written, Edit]) -> None:
@@ -82,6 +83,7 @@ def _object(one: Written, edit: Edit) -> dict[str, Any]:
     return next(obj for obj in one.objects if edit.object.endswith(obj["metadata"]["name"]))
 
 
+@pytest.mark.slow
 @settings(max_examples=3 * settings.default.max_examples // 2)
 @given(written(), st.data())
 def test_fields_can_be_set_in_every_style(one: Written, data: st.DataObject) -> None:

@@ -117,6 +117,7 @@ def _fixed(capfd: pytest.CaptureFixture[str], *arguments: str) -> dict[str, Any]
     return change
 
 
+@pytest.mark.slow
 @pytest.mark.needs("kubectl")
 def test_a_kustomization_is_patched(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
@@ -151,6 +152,7 @@ def test_a_kustomization_is_patched(
     )
 
 
+@pytest.mark.slow
 @pytest.mark.needs("helm", "kubectl")
 def test_a_chart_is_patched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
     """The first line of the kustomization renders the chart, the second puts the patch on top."""

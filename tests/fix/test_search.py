@@ -105,6 +105,7 @@ def test_an_interruption_keeps_what_is_confirmed(race: tuple[RunRequest, RunOutp
     assert not change.found and change.stopped == "interrupted" and change.examples == 4
 
 
+@pytest.mark.slow
 def test_what_the_loader_says_of_the_edited_files_counts() -> None:
     """An object is declared twice and only one copy would be edited, so the fix would cause a warning."""
     first, _, rest = RACE.partition("\n---\n")
@@ -174,6 +175,7 @@ spec: {selector: {app: hook}, ports: [{port: 443, targetPort: 8443}]}
 """
 
 
+@pytest.mark.slow
 def test_an_edit_that_only_helps_without_another_is_left_out() -> None:
     """Once the webhook no longer blocks its own pods they need no spread, though dropping both edits blames both."""
     change = change_of(
@@ -185,6 +187,7 @@ def test_an_edit_that_only_helps_without_another_is_left_out() -> None:
     ] and change.lines == 5
 
 
+@pytest.mark.slow
 def test_no_second_database() -> None:
     """A second pod would not be a second copy, and the result says so."""
     text = ALONE.replace("registry.example/app:1", "mysql:8").replace(
@@ -195,6 +198,7 @@ def test_no_second_database() -> None:
     assert "no second pod is suggested: mysql keeps data of its own" in change.left[0]
 
 
+@pytest.mark.slow
 def test_a_shared_disk_is_not_packed_on_one_node() -> None:
     """Two pods on one ReadWriteOnce PVC would share a node, so only a ReadWriteMany volume is offered."""
     text = (SITUATIONS / "zonal-volume.yaml").read_text(encoding="utf-8")
@@ -203,6 +207,7 @@ def test_a_shared_disk_is_not_packed_on_one_node() -> None:
     assert change.pods == 1 and change.nodes == 0
 
 
+@pytest.mark.slow
 def test_an_autoscaler_is_edited_instead() -> None:
     """Setting `replicas` would undo the autoscaler's work at each apply."""
     scaler = (

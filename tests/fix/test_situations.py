@@ -48,6 +48,7 @@ def question(name: str, budget: BudgetOption) -> RunRequest:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in LEVEL1 if name not in OPERATED])
 def test_a_small_diff_fixes_it(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """After `git apply` the same campaign passes, and the comments are unchanged."""
@@ -75,6 +76,7 @@ def test_a_small_diff_fixes_it(name: str, tmp_path: Path, monkeypatch: pytest.Mo
     assert again.result.verdict == "pass", [(one.id, one.summary) for one in again.result.findings]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(OPERATED))
 def test_where_no_edit_helps_an_operator_does(name: str) -> None:
     """The command is given in the simulation, and all pods serve again after it."""
@@ -88,6 +90,7 @@ def test_where_no_edit_helps_an_operator_does(name: str) -> None:
     assert command.finding in {one.fingerprint for one in answer.result.findings}
 
 
+@pytest.mark.slow
 def test_the_command_line_writes_a_patch_and_no_file_of_the_user(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -123,6 +126,7 @@ properties:
 """
 
 
+@pytest.mark.slow
 def test_a_property_of_the_user_is_fixed_too(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -152,6 +156,7 @@ def test_a_property_of_the_user_is_fixed_too(
     assert result["change"]["passes"] and "+  replicas: 3" in result["change"]["diff"]
 
 
+@pytest.mark.slow
 def test_files_elsewhere_are_patched_where_they_are(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -118,6 +118,7 @@ def build(folder: Path) -> Path:
     return wheel
 
 
+@pytest.mark.slow
 @pytest.mark.needs("setuptools")
 def test_a_built_wheel(tmp_path: Path) -> None:
     """Where setuptools is new enough to build without a network: the wheel has just these files."""

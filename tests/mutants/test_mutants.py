@@ -21,6 +21,7 @@ EXAMPLES = {
 """Which example found a mutant when the page was made."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mutant", MUTANTS, ids=[one.name for one in MUTANTS])
 def test_killed(mutant: Mutant) -> None:
     """The property that was chosen beforehand fails, and does not in the same scenario when nothing is planted."""

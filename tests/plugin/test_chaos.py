@@ -48,6 +48,7 @@ def test_a_test_that_ignores_the_result_fails_with_the_verdict(project: Project,
     project.run().assert_outcomes(**{outcome: 1})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("body", ["pass", 'assert run.verdict == "pass"'])
 def test_the_failure_ends_with_how_to_see_it_again(project: Project, body: str) -> None:
     """It shows `kchaos replay` and a pytest file, which fails until the manifest is fixed; the corpus runs first."""
@@ -241,6 +242,7 @@ def test_an_undecorated_function_is_not_a_property(project: Project) -> None:
     assert 'one of properties is not a property: write @always(id="SHOP-1") above its function' in result.stdout.str()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page", ["docs/pytest.md"])
 def test_the_documented_example_works(project: Project, page: str) -> None:
     """Exactly as it is written there."""

@@ -139,6 +139,7 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return scripts / "python"
 
 
+@pytest.mark.slow
 @pytest.mark.needs("setuptools")
 @pytest.mark.parametrize(
     "order",

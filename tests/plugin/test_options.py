@@ -46,6 +46,7 @@ def test_invalid_input_is_a_usage_error(project: Project, option: str, says: str
     assert says in result.stderr.str() and "Traceback" not in result.stderr.str()
 
 
+@pytest.mark.slow
 def test_seed_and_budget_override(project: Project) -> None:
     """They apply to every campaign, and the seed to clusters too."""
     project.test("""
@@ -67,6 +68,7 @@ def test_a_time_cuts_level_1_and_that_is_unknown(project: Project) -> None:
     result.stdout.fnmatch_lines(["UNKNOWN: level 1 of the sweep is unfinished: *"])
 
 
+@pytest.mark.slow
 def test_replay_runs_one_scenario_where_it_belongs(project: Project) -> None:
     """One example, in the test that found it; the others are deselected; on the manifests as they are now."""
     project.test(TWO)
@@ -99,6 +101,7 @@ def test_a_replay_that_no_longer_applies_is_reported(project: Project) -> None:
     result.stdout.fnmatch_lines(["*KC203-*.scenario.json does not apply here: *node-77*"])
 
 
+@pytest.mark.slow
 def test_corpus_and_report_go_where_they_are_asked_for(project: Project) -> None:
     """Paths in the ini file are relative to rootdir, those on the command line to the current folder."""
     project.test(TWO)

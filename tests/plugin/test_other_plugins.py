@@ -81,6 +81,7 @@ async def test_cluster(cluster):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mark", ["pytest.mark.asyncio", "pytest.mark.anyio"])
 def test_asynchronous_tests(project: Project, mark: str) -> None:
     """The simulation runs inside their loop and gives it back."""
@@ -88,6 +89,7 @@ def test_asynchronous_tests(project: Project, mark: str) -> None:
     project.run_apart().assert_outcomes(passed=2, failed=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "order", [("-p", "no:randomly"), ("-p", "randomly", "-p", "no:random_order"), ("--random-order-bucket=global",)]
 )
@@ -110,6 +112,7 @@ def test_any_order_finds_the_same(project: Project, order: tuple[str, ...]) -> N
     assert digests[0] == digests[1]
 
 
+@pytest.mark.slow
 def test_the_users_hypothesis_profile_stays_and_freezes_nothing(
     project: Project, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -152,6 +155,7 @@ def test_after():
     assert first != second and json.loads(first)
 
 
+@pytest.mark.slow
 def test_sessions_leave_no_trace_in_the_project(project: Project) -> None:
     """Only the report is written, and no example database."""
     project.test(

@@ -36,6 +36,7 @@ def verdicts(project: Project) -> dict[str, tuple[str, str]]:
     return {one["name"]: (one["result"]["verdict"], one["result"]["digest"]) for one in document(project)["campaigns"]}
 
 
+@pytest.mark.slow
 def test_workers_make_the_same_report(project: Project) -> None:
     """``-n 2`` and one process come to the same verdicts and digests; nothing is left behind."""
     project.test(FOUR)
@@ -54,6 +55,7 @@ def test_workers_make_the_same_report(project: Project) -> None:
     assert page.count("<iframe") == 4 and page.index("test_app.py::test_2") < page.index("test_app.py::test_0")
 
 
+@pytest.mark.slow
 def test_a_worker_that_dies_loses_nothing_that_has_ended(project: Project) -> None:
     """Finished campaigns are reported, even of the test that dies; an unfinished one is listed as lost."""
     project.test(
@@ -134,6 +136,7 @@ def test_a_report_that_cant_be_written_is_reported(project: Project) -> None:
     assert re.search(r"kchaos: warning: can't write the report .*file/out.html: ", result.stdout.str())
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_the_session(project: Project) -> None:
     """The findings of the interrupted campaign are saved and reported, like those of earlier ones."""
     project.test(FOUR)

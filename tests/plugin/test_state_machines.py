@@ -6,6 +6,8 @@ import json
 import re
 from typing import Any
 
+import pytest
+
 from tests.plugin.conftest import Project
 
 pytest_plugins = ["pytester"]
@@ -52,6 +54,7 @@ def test_a_machine_is_in_the_report(project: Project) -> None:
     )
 
 
+@pytest.mark.slow
 def test_each_class_has_its_own_failures(project: Project) -> None:
     """Classes of one name in two files, and of names that begin alike."""
     project.test(shop() + shop("ShopFront", "healthy"))
@@ -61,6 +64,7 @@ def test_each_class_has_its_own_failures(project: Project) -> None:
     assert [one.name for one in (project.path / "kchaos-corpus").iterdir()] == ["test_app.Shop"]
 
 
+@pytest.mark.slow
 def test_options_are_for_machines_too(project: Project) -> None:
     """Budget, corpus, replay: the saved failure alone, where it belongs."""
     project.test(
@@ -87,6 +91,7 @@ def test_options_are_for_machines_too(project: Project) -> None:
     assert timed.stdout.str().count("ENDED") == 1
 
 
+@pytest.mark.slow
 def test_another_failure_than_the_saved_one_is_reported_to_be_another(project: Project) -> None:
     """The saved steps violate an invariant that was added later."""
     project.test(shop())
@@ -98,6 +103,7 @@ def test_another_failure_than_the_saved_one_is_reported_to_be_another(project: P
     assert "still broken" not in result.stdout.str()
 
 
+@pytest.mark.slow
 def test_a_changed_topology_is_reported(project: Project) -> None:
     """Saved steps run on the class's current nodes, and the output says that they differ."""
     project.test(shop())
@@ -106,6 +112,7 @@ def test_a_changed_topology_is_reported(project: Project) -> None:
     assert "on different nodes than it was found on" in project.run("test_app.py").stdout.str()
 
 
+@pytest.mark.slow
 def test_an_invariant_that_raises_shows_no_internals(project: Project) -> None:
     """An invariant that raises during a replay is reported with its location, also by the saved pytest file."""
     claim = """
@@ -134,6 +141,7 @@ def test_mistakes_show_no_internals(project: Project) -> None:
     assert "search.py" not in text and "definition.py" not in text
 
 
+@pytest.mark.slow
 def test_an_unknown_workload_is_an_error_not_zero(project: Project) -> None:
     """A typo in an invariant is an error that suggests the right name."""
     claim = (

@@ -14,6 +14,7 @@ from tests.support import step
 ROWS = (*PROGRESS_ROWS, *AVAILABILITY_ROWS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS, ids=[row.cause for row in ROWS])
 def test_following_the_advice_removes_the_finding(row: Row) -> None:
     fixed = [part for part in _parts(REMEDIES[row.cause].advice) if part]

@@ -13,6 +13,7 @@ from tests.mutants.registry import MUTANTS
 from tests.races.planted import RACES
 
 
+@pytest.mark.slow
 def test_every_planted_bug_is_noticed() -> None:
     """Replaced functions, methods and constants are detected until they are restored."""
     unseen = []

@@ -184,6 +184,7 @@ def test_an_undescribed_webhook_gives_unknown(text: str, settings: Settings, exp
     assert result_of(text, "none", settings=Settings(webhooks={"guard": {}})).verdict == "pass"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "hook", "expected", "hint"),
     [

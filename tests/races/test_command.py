@@ -40,6 +40,7 @@ def assert_small_failure(answer: RunOutput) -> None:
     assert sum(not kinds.get(step.do).operation for step in steps) <= 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("race", some)
 def test_the_command_finds_it(race: Race, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The operation and the faults are specified."""

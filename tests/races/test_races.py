@@ -57,6 +57,7 @@ def find(race: Race, patch: pytest.MonkeyPatch, faults: Iterable[str] | None) ->
     raise AssertionError(f"no triggered fault shows {race.name}")
 
 
+@pytest.mark.slow
 @races
 def test_a_triggered_fault_shows_it(race: Race, monkeypatch: pytest.MonkeyPatch) -> None:
     """The scenario shrinks to at most eight steps and two faults, and its story names the fault."""

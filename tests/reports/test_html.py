@@ -202,6 +202,7 @@ def test_a_large_result_stays_small() -> None:
     assert sum(left_out) > 5_000 and text.count("<article") < 200 and "more workloads" in text
 
 
+@pytest.mark.slow
 def test_many_events_stay_small() -> None:
     """Five findings in a run of 100,000 events stay under a megabyte, and the page says what was merged."""
     text = report(many(100_000), result(("x",)))

@@ -45,6 +45,7 @@ def test_unknown_says_why() -> None:
     assert "\n- web\n" not in markdown(result(("web",), "pass"))
 
 
+@pytest.mark.slow
 def test_a_large_result_fits() -> None:
     """Even if every character must be escaped. Omitted findings are counted."""
     one = large()

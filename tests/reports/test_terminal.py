@@ -40,6 +40,7 @@ def test_names_cannot_control_the_terminal() -> None:
     assert CONTROL_CHARACTERS.search(re.sub("\x1b\\[[0-9;]*m", "", coloured)) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [40, 160])
 def test_it_fits(width: int) -> None:
     """The verdict is the first line at any width. Long lists are shortened, with a note."""

@@ -37,6 +37,7 @@ class Interrupter(Listener):
             raise self.error
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), Terminated()], ids=["ctrl-c", "sigterm"])
 @pytest.mark.parametrize(("after", "says"), [(3, "UNKNOWN (interrupted): level 1"), (25, "PASS (interrupted): ")])
 def test_partial_result_is_kept_and_marked_interrupted(after: int, says: str, error: KeyboardInterrupt) -> None:
@@ -83,21 +84,25 @@ def answers(prepare: Callable[[int], Callable[[int], int]], first: int, question
         workers.kill()
 
 
+@pytest.mark.slow
 def test_answers_come_in_order() -> None:
     assert answers(double, 7, iter(range(100))) == [7 + 2 * one for one in range(100)]
     assert answers(double, 7, iter(())) == []
 
 
+@pytest.mark.slow
 def test_a_failure_in_a_worker_is_reported() -> None:
     with pytest.raises(HarnessError, match="ZeroDivisionError"):
         answers(failing, 10, iter([5, 2, 0, 1]))
 
 
+@pytest.mark.slow
 def test_a_worker_that_dies_is_reported() -> None:
     with pytest.raises(HarnessError, match=r"process died \(exit code 9\)"):
         answers(dying, 3, iter(range(6)))
 
 
+@pytest.mark.slow
 def test_work_is_consumed_lazily() -> None:
     """Workers do not read a long plan all at once."""
     drawn: list[int] = []

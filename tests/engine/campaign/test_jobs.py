@@ -55,6 +55,7 @@ def test_a_job_that_completes(text: str) -> None:
     assert result.examples.level1 == (4 if recreated else 1)
 
 
+@pytest.mark.slow
 def test_jobs_next_to_a_deployment() -> None:
     """One note covers all the Jobs."""
     result = result_of(APP + "---\n" + JOB + "---\n" + JOB.replace("migrate", "seed"), "pod-kill")
@@ -109,6 +110,7 @@ def test_suspended_jobs(text: str, says: str) -> None:
     assert result.reasons[0].startswith(says) and says in headline(result)
 
 
+@pytest.mark.slow
 def test_each_fault_hits_a_running_pod() -> None:
     """Every fault has an effect, both on a Job and on a CronJob."""
     system = system_of(JOB + "---\n" + CRON)
@@ -151,6 +153,7 @@ def test_a_cronjob_is_named_not_its_job() -> None:
     assert [(f.id, f.object, f.line) for f in result.findings] == [("KC209", "CronJob/default/nightly", 1)]
 
 
+@pytest.mark.slow
 def test_a_job_may_take_as_long_as_it_needs() -> None:
     """The run does not wait two hours for it. It only has to restart after a lost node and a drain."""
     result = result_of(

@@ -50,6 +50,7 @@ def test_a_seed_generates_the_same_everywhere(tmp_path: Path, monkeypatch: pytes
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_every_random_scenario_is_valid() -> None:
     """Steps are valid, few, and of few kinds. With a rollout, many fire at its events."""
     system, _, whole = prepared()
@@ -65,6 +66,7 @@ def test_every_random_scenario_is_valid() -> None:
     assert len({one.scenario.digest(): None for one in found}) > 190
 
 
+@pytest.mark.slow
 def test_every_kind_is_generated() -> None:
     """Swarm testing leaves kinds out of a scenario, but never out of a campaign."""
     _, _, whole = prepared()
@@ -72,6 +74,7 @@ def test_every_kind_is_generated() -> None:
     assert set(whole.targets) - set(drawn) == set()
 
 
+@pytest.mark.slow
 def test_kinds_without_effect_are_preferred() -> None:
     """The only kind without an effect so far is chosen at least twice as often as with equal weights."""
     few = prepared()[2]
@@ -86,6 +89,7 @@ def test_kinds_without_effect_are_preferred() -> None:
     assert drawn({**often, "clock-drift": 0}) >= 2 * max(drawn(often), drawn({}))
 
 
+@pytest.mark.slow
 def test_scenarios_in_the_pool_are_mutated() -> None:
     """Many new scenarios share all steps but one with a scenario in the pool."""
     system, _, whole = prepared()
@@ -111,6 +115,7 @@ def test_coverage_counts_only_effective_faults() -> None:
     assert summary.never == ("pod-kill",) and summary.by_component == {"a": 1}
 
 
+@pytest.mark.slow
 def test_transitions_distinguish_decisions() -> None:
     """A rollout creates and scales ReplicaSets, and creates and deletes pods."""
     system, booted, _ = prepared()
@@ -129,6 +134,7 @@ def test_transitions_distinguish_decisions() -> None:
     assert list(found) == sorted(set(found))
 
 
+@pytest.mark.slow
 def test_one_process_or_two(monkeypatch: pytest.MonkeyPatch) -> None:
     """Coverage-guided rounds are the same under -j 2, and level 1 comes first."""
     monkeypatch.setattr("kchaos.engine.campaign.rounds.ROUND", 4)

@@ -52,6 +52,7 @@ def ran(jobs: int) -> CampaignRun:
 alone = cache(partial(ran, 1))
 
 
+@pytest.mark.slow
 def test_workers_start_when_enough_work_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
     """None start for a small run or on one CPU. The results equal those of one process."""
     started: list[int] = []
@@ -85,6 +86,7 @@ def test_runs_locally_if_workers_cannot_start(monkeypatch: pytest.MonkeyPatch) -
     assert ran(2) == alone()
 
 
+@pytest.mark.slow
 def test_work_of_a_dead_worker_runs_locally(monkeypatch: pytest.MonkeyPatch) -> None:
     """The system may kill a worker when memory is short."""
     real = workers.Workers.answers

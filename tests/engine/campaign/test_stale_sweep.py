@@ -33,6 +33,7 @@ def booted() -> tuple[System, Boot]:
     return system, boot(system)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("do", "target", "at_least"),
     [
@@ -49,6 +50,7 @@ def test_stale_view_at_every_write_is_safe(do: str, target: str, at_least: int) 
     assert [one.case.words for one in found if not one.fired or one.wrong] == []
 
 
+@pytest.mark.slow
 def test_deletes_by_name_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """After a restart into a stale view, the controller deletes the replacement of the pod that it meant."""
 
@@ -65,6 +67,7 @@ def test_deletes_by_name_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
     assert all(role.startswith("pods default/store-") for one in taken for role in one.destroyed)
 
 
+@pytest.mark.slow
 def test_an_undisturbed_run_destroys_nothing_of_a_replicaset() -> None:
     """A rollout deletes only pods that are no longer needed, and a run does not differ from itself."""
     from tests.support import one, step
@@ -76,6 +79,7 @@ def test_an_undisturbed_run_destroys_nothing_of_a_replicaset() -> None:
     assert destroyed({}, {"pods default/store-0": 1}) == ("pods default/store-0",)
 
 
+@pytest.mark.slow
 def test_the_command(capfd: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The JSON output reports two or three cases per write."""
     monkeypatch.chdir(tmp_path)

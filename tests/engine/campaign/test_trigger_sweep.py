@@ -13,6 +13,7 @@ FOUND = [race for race in RACES if race.name == "replicaset-waits-for-what-faile
 """tests/races covers all of them."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("race", FOUND, ids=[race.name for race in FOUND])
 def test_the_sweep_finds_a_planted_race(race: Race, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Every event is tried, and the saved failure has only the operation and one fault."""
@@ -30,6 +31,7 @@ def test_the_sweep_finds_a_planted_race(race: Race, tmp_path: Path, monkeypatch:
     assert any(steps[1].do in sentence for sentence in finding.story)
 
 
+@pytest.mark.slow
 def test_a_sweep_in_which_nothing_was_tried_is_unknown(tmp_path: Path) -> None:
     """If the budget or the chosen faults leave nothing to try, the reason says so."""
     file = tmp_path / "web.yaml"

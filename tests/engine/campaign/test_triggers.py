@@ -12,6 +12,7 @@ from tests.random_scenarios import TEXT
 from tests.support import one, step, system_of
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("do", "target"), [("rollout", "Deployment/default/api"), ("scale-down", "StatefulSet/default/store")]
 )

@@ -25,6 +25,7 @@ def booted() -> tuple[System, Boot]:
     return system, boot(system)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("do", "target", "at_least"),
     [
@@ -41,6 +42,7 @@ def test_every_write_can_be_the_last(do: str, target: str, at_least: int) -> Non
     assert [one.case.words for one in found if not one.fired or one.wrong] == []
 
 
+@pytest.mark.slow
 def test_an_edge_triggered_controller_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """It reacts to changes only: what was under way when its process died is never finished."""
     system = system_of(STATEFUL)
@@ -66,6 +68,7 @@ def test_an_edge_triggered_controller_is_found(monkeypatch: pytest.MonkeyPatch) 
     )
 
 
+@pytest.mark.slow
 def test_the_command(capfd: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """One document; a sweep that was cut short is unknown, never a pass."""
     monkeypatch.chdir(tmp_path)

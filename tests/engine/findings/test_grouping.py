@@ -44,6 +44,7 @@ def found() -> Result:
     return execute(question).result
 
 
+@pytest.mark.slow
 def test_the_longest_outage_represents_all(found: Result) -> None:
     """Outages under pairs of faults do not get a separate finding either."""
     (one,) = found.findings

@@ -35,6 +35,7 @@ def changes_of(answer: RunOutput, assumption: str) -> dict[str, AssumptionTrial]
     return {one.value: one for one in answer.result.flips.tried if one.assumption == assumption}
 
 
+@pytest.mark.slow
 def test_a_warning_that_depends_on_an_expectation() -> None:
     """The warning disappears if a minute of outage is tolerated. A slower start makes the outage longer."""
     answer = drained()
@@ -54,6 +55,7 @@ def test_a_warning_that_depends_on_an_expectation() -> None:
     assert msgspec.json.decode(answer.result.to_json(), type=type(answer.result)).flips == found
 
 
+@pytest.mark.slow
 def test_a_verdict_that_flips() -> None:
     """With --fail-on warning, a new warning flips a pass. A verdict that already fails does not flip."""
     passes = run_drain(settings=Settings(defaults={"start_s": 10, "outage_s": 8}), fail_on=Severity.WARNING)
@@ -68,6 +70,7 @@ def test_a_verdict_that_flips() -> None:
     assert fails.result.verdict == "fail" and not any(one.verdict for one in fails.result.flips.tried)
 
 
+@pytest.mark.slow
 def test_workload_overrides_change_too() -> None:
     """The workload's own start time is doubled, so its pod is down for 30 s longer."""
     answer = run_drain(settings=Settings(workloads={"default/worker": {"start_s": 30}}))
@@ -96,6 +99,7 @@ def test_nothing_is_tried_within_a_small_budget() -> None:
     assert not ask([SITUATIONS / "one-replica.yaml"], budget="4", faults="drain").result.flips.tried
 
 
+@pytest.mark.slow
 def test_shards() -> None:
     """The merged result has the changes of all shards, without verdicts."""
     parts = [run_drain(shard=Shard(n, 2)).result for n in (1, 2)]

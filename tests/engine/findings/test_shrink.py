@@ -86,6 +86,7 @@ def test_steps_can_be_left_alone() -> None:
     assert shrink(scenario, planted(), passes=()).scenario == scenario
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
     """A drain blocked by a PDB, among eight other steps, shrinks to the drain alone on a smaller system."""
@@ -142,6 +143,7 @@ spec: {minAvailable: 2, selector: {matchLabels: {app: db}}}
 """
 
 
+@pytest.mark.slow
 def test_the_smaller_system_fails_for_the_same_reason() -> None:
     """Two drains on three nodes exhaust a correct PDB. With two replicas, the PDB itself would be the cause."""
     objects = [one.obj for one in loaded(THREE).manifests]

@@ -66,6 +66,7 @@ def test_many_workloads_together(tmp_path: Path) -> None:
     assert error_text.startswith("input.yaml:14: 21,000 pods") and "12,000 of them from Deployment w12000" in error_text
 
 
+@pytest.mark.slow
 def test_a_job_counts_what_runs_at_once(tmp_path: Path) -> None:
     assert "30,000 pods" in refused(workload("Job", "  parallelism: 30000\n  completions: 40000\n"), tmp_path)
     few = workload("Job", "  parallelism: 30000\n  completions: 2\n", more="restartPolicy: Never, ")

@@ -43,6 +43,7 @@ def test_an_export_of_another_cluster() -> None:
     assert [f.id for f in result.findings] == [] and result.verdict == "pass"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "space", "expected_text"),
     [
@@ -73,6 +74,7 @@ def test_an_invalid_namespace() -> None:
     assert "metadata.namespace: Invalid value" in result.findings[0].summary
 
 
+@pytest.mark.slow
 def test_a_rollout_without_room_for_its_replica_set() -> None:
     """The rollout is stuck, although all pods are up to date with the old template."""
     quota = "---\napiVersion: v1\nkind: ResourceQuota\nmetadata: {name: q}\nspec: {hard: {count/replicasets.apps: 1}}\n"

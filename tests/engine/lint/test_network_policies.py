@@ -232,6 +232,7 @@ def test_services_that_a_workload_names(where: str, named: int | None) -> None:
     assert [(one.service, one.port) for one in found] == ([] if named == 0 else [("default/db", named)])
 
 
+@pytest.mark.slow
 def test_no_requests_go_to_a_service_that_admits_nobody() -> None:
     """It gets no traffic, so there is one note instead of many findings about lost requests."""
     closed = result_of(APP + _policy(DB, "policyTypes: [Ingress]"), "rollout,drain")

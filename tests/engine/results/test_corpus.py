@@ -28,6 +28,7 @@ def ask(capfd: pytest.CaptureFixture[str], *more: str) -> tuple[int, dict]:
     return code, json.loads(capfd.readouterr().out)
 
 
+@pytest.mark.slow
 def test_a_failure_is_kept_and_tried_first(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """The saved failure is small, replays alone, does not change the digest, and passes on the fixed input."""
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")
@@ -56,6 +57,7 @@ def test_a_failure_is_kept_and_tried_first(folder: Path, capfd: pytest.CaptureFi
     ]
 
 
+@pytest.mark.slow
 def test_no_corpus_is_written_when_none_is_wanted(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")
     assert ask(capfd, "--corpus", "none")[0] == 1
@@ -86,6 +88,7 @@ def test_unusable_files_are_reported(folder: Path, capfd: pytest.CaptureFixture[
     ]
 
 
+@pytest.mark.slow
 def test_a_scenario_is_shrunk_by_command(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """A failing pair shrinks to one drain. A scenario that does not violate the rule is rejected."""
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")
@@ -103,6 +106,7 @@ def test_a_scenario_is_shrunk_by_command(folder: Path, capfd: pytest.CaptureFixt
     assert "does not violate KC204" in capfd.readouterr().err
 
 
+@pytest.mark.slow
 def test_output_path_is_checked_first(folder: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """A folder, or a path in a missing folder, is rejected before the search."""
     (folder / "shop.yaml").write_text(BAD, encoding="utf-8")

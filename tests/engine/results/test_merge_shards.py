@@ -64,6 +64,7 @@ def test_parts_cover_the_whole() -> None:
             assert max(map(len, parts)) - min(map(len, parts)) <= 1
 
 
+@pytest.mark.slow
 def test_shards_run_what_one_process_would() -> None:
     """Level 1 and pairs are the same set. Each shard generates its own share of random scenarios."""
     system = system_of((SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8"))
@@ -89,6 +90,7 @@ def test_shards_run_what_one_process_would() -> None:
     assert ran(Shard(2, 3)) == parts[1]
 
 
+@pytest.mark.slow
 def test_a_shard_alone_is_not_unknown(thirds: list[Result]) -> None:
     """It ran all of its part, and the headline names the shard."""
     for number, one in enumerate(thirds, 1):
@@ -96,6 +98,7 @@ def test_a_shard_alone_is_not_unknown(thirds: list[Result]) -> None:
         assert f" (shard {number}/3): " in headline(one)
 
 
+@pytest.mark.slow
 def test_merged_shards_are_the_whole(thirds: list[Result]) -> None:
     """Verdict, findings of single faults, the table and the faults are those of one run of level 1."""
     whole = answer(budget=str(sum(one.examples.level1 for one in thirds)))

@@ -101,6 +101,7 @@ def test_the_terminal_shows_their_status(here: Path, capfd: pytest.CaptureFixtur
     assert "SHOP-1  held in 4 examples" in printed and "SHOP-2  violated in 1 of 4 examples" in printed
 
 
+@pytest.mark.slow
 def test_same_findings_on_two_processes(here: Path) -> None:
     """YAML and Python properties reach the workers, and do not change what is run."""
     (here / "checks.py").write_text(CHECKS, encoding="utf-8")
@@ -111,6 +112,7 @@ def test_same_findings_on_two_processes(here: Path) -> None:
     assert alone.digest == two.digest == none.digest
 
 
+@pytest.mark.slow
 def test_fingerprints_stay(here: Path) -> None:
     """A fingerprint depends on the id, not on the line, title or expression."""
     first = result_of(here, YAML)[1]
@@ -124,6 +126,7 @@ def test_fingerprints_stay(here: Path) -> None:
     assert prints[0] == prints[1] and len(prints[0]) == 1
 
 
+@pytest.mark.slow
 def test_replay_explain_shrink(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """The scenario contains the property, so the file alone is enough to check it."""
     found = next(one for one in result_of(here, YAML, "--faults", "pod-kill,rollout")[1].findings if one.id == "SHOP-2")
@@ -181,6 +184,7 @@ def test_system_exit_in_a_property_is_caught(here: Path) -> None:
     assert any("SystemExit: 0 (checks.py:5)" in reason for reason in result.reasons)
 
 
+@pytest.mark.slow
 def test_undecided_fails_a_state_machine(here: Path) -> None:
     """A test must not pass with an undecided property."""
     (here / "kchaos.yaml").write_text(
@@ -282,6 +286,7 @@ def test_python_files_that_are_not_there(name: str, says: str, here: Path, capfd
     assert f"error: {name}: {says} (give a Python file" in capfd.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_replay_without_its_python_file(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """The scenario names the file, and the replay is an error if the file is missing."""
     (here / "checks.py").write_text(CHECKS, encoding="utf-8")
@@ -310,6 +315,7 @@ def test_lists(here: Path, capfd: pytest.CaptureFixture[str]) -> None:
     assert run_cli(["properties", "--config", "other.yaml"]) == 0 and capfd.readouterr().out.startswith("SHOP-1 ")
 
 
+@pytest.mark.slow
 def test_documented_examples(here: Path) -> None:
     """The examples in docs/property.md run unchanged."""
     page = (ROOT / "docs" / "property.md").read_text(encoding="utf-8")
@@ -410,6 +416,7 @@ def test_incremental_state_equals_rebuilt_state(steps: tuple[Step, ...]) -> None
     assert seen[0].wrong == [] and seen[0].compared > 300
 
 
+@pytest.mark.slow
 def test_cost_of_three_properties() -> None:
     """Three properties cost far less than the run itself, measured as a ratio of CPU times."""
     system, booted = guestbook()

@@ -29,6 +29,7 @@ def pairs(count: int, seed: int) -> None:
         assert run(system, second[scenario.seed], scenario).run.digest == one, scenario
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_pairs(seed: int) -> None:
     """Two hundred random scenarios, each run twice, give equal digests."""
@@ -66,11 +67,13 @@ def _digests(python: str | Path, hash_seed: str) -> str:
     return done.stdout
 
 
+@pytest.mark.slow
 def test_hash_seeds() -> None:
     """Other processes and other string hashes change nothing."""
     assert _digests(sys.executable, "0") == _digests(sys.executable, "1") == _digests(sys.executable, "random")
 
 
+@pytest.mark.slow
 @pytest.mark.needs("other-python")
 def test_other_python() -> None:
     """Another version of Python changes nothing."""
@@ -79,6 +82,7 @@ def test_other_python() -> None:
     assert ours == theirs
 
 
+@pytest.mark.slow
 def test_number_of_processes() -> None:
     """What is found depends on seed and count alone, never on -j."""
     text = "---\n".join(path.read_text(encoding="utf-8") for path in sorted(GUESTBOOK.glob("*.yaml")))

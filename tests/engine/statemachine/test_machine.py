@@ -76,6 +76,7 @@ class Never:
     rank = -1
 
 
+@pytest.mark.slow
 def test_a_machine_run_is_its_scenario_run() -> None:
     """For fifty random examples, replaying the recorded scenario gives the same digest."""
     subject = definition_of(Everything)
@@ -91,6 +92,7 @@ def test_a_machine_run_is_its_scenario_run() -> None:
     assert any(step.for_s is not None for one in outcomes for step in one.scenario.steps)
 
 
+@pytest.mark.slow
 def test_user_operations_have_an_effect() -> None:
     """Apply, delete, scale and drain change objects, so their steps have evidence."""
     bit: dict[str, None] = {}
@@ -150,6 +152,7 @@ def planted(name: str) -> type[ClusterMachine]:
     return type("Planted", (ClusterMachine,), body)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(BUGS))
 def test_planted_bugs_are_found_and_small(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each is found within forty examples, shrinks to at most three steps, and is reproduced by its scenario."""
@@ -168,6 +171,7 @@ def test_planted_bugs_are_found_and_small(name: str, tmp_path: Path, monkeypatch
         explore(machine)
 
 
+@pytest.mark.slow
 def test_nothing_is_found_where_nothing_is_wrong(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The healthy twin passes, one fault after the other."""
     monkeypatch.chdir(tmp_path)
@@ -226,6 +230,7 @@ def shop(folder: Path, yaml: str, claim: str = "") -> None:
     (folder / "test_shop.py").write_text(SHOP.format(claim=claim), encoding="utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ci", [False, True])
 def test_the_pytest_file_fails_until_the_bug_is_gone(tmp_path: Path, ci: bool) -> None:
     """The test, its saved files and `kchaos replay` all fail. With the manifest fixed, the tests pass."""
@@ -252,6 +257,7 @@ def test_the_pytest_file_fails_until_the_bug_is_gone(tmp_path: Path, ci: bool) -
     assert fixed.returncode == 0, fixed.stdout
 
 
+@pytest.mark.slow
 def test_a_user_property_is_checked_by_its_class(tmp_path: Path) -> None:
     """The generated file imports the class, and fails from any folder until the property holds."""
     shop(tmp_path, HEALTHY, CLAIM)
@@ -288,6 +294,7 @@ def test_a_property_that_needs_rule_state_is_not_saved(tmp_path: Path, monkeypat
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_the_documented_example_works(tmp_path: Path) -> None:
     """docs/state-machines.md: ten lines, and what they find."""
     text = (ROOT / "docs" / "state-machines.md").read_text(encoding="utf-8")

@@ -31,6 +31,7 @@ def words(one: Moment) -> list[str]:
     return [f"{change.what}: {change.words()}" for change in one.changes]
 
 
+@pytest.mark.slow
 def test_every_sentence_is_in_one_moment(result: Result) -> None:
     """In order, none twice; times go up; the first moment is before the faults."""
     for finding in result.findings:
@@ -69,6 +70,7 @@ def test_places_stay(lost: tuple[Finding, tuple[Moment, ...]]) -> None:
     assert all(one == shown[0] for one in shown) and len(shown[0]) == 6
 
 
+@pytest.mark.slow
 def test_too_much_is_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     """With lower limits, the omitted changes and nodes are counted."""
     for name, least in (("MOMENTS", 3), ("CHANGES", 1), ("PLACES", 2)):

@@ -48,6 +48,7 @@ def _check_random(seeds: range) -> Counter[tuple[bool, str]]:
     return counts
 
 
+@pytest.mark.slow
 def test_a_sample_of_small_histories_agrees_with_a_search_over_all_orders() -> None:
     """Half of the histories are corrupted, and both verdicts are common among those."""
     counts = _check_random(range(SAMPLE))
@@ -94,6 +95,7 @@ def _balanced(counts: Counter[tuple[str, str]], of: int) -> None:
         assert counts[what, "violation"] > of // 40 and counts[what, "ok"] > of // 200, counts
 
 
+@pytest.mark.slow
 def test_sample_of_small_histories_with_a_log_agrees_with_brute_force() -> None:
     _balanced(_check_random_with_log(range(SAMPLE)), SAMPLE)
 
@@ -141,6 +143,7 @@ def _operation(draw: st.DrawFn) -> Operation:
     )
 
 
+@pytest.mark.slow
 @settings(max_examples=15 * settings.default.max_examples)
 @given(st.lists(_operation(), max_size=6))
 def test_arbitrary_responses_agree_with_brute_force(operations: list[Operation]) -> None:

@@ -30,6 +30,7 @@ def _serializable(random: Random, operations: list[Operation]) -> list[Operation
     ]
 
 
+@pytest.mark.slow
 def test_every_anomaly_of_a_small_history_has_witnesses() -> None:
     """This covers all operation checkers, with and without a log. Witness numbers are indices into the history."""
     rules: dict[str, int] = {}

@@ -61,6 +61,7 @@ def _cases() -> list[tuple[str, str, int]]:
     return out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("do", "target", "masters"), _cases())
 def test_fault_has_an_effect_and_heals(do: str, target: str, masters: int) -> None:
     found = outcome(do, target, masters)

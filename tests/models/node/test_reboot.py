@@ -181,6 +181,7 @@ spec:
 """
 
 
+@pytest.mark.slow
 def test_only_the_failure_to_start_is_reported() -> None:
     """With slow containers and an impatient liveness probe, a power loss violates no phase or restart property."""
     system = system_of(SLOW, settings=Settings(defaults={"start_s": 90}))

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.rbac_machine import Walk
 
 
+@pytest.mark.slow
 def test_ten_thousand_steps() -> None:
     """No escalation, no read without a grant, nothing left after revocation: every answer equals the oracle's."""
     counts: dict[str, int] = {}

@@ -78,6 +78,7 @@ def test_a_long_run_is_a_small_page(name: str) -> None:
     assert len(result.faults) > 1000 and "each kind has one row" in text and "of them had an effect" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("members", [("m1",), ("m1", "m2", "m3"), ("m1", "m2", "m3", "m4", "m5")])
 def test_ten_thousand_kills_are_a_small_page(members: tuple[str, ...]) -> None:
     """Intervals narrower than a few pixels are merged, and every kill is still counted."""
@@ -100,6 +101,7 @@ def test_ten_thousand_kills_are_a_small_page(members: tuple[str, ...]) -> None:
         )
 
 
+@pytest.mark.slow
 def test_diagram_size_is_bounded_by_its_width() -> None:
     """A hundred times as many kills, elections, failed statuses and faults at most double the diagram's size."""
     few, many = (
