@@ -37,10 +37,10 @@ class Shot(NamedTuple):
 
 
 SHOTS = (
-    Shot("report-pass", "guestbook", 960, 740),
-    Shot("report-fail", "wordpress", 960, 640),
+    Shot("report-pass", "guestbook", 960, 500),
+    Shot("report-fail", "wordpress", 960, 500),
     Shot("diagram", "guestbook", 1000, 470, "article .scroll"),
-    Shot("moments", "guestbook", 1000, 760, "article:nth-of-type(2) details:nth-of-type(2)"),
+    Shot("moments", "guestbook", 1000, 760, "article details:nth-of-type(3)"),
     Shot("matrix", "guestbook", 1300, 230, "table.wide"),
 )
 
