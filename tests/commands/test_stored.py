@@ -33,7 +33,7 @@ def test_scenario_and_run(stored: Path, capfd: pytest.CaptureFixture[str]) -> No
         assert "error   KC203 Deployment/default/web: the drain of node-1 never ends" in capfd.readouterr().out
     for name in (f"{NAME}.scenario.json", f"{NAME}.run.jsonl"):
         assert run_cli(["explain", name]) == 0
-        assert "the drain of node-1 is given up" in capfd.readouterr().out
+        assert "the drain of node-1 is cancelled" in capfd.readouterr().out
 
 
 def test_result_corpus_baseline_and_settings(stored: Path, capfd: pytest.CaptureFixture[str]) -> None:
