@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Violation
@@ -65,7 +66,7 @@ def _siblings(context: Context, owner: Obj) -> dict[int, Obj]:
     return out
 
 
-class _AsSeen(FreshViewMonitor):
+class _AsSeen(FreshViewMonitor, ABC):
     """Base class that checks the controller's pod writes against the current state or that of a moment ago."""
 
     def __init__(self, context: Context) -> None:
@@ -93,9 +94,9 @@ class _AsSeen(FreshViewMonitor):
             if owner is not None:
                 yield from self.judge(entry, owner)
 
+    @abstractmethod
     def judge(self, entry: Write, owner: Obj) -> Iterable[Violation]:
         """Check a write by the controller to a pod of ``owner``."""
-        raise NotImplementedError
 
     def served(self, owner: Obj, index: int, t: float) -> bool:
         """Return whether a pod was ready a moment ago."""

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Docker Engine, a daemon that answers, and the images that kchaos runs: `docker.sh`. Says what it lacks, and exits 1, where it can't.
-# An image that is there already stays as it is; one that is absent is made, under its official name and with the label io.kchaos.built,
-# of the same program from .tools/bin and nothing else, laid out as the official one (both are static programs on an empty file system).
+# Docker Engine, a daemon that answers, and the images that kchaos runs: `docker.sh`. Says what it lacks, and exits 1,
+# where it can't. An image that is there already stays as it is; one that is absent is made, under its official name and
+# with the label io.kchaos.built, of the same program from .tools/bin and nothing else, laid out as the official one
+# (both are static programs on an empty file system).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bin="$PWD/.tools/bin"

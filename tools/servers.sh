@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.5.1|etcd-3.6|toxiproxy`. Says what it lacks, and exits 1, where it can't.
-# Several versions of etcd lie side by side as etcd-3.4, etcd-3.5.1, etcd-3.6; plain etcd is the newest.
+# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.5.1|etcd-3.6|toxiproxy`. Says what it lacks, and
+# exits 1, where it can't. Several versions of etcd lie side by side as etcd-3.4, etcd-3.5.1, etcd-3.6; plain etcd is
+# the newest.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bin="$PWD/.tools/bin"
