@@ -96,6 +96,13 @@ def test_a_no_op_right_after_a_fault_is_inert(cluster: Cluster, waits: bool, mon
     """The no-op starts half a second after the undo, with or without waiting for a calm cluster."""
     if not waits:
         monkeypatch.setattr(Target, "await_calm", lambda target: False)
+    began_alone, watch = [], Target.watch
+
+    def recording(target: Target, collector: EvidenceCollector) -> bool:
+        began_alone.append(watch(target, collector))
+        return began_alone[-1]
+
+    monkeypatch.setattr(Target, "watch", recording)
     steps, at_s = [], 1.0
     for index, (name, who) in enumerate(BEFORE):
         steps.append(step(name, who, at_s, 1.3))
@@ -113,7 +120,9 @@ def test_a_no_op_right_after_a_fault_is_inert(cluster: Cluster, waits: bool, mon
     assert [one for one in done if one[1] == "bit"] == []
     assert len([one for one in done if one[1] == "inert"]) >= ENOUGH
     if waits:
-        assert [one for one in found if not one[0].startswith("nothing") and one[1] == "inert"] == []
+        # Under load an injection can take longer than the gap. The next fault then overlaps it, and may be inert.
+        real = [one for one, alone in zip(found, began_alone, strict=False) if alone and one not in done]
+        assert real and [one for one in real if one[1] == "inert"] == []
 
 
 @pytest.mark.parametrize("first", [True, False])
