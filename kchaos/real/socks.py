@@ -137,6 +137,7 @@ async def serve() -> None:
     opened = asyncio.Event()
     ports = {}
     for source, routes in config.items():
+        # mypy cannot infer a lambda with a default argument
         server = await loop.create_server(lambda routes=routes: _Client(routes, opened), HOST, 0)  # type: ignore[misc]
         ports[source] = server.sockets[0].getsockname()[1]
     sys.stdout.write(json.dumps(ports) + "\n")
