@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from kchaos.errors import HarnessError, InvalidScenario
-from kchaos.real.cluster import Cluster
+from kchaos.real.cluster import Clients, Cluster
 from kchaos.real.leases import CleanupDeferred
 
 BACKENDS = ("process", "containers")
 
 
-def cluster_of(backend: str, size: int, *, binary: str | None = None, image: str | None = None) -> Cluster:
+def cluster_of(
+    backend: str, size: int, *, binary: str | None = None, image: str | None = None, clients: Clients | None = None
+) -> Cluster:
     """Return a cluster that is not started yet.
 
-    ``binary`` is the path or name of etcd, for processes; ``image`` is for containers. Raises InvalidScenario for an
-    option that the backend would ignore.
+    ``binary`` is the path or name of etcd, for processes; ``image`` is for containers. Each of the ``clients`` gets its
+    own link to each of its members. Raises InvalidScenario for an option that the backend would ignore.
     """
     if backend == "process":
         if image is not None:
@@ -22,7 +24,7 @@ def cluster_of(backend: str, size: int, *, binary: str | None = None, image: str
             )
         from kchaos.real.processes import ProcessCluster
 
-        return ProcessCluster(size, binary or "etcd", hook=_remove_labelled)
+        return ProcessCluster(size, binary or "etcd", hook=_remove_labelled, clients=clients)
     if backend == "containers":
         if binary is not None:
             raise InvalidScenario(
@@ -31,7 +33,7 @@ def cluster_of(backend: str, size: int, *, binary: str | None = None, image: str
         from kchaos.real import images
         from kchaos.real.containers import ContainerCluster
 
-        return ContainerCluster(size, image or images.ETCD)
+        return ContainerCluster(size, image or images.ETCD, clients=clients)
     raise InvalidScenario(f"there is no backend {backend!r}", hint=f"write {' or '.join(BACKENDS)}")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import threading
 from abc import ABC, abstractmethod
@@ -10,7 +11,9 @@ from collections.abc import Mapping, Sequence
 from typing import Self
 
 from kchaos.errors import HarnessError, InvalidScenario
-from kchaos.real.links import ToxicLinks
+from kchaos.real.cluster import Clients
+from kchaos.real.links import Pair, ToxicLinks
+from kchaos.real.ports import HOST, Ports
 
 SIZES = (1, 3, 5)
 
@@ -48,13 +51,18 @@ def paused_from_outside(member: str) -> str:
 class Base(ABC):
     """The backend-independent part of :class:`kchaos.real.cluster.Cluster`.
 
-    ``flags`` are passed to each etcd after those of kchaos. Raises InvalidScenario for an unsupported size.
+    ``flags`` are passed to each etcd after those of kchaos. Raises InvalidScenario for an unsupported size or client.
     """
 
-    def __init__(self, size: int, flags: Sequence[str]) -> None:
+    def __init__(self, size: int, flags: Sequence[str], clients: Clients | None) -> None:
         if size not in SIZES:
             raise InvalidScenario(f"a cluster of {size} members is not supported", hint="1, 3 or 5")
         self.members = tuple(f"m{index}" for index in range(1, size + 1))
+        self.clients = {client: tuple(members) for client, members in (clients or {}).items()}
+        for client, members in self.clients.items():
+            self._check_client(client, members)
+        self._link_ports: dict[Pair, int] = {}
+        """The port on this host of each (client, member)."""
         self._flags = tuple(flags)
         self._versions: dict[str, str] = {}
         self._links: ToxicLinks | None = None
@@ -68,10 +76,20 @@ class Base(ABC):
 
     @property
     def links(self) -> ToxicLinks:
-        """Return the peer connections. Raises HarnessError if the cluster is not started."""
+        """Return the connections of peers and clients. Raises HarnessError if the cluster is not started."""
         if self._links is None:
             raise HarnessError("the cluster is not started")
         return self._links
+
+    def client_endpoint(self, client: str, member: str) -> str:
+        """Return the host:port of a client's own link to a member; it survives restarts and replacement."""
+        if client not in self.clients:
+            raise InvalidScenario(f"there is no client {client}", hint=", ".join(self.clients))
+        if member not in self.clients[client]:
+            raise InvalidScenario(f"{client} has no link to {member}", hint=", ".join(self.clients[client]))
+        if self._links is None:
+            raise HarnessError("the cluster is not started")
+        return f"{HOST}:{self._link_ports[client, member]}"
 
     @abstractmethod
     def start(self) -> None:
@@ -94,6 +112,20 @@ class Base(ABC):
     def _is_fork(self) -> bool:
         """Return whether this process is a fork of the cluster's owner, and so must not stop it."""
         return os.getpid() != self._owner
+
+    def _take_link_ports(self, ports: Ports) -> None:
+        self._link_ports = {(client, one): ports.take() for client, members in self.clients.items() for one in members}
+
+    def _check_client(self, client: str, members: Sequence[str]) -> None:
+        # the name becomes part of a proxy's URL
+        if client in self.members or not re.fullmatch(r"[A-Za-z0-9._-]+", client):
+            raise InvalidScenario(
+                f"a client can't be named {client!r}", hint="use letters, digits and dashes, and no member's name"
+            )
+        if not members:
+            raise InvalidScenario(f"the client {client} has no members", hint=f"name some of {', '.join(self.members)}")
+        for member in members:
+            self._check_member(member)
 
     def _check_member(self, member: str) -> None:
         if member not in self.members:

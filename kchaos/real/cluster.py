@@ -14,6 +14,8 @@ from typing import NamedTuple, Protocol
 from kchaos.errors import HarnessError
 
 Undo = Callable[[], None]
+Clients = Mapping[str, Sequence[str]]
+"""The members that each client talks to, by the client's name."""
 
 
 class MemberExited(HarnessError):
@@ -33,6 +35,8 @@ class Links(Protocol):
     A connection carries data both ways, so that a cut of a -> b drops what a sends on the connections that it has
     dialled (upstream of the proxy a->b) and on those that b has dialled (downstream of b->a); measured in
     docs/adr/0007-peer-proxies-of-processes.md.
+
+    A client has one proxy for each of its members: (client, member) are its requests, (member, client) the responses.
     """
 
     def cut(self, pairs: Sequence[tuple[str, str]]) -> Undo:
@@ -53,7 +57,7 @@ class Links(Protocol):
         """Undo everything at once."""
 
     def bytes(self) -> Mapping[tuple[str, str], LinkBytes]:
-        """Return the byte counts of each directed pair since the start. A member that is down keeps its counts."""
+        """Return the byte counts between members since the start. A member that is down keeps its counts."""
 
     def ended(self) -> Mapping[tuple[str, str], LinkBytes]:
         """Return the bytes of ended connections: ``received`` when the source closes, ``sent`` when that arrives."""
@@ -67,8 +71,12 @@ class Cluster(Protocol):
         """Return the members' names: m1, m2, …"""
 
     @property
+    def clients(self) -> Clients:
+        """Return the clients that have links of their own."""
+
+    @property
     def links(self) -> Links:
-        """Return the peer connections."""
+        """Return the connections of peers and clients."""
 
     @property
     def versions(self) -> Mapping[str, str]:
@@ -85,6 +93,9 @@ class Cluster(Protocol):
 
     def endpoint(self, member: str) -> str:
         """Return a member's client address as host:port; it survives restarts."""
+
+    def client_endpoint(self, client: str, member: str) -> str:
+        """Return the host:port of a client's own link to a member; it survives restarts and replacement."""
 
     def kill(self, member: str) -> None:
         """Send SIGKILL to a member, if it is running, and wait until it is gone."""

@@ -27,6 +27,7 @@ from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real import images
 from kchaos.real.base import Base, from_outside, paused_from_outside
 from kchaos.real.binaries import OLDEST, parse_version
+from kchaos.real.cluster import Clients
 from kchaos.real.daemon import RUN, ContainerSpec, Daemon, ryuk
 from kchaos.real.leases import Lease, sweep
 from kchaos.real.links import ToxicLinks
@@ -56,9 +57,15 @@ class ContainerCluster(Base):
     """Implements :class:`kchaos.real.cluster.Cluster` on containers. ``image`` and ``toxiproxy`` are image names."""
 
     def __init__(
-        self, size: int = 3, image: str | None = None, *, toxiproxy: str = images.TOXIPROXY, flags: Sequence[str] = ()
+        self,
+        size: int = 3,
+        image: str | None = None,
+        *,
+        toxiproxy: str = images.TOXIPROXY,
+        flags: Sequence[str] = (),
+        clients: Clients | None = None,
     ) -> None:
-        super().__init__(size, flags)
+        super().__init__(size, flags, clients)
         self._image = image or images.ETCD
         self._toxiproxy = toxiproxy
         self._reset()
@@ -100,10 +107,11 @@ class ContainerCluster(Base):
         daemon = self._daemon = Daemon(lease.id, lease.path)
         sweep(hook=daemon.remove)
         daemon.remove_orphans()
-        many = len(self.members) > 1
-        daemon.ensure_images([self._image, *([self._toxiproxy] if many else [])])
+        proxied = len(self.members) > 1 or bool(self.clients)
+        daemon.ensure_images([self._image, *([self._toxiproxy] if proxied else [])])
         self._clients = {member: self._ports.take() for member in self.members}
-        self._apis = {member: self._ports.take() for member in self.members if many}
+        self._apis = {member: self._ports.take() for member in self.members if proxied}
+        self._take_link_ports(self._ports)
         network = daemon.network(f"kchaos-{lease.id}")
         with ryuk(daemon):
             self._proxies = dict(
@@ -119,7 +127,8 @@ class ContainerCluster(Base):
         self._wait_for_members(lambda member: STARTED in self.log(member))
         servers = dict(zip(self._apis, daemon.each("set up Toxiproxy", self._create_proxies, self._apis), strict=True))
         self._links = ToxicLinks(
-            {(a, b): (servers[a], f"{a}-{b}") for a in servers for b in servers if a != b},
+            {(a, b): (servers[a], f"{a}-{b}") for a in servers for b in servers if a != b}
+            | {(a, b): (servers[b], f"{a}-{b}") for a, b in self._link_ports},
             Traffic({member: self.endpoint(member) for member in self.members}),
             self._paused.__contains__,
         )
@@ -130,7 +139,7 @@ class ContainerCluster(Base):
             "image": self._image,
             "docker": daemon.version(),
         }
-        if many:
+        if proxied:
             self._versions["toxiproxy"] = servers["m1"].version()
 
     def _toxiproxy_spec(self, member: str, network: str) -> ContainerSpec:
@@ -142,15 +151,19 @@ class ContainerCluster(Base):
             network=network,
             aliases=[f"node{_number(member)}"],
             hosts={f"etcd{_number(one)}": HOST for one in self.members},
-            ports={API_PORT: self._apis[member], CLIENT_PORT: self._clients[member]},
+            ports={API_PORT: self._apis[member], CLIENT_PORT: self._clients[member]}
+            | {port: port for (_, target), port in self._link_ports.items() if target == member},
         )
 
     def _create_proxies(self, source: str) -> Toxiproxy:
-        """Create the proxies from a member to its peers."""
+        """Create the proxies from a member to its peers, and from its clients to it."""
         server = self._wait_for_toxiproxy(source)
         for target in self.members:
             if target != source:
                 server.create(f"{source}-{target}", f"0.0.0.0:{listens(target)}", f"node{_number(target)}:{PEER_PORT}")
+        for (client, member), port in self._link_ports.items():
+            if member == source:
+                server.create(f"{client}-{member}", f"0.0.0.0:{port}", f"{HOST}:{CLIENT_PORT}")
         return server
 
     def _wait_for_toxiproxy(self, member: str) -> Toxiproxy:
@@ -191,7 +204,7 @@ class ContainerCluster(Base):
             entrypoint=["etcd"],
             command=[*(f"--{name}={value}" for name, value in flags.items()), *FLAGS, *self._flags],
             network=network,
-            # a single member has no peers, and so no Toxiproxy
+            # a single member without clients has no Toxiproxy
             hosts={f"etcd{_number(member)}": HOST},
             ports={CLIENT_PORT: self._clients[member]},
             beside=str(self._proxies[member].get_wrapped_container().id) if member in self._proxies else "",

@@ -144,6 +144,8 @@ class ToxicLinks:
         silent: Callable[[str], bool] = lambda _member: False,
     ) -> None:
         self._proxies = dict(proxies)
+        self._pairs = tuple(dict.fromkeys((*proxies, *((b, a) for a, b in proxies))))
+        """The directions in which data flows. No member dials a client, so responses have no proxy of their own."""
         self._traffic = traffic
         self._silent = silent
         self._disabled: set[Pair] = set()
@@ -191,7 +193,7 @@ class ToxicLinks:
             id(server): server.passed() for server, _ in {id(one[0]): one for one in self._proxies.values()}.values()
         }
         found: dict[Pair, LinkBytes] = {}
-        for a, b in self._proxies:
+        for a, b in self._pairs:
             received = sent = 0
             for pair, stream in (((a, b), "upstream"), ((b, a), "downstream")):
                 if pair in self._proxies:
@@ -202,7 +204,7 @@ class ToxicLinks:
         return found
 
     def _known(self, pairs: Sequence[Pair]) -> tuple[Pair, ...]:
-        if unknown := [pair for pair in pairs if pair not in self._proxies]:
+        if unknown := [pair for pair in pairs if pair not in self._pairs]:
             raise InvalidScenario(f"there is no link from {unknown[0][0]} to {unknown[0][1]}")
         return tuple(pairs)
 
@@ -227,7 +229,7 @@ class ToxicLinks:
 
     def _apply(self) -> None:
         """Make Toxiproxy match the layers. Each call is recorded at once, so a failure midway loses nothing."""
-        then = wanted(self._layers.values())
+        then = {spot: toxic for spot, toxic in wanted(self._layers.values()).items() if spot.proxy in self._proxies}
         for pair in dict.fromkeys((*self._unsure, *to_renew(self._applied, then))):
             self._renew(pair, then)
         changes = difference(self._applied, then)

@@ -26,6 +26,7 @@ from pathlib import Path
 from kchaos.errors import HarnessError
 from kchaos.real import binaries
 from kchaos.real.base import Base, from_outside, paused_from_outside
+from kchaos.real.cluster import Clients
 from kchaos.real.leases import Hook, Lease, remove, sweep
 from kchaos.real.links import ToxicLinks
 from kchaos.real.logs import TAKEN, exited, reason
@@ -101,8 +102,9 @@ class ProcessCluster(Base):
         toxiproxy: str = "toxiproxy-server",
         flags: Sequence[str] = (),
         hook: Hook | None = None,
+        clients: Clients | None = None,
     ) -> None:
-        super().__init__(size, flags)
+        super().__init__(size, flags, clients)
         self._binary = binary
         self._toxiproxy = toxiproxy
         self._hook = hook
@@ -202,10 +204,13 @@ class ProcessCluster(Base):
         proxies = {
             (a, b): toxiproxy.create(f"{a}-{b}", f"{HOST}:{self._ports.take()}", f"{HOST}:{peers[b]}") for a, b in pairs
         }
+        self._take_link_ports(self._ports)
+        for (a, b), port in self._link_ports.items():
+            proxies[a, b] = toxiproxy.create(f"{a}-{b}", f"{HOST}:{port}", f"{HOST}:{clients[b]}")
         self._links = ToxicLinks(
             {pair: (toxiproxy, proxy.name) for pair, proxy in proxies.items()},
             Traffic({name: f"{HOST}:{port}" for name, port in clients.items()}),
-            lambda name: self._running[name].paused,
+            lambda name: name in self._running and self._running[name].paused,
         )
         routes = {
             a: {

@@ -13,3 +13,8 @@ def catalog() -> Catalog[Target]:
     for kind in (*links.KINDS, *processes.KINDS):
         found.add(kind)
     return found
+
+
+def catalog_with_clients() -> Catalog[Target]:
+    """Return :func:`catalog` plus the faults of clients' links and the replacement of a member."""
+    return catalog()

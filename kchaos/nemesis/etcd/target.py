@@ -42,6 +42,14 @@ class Status(NamedTuple):
     leader: str
 
 
+class CallCounts(NamedTuple):
+    """A client's finished calls: how many succeeded and failed, and how long those that succeeded took in all."""
+
+    succeeded: int = 0
+    failed: int = 0
+    took_s: float = 0.0
+
+
 class FaultObserver(Protocol):
     """Observes the cluster while a fault is active."""
 
@@ -62,6 +70,9 @@ class Target:
         self.now = now
         self.statuses: dict[str, Status] = {}
         self.listeners: list[Callable[[str, Status], None]] = []
+        self.calls: dict[str, CallCounts] = {}
+        """The calls of each client that has made any."""
+        self.call_listeners: list[Callable[[str, float, bool], None]] = []
         self.down: set[str] = set()
         """Members that a fault has killed and not restarted, or whose exit is already recorded."""
         self.watched: tuple[FaultObserver, ...] = ()
@@ -98,6 +109,17 @@ class Target:
         self._fronts = (*self._fronts[-100:], (t, max(one.applied for one in self.statuses.values())))
         for listener in tuple(self.listeners):
             listener(data["member"], status)
+
+    def called(self, client: str, seconds: float, failed: bool) -> None:
+        """Count a client's call that has just ended; ``failed`` if it got no answer. Call it from one thread only."""
+        counts = self.calls.get(client, CallCounts())
+        self.calls[client] = (
+            counts._replace(failed=counts.failed + 1)
+            if failed
+            else counts._replace(succeeded=counts.succeeded + 1, took_s=counts.took_s + seconds)
+        )
+        for listener in tuple(self.call_listeners):
+            listener(client, seconds, failed)
 
     def calm(self) -> bool:
         """Return whether all members respond and agree on leader and term, with no lag and no connections breaking.
@@ -175,9 +197,13 @@ class Target:
 
 
 def resolve(target: Target, kind: Kind[Target], target_type: str, text: str, _of: str) -> Resolved:
-    """Resolve a step's target: a member's name, ``leader()``, ``follower()`` or ``cluster``."""
+    """Resolve a step's target: a member's or client's name, ``leader()``, ``follower()`` or ``cluster``."""
     if target_type == "cluster":
         return Resolved(("cluster",))
+    if target_type == "client":
+        if text in target.cluster.clients:
+            return Resolved((text,))
+        return Resolved((), f"there is no client {text}: {', '.join(target.cluster.clients) or 'the cluster has none'}")
     call = Call.of(text)
     if call is None:
         known = text in target.cluster.members
