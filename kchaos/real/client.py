@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 from types import TracebackType
 from typing import Any, Self
 
@@ -60,8 +61,12 @@ TIMEOUT_S = 2.0
 class Client:
     """A client with its own connection to one member. Create, use and close it in the same event loop."""
 
-    def __init__(self, endpoint: str, *, timeout_s: float = TIMEOUT_S) -> None:
-        """``endpoint`` is host:port, and ``timeout_s`` applies to each call. The first call connects."""
+    def __init__(self, endpoint: str, *, timeout_s: float = TIMEOUT_S, binary: bool = False) -> None:
+        """``endpoint`` is host:port, and ``timeout_s`` applies to each call. The first call connects.
+
+        With ``binary``, values are sent and returned with one character for each byte (latin-1), and not interned.
+        """
+        self._binary = binary
         self.endpoint = endpoint
         self.timeout_s = timeout_s
         self._channel = grpc.aio.insecure_channel(endpoint, options=OPTIONS)
@@ -69,6 +74,8 @@ class Client:
         self._put = self._unary("KV/Put", pb.PutRequest, pb.PutResponse)
         self._delete = self._unary("KV/DeleteRange", pb.DeleteRangeRequest, pb.DeleteRangeResponse)
         self._txn = self._unary("KV/Txn", pb.TxnRequest, pb.TxnResponse)
+        self._compact = self._unary("KV/Compact", pb.CompactionRequest, pb.CompactionResponse)
+        self._grant = self._unary("Lease/LeaseGrant", pb.LeaseGrantRequest, pb.LeaseGrantResponse)
         self._status = self._unary("Maintenance/Status", pb.StatusRequest, pb.StatusResponse)
         self._hash = self._unary("Maintenance/HashKV", pb.HashKVRequest, pb.HashKVResponse)
         self._members = self._unary("Cluster/MemberList", pb.MemberListRequest, pb.MemberListResponse)
@@ -106,17 +113,19 @@ class Client:
     async def get(self, request: Get, *, timeout_s: float | None = None) -> Response:
         """Read one key or a range. Raises CallError, like all calls below."""
         found = await self._call(self._range, range_request(request), timeout_s)
-        return Response(found.header.revision, found.header.raft_term, (pairs(found.kvs),))
+        return Response(found.header.revision, found.header.raft_term, (pairs(found.kvs, self._binary),))
 
     async def put(self, request: Put, *, timeout_s: float | None = None) -> Response:
         """Write one key."""
-        done = await self._call(self._put, put_request(request), timeout_s)
-        return Response(done.header.revision, done.header.raft_term, (before(done),))
+        done = await self._call(self._put, put_request(request, self._binary), timeout_s)
+        return Response(done.header.revision, done.header.raft_term, (before(done, self._binary),))
 
     async def delete(self, request: Delete, *, timeout_s: float | None = None) -> Response:
         """Delete one key or a range."""
         done = await self._call(self._delete, delete_request(request), timeout_s)
-        return Response(done.header.revision, done.header.raft_term, (pairs(done.prev_kvs),), done.deleted)
+        return Response(
+            done.header.revision, done.header.raft_term, (pairs(done.prev_kvs, self._binary),), done.deleted
+        )
 
     async def txn(
         self,
@@ -128,9 +137,9 @@ class Client:
     ) -> Response:
         """Do ``then`` if all compares hold, else ``otherwise``, as one change."""
         request = pb.TxnRequest(
-            compare=[compare_of(one) for one in compares],
-            success=[request_op(one) for one in then],
-            failure=[request_op(one) for one in otherwise],
+            compare=[compare_of(one, self._binary) for one in compares],
+            success=[request_op(one, self._binary) for one in then],
+            failure=[request_op(one, self._binary) for one in otherwise],
         )
         done = await self._call(self._txn, request, timeout_s)
         found = []
@@ -138,18 +147,36 @@ class Client:
         for part in done.responses:
             kind = part.WhichOneof("response")
             if kind == "response_range":
-                found.append(pairs(part.response_range.kvs))
+                found.append(pairs(part.response_range.kvs, self._binary))
             elif kind == "response_put":
-                found.append(before(part.response_put))
+                found.append(before(part.response_put, self._binary))
             else:
-                found.append(pairs(part.response_delete_range.prev_kvs))
+                found.append(pairs(part.response_delete_range.prev_kvs, self._binary))
                 deleted += part.response_delete_range.deleted
         return Response(done.header.revision, done.header.raft_term, tuple(found), deleted, done.succeeded)
 
+    async def grant(self, ttl_s: int, *, timeout_s: float | None = None) -> int:
+        """Create a lease and return its id. etcd raises a time to live that is shorter than an election."""
+        return int((await self._call(self._grant, pb.LeaseGrantRequest(TTL=ttl_s), timeout_s)).ID)
+
+    async def compact(self, revision: int, *, timeout_s: float | None = None) -> None:
+        """Make all members drop the history before a revision."""
+        await self._call(self._compact, pb.CompactionRequest(revision=revision), timeout_s)
+
     def watch(
-        self, key: str, end: str = "", *, from_revision: int = 0, progress_notify: bool = True, previous: bool = False
+        self,
+        key: str,
+        end: str = "",
+        *,
+        from_revision: int = 0,
+        progress_notify: bool = True,
+        previous: bool = False,
+        require_leader: bool = False,
     ) -> Watch:
-        """Watch a key or range from a revision on (0: from now on); use it with ``async with``."""
+        """Watch a key or range from a revision on (0: from now on); use it with ``async with``.
+
+        With ``require_leader``, a member that has no leader refuses or breaks the stream instead of staying silent.
+        """
         create = pb.WatchCreateRequest(
             key=key.encode(),
             range_end=end.encode(),
@@ -157,7 +184,8 @@ class Client:
             progress_notify=progress_notify,
             prev_kv=previous,
         )
-        return Watch(self._watch, create, self.timeout_s)
+        method = partial(self._watch, metadata=(("hasleader", "true"),)) if require_leader else self._watch
+        return Watch(method, create, self.timeout_s, binary=self._binary)
 
     async def status(self, *, timeout_s: float | None = None) -> Status:
         """Return the member's own state; this works without a quorum."""
@@ -188,11 +216,12 @@ class Client:
 class Watch:
     """A watch stream. Yields :class:`WatchResponse` until the server ends it, and raises CallError if it breaks."""
 
-    def __init__(self, method: Any, create: pb.WatchCreateRequest, timeout_s: float) -> None:
+    def __init__(self, method: Any, create: pb.WatchCreateRequest, timeout_s: float, *, binary: bool = False) -> None:
         """``method`` opens the stream, and ``timeout_s`` limits the sending of the ``create`` request."""
         self._method = method
         self._create: pb.WatchCreateRequest | None = create
         self._timeout_s = timeout_s
+        self._binary = binary
         self._id = 0
         self._call: Any = None
 
@@ -226,7 +255,7 @@ class Watch:
             raise StopAsyncIteration
         if got.created:
             self._id = got.watch_id
-        events = tuple(map(event_of, got.events))
+        events = tuple([event_of(event, self._binary) for event in got.events])
         return WatchResponse(
             got.header.revision, got.created, got.canceled, got.compact_revision, got.cancel_reason, events
         )

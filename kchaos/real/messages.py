@@ -1,6 +1,7 @@
 """etcd's requests and responses as immutable values instead of protobuf messages.
 
 Keys and values are strings, UTF-8 on the wire. Invalid UTF-8 from other clients is read with backslash escapes.
+With ``binary``, a value has one character for each byte (latin-1), so that any bytes come back as they were sent.
 """
 
 from __future__ import annotations
@@ -62,11 +63,12 @@ class Get(NamedTuple):
 
 
 class Put(NamedTuple):
-    """A write; ``previous`` requests the old value."""
+    """A write; ``previous`` requests the old value. etcd deletes the key when ``lease`` (0: none) expires."""
 
     key: str
     value: str
     previous: bool = False
+    lease: int = 0
 
 
 class Delete(NamedTuple):
@@ -166,29 +168,33 @@ def text_of(raw: bytes) -> str:
     return intern(raw.decode(errors="backslashreplace"))
 
 
-def pair(kv: pb.KeyValue) -> KeyValue:
+def bytes_of(value: str, binary: bool) -> bytes:
+    """Encode a value."""
+    return value.encode("latin-1") if binary else value.encode()
+
+
+def pair(kv: pb.KeyValue, binary: bool = False) -> KeyValue:
     """Return one key of a response."""
-    return KeyValue(text_of(kv.key), text_of(kv.value), kv.mod_revision, kv.version, kv.create_revision)
+    value = kv.value.decode("latin-1") if binary else text_of(kv.value)
+    return KeyValue(text_of(kv.key), value, kv.mod_revision, kv.version, kv.create_revision)
 
 
-def pairs(kvs: Any) -> tuple[KeyValue, ...]:
+def pairs(kvs: Any, binary: bool = False) -> tuple[KeyValue, ...]:
     """Return the keys of a response."""
-    return tuple(map(pair, kvs))
+    return tuple([pair(kv, binary) for kv in kvs])
 
 
-def before(done: pb.PutResponse) -> tuple[KeyValue, ...]:
+def before(done: pb.PutResponse, binary: bool = False) -> tuple[KeyValue, ...]:
     """Return the value that a put replaced, if it was requested and existed."""
-    return (pair(done.prev_kv),) if done.HasField("prev_kv") else ()
+    return (pair(done.prev_kv, binary),) if done.HasField("prev_kv") else ()
 
 
-def event_of(event: pb.Event) -> Event:
+def event_of(event: pb.Event, binary: bool = False) -> Event:
     """Return one change of a watch."""
     kv = event.kv
-    gone = event.type == pb.Event.DELETE
-    previous = pair(event.prev_kv) if event.HasField("prev_kv") else None
-    return Event(
-        text_of(kv.key), None if gone else text_of(kv.value), kv.mod_revision, kv.create_revision, kv.version, previous
-    )
+    value = None if event.type == pb.Event.DELETE else kv.value.decode("latin-1") if binary else text_of(kv.value)
+    previous = pair(event.prev_kv, binary) if event.HasField("prev_kv") else None
+    return Event(text_of(kv.key), value, kv.mod_revision, kv.create_revision, kv.version, previous)
 
 
 def range_request(request: Get) -> pb.RangeRequest:
@@ -201,9 +207,11 @@ def range_request(request: Get) -> pb.RangeRequest:
     )
 
 
-def put_request(request: Put) -> pb.PutRequest:
+def put_request(request: Put, binary: bool = False) -> pb.PutRequest:
     """Return a write as a message."""
-    return pb.PutRequest(key=request.key.encode(), value=request.value.encode(), prev_kv=request.previous)
+    return pb.PutRequest(
+        key=request.key.encode(), value=bytes_of(request.value, binary), lease=request.lease, prev_kv=request.previous
+    )
 
 
 def delete_request(request: Delete) -> pb.DeleteRangeRequest:
@@ -211,20 +219,20 @@ def delete_request(request: Delete) -> pb.DeleteRangeRequest:
     return pb.DeleteRangeRequest(key=request.key.encode(), range_end=request.end.encode(), prev_kv=request.previous)
 
 
-def request_op(request: Request) -> pb.RequestOp:
+def request_op(request: Request, binary: bool = False) -> pb.RequestOp:
     """Return a part of a transaction as a message."""
     if isinstance(request, Get):
         return pb.RequestOp(request_range=range_request(request))
     if isinstance(request, Put):
-        return pb.RequestOp(request_put=put_request(request))
+        return pb.RequestOp(request_put=put_request(request, binary))
     return pb.RequestOp(request_delete_range=delete_request(request))
 
 
-def compare_of(compare: Compare) -> pb.Compare:
+def compare_of(compare: Compare, binary: bool = False) -> pb.Compare:
     """Return a condition of a transaction as a message."""
     key, expected, result = compare.key.encode(), compare.expected, compare.result.name
     if isinstance(expected, str):
-        return pb.Compare(key=key, result=result, target="VALUE", value=expected.encode())
+        return pb.Compare(key=key, result=result, target="VALUE", value=bytes_of(expected, binary))
     if compare.target is Target.VERSION:
         return pb.Compare(key=key, result=result, target="VERSION", version=expected)
     if compare.target is Target.CREATE:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from kchaos.engine.etcd.requests import RequestPlan
@@ -10,6 +10,9 @@ from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
 from kchaos.real.messages import Compare, Delete, Get, Put, Request, Response, Target
+
+Label = Callable[[str | None], str | None]
+"""Returns what a history holds in place of a value."""
 
 
 class Call(NamedTuple):
@@ -93,6 +96,14 @@ def unanswered(
         call.writes,
         call.reads,
         error=str(error),
+    )
+
+
+def labelled(operation: Operation, label: Label) -> Operation:
+    """Return an operation with labels in place of the values that it wrote and read."""
+    return operation._replace(
+        writes=tuple((key, label(value)) for key, value in operation.writes),
+        seen=tuple(state._replace(value=label(state.value)) for state in operation.seen),
     )
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from kchaos.engine.etcd.calls import Call
+from kchaos.engine.etcd.calls import Call, Label
 from kchaos.engine.etcd.status_poller import Poller
 from kchaos.engine.etcd.workload import Workload
 from kchaos.history.etcd.operations import Outcome
@@ -34,6 +34,14 @@ HASH_TIMEOUT_S = 10.0
 """Hashing reads the whole store, so it needs a longer timeout."""
 
 
+class _CompactedError(CallError):
+    """A watch asked for history that was compacted at ``revision``."""
+
+    def __init__(self, first: int, revision: int) -> None:
+        super().__init__("CANCELLED", f"the watch from revision {first} on was ended: compacted at revision {revision}")
+        self.revision = revision
+
+
 async def final_reads(
     clients: Mapping[str, Client],
     recorder: Recorder,
@@ -42,6 +50,7 @@ async def final_reads(
     *,
     keys: Sequence[str],
     within_s: float,
+    label: Label | None = None,
 ) -> dict[str, int]:
     """Record the ``final``, ``hash`` and ``log`` marks, and return the revision read from each reachable member.
 
@@ -50,11 +59,13 @@ async def final_reads(
     behind, it has lost data: its history is then read as far as it goes, without waiting.
 
     Hashes are taken at each member's last revision, from all members that have that revision. A hash or log that can't
-    be read is recorded as ``unread``.
+    be read is recorded as ``unread``. The log of a compacted member starts after its compact revision.
+
+    With ``label``, labels are recorded in place of values.
     """
-    reads = await _reads(workload, clients, keys, within_s)
+    reads = await _reads(workload, clients, keys, within_s, label)
     behind = [member for member, revision in reads.items() if 0 < revision < max(reads.values())]
-    reads |= await _reads(workload, behind, keys, within_s)
+    reads |= await _reads(workload, behind, keys, within_s, label)
     reachable = [member for member, revision in reads.items() if revision]
     for member, status in (await _await_agreement(poller, clients, reachable, within_s)).items():
         recorder.mark(
@@ -70,25 +81,31 @@ async def final_reads(
         await asyncio.gather(
             *(_hash(recorder, member, clients[member], revision) for member in held if held[member] >= revision)
         )
-    await _logs(clients, recorder, held, within_s)
+    await _logs(clients, recorder, held, within_s, label)
     return held
 
 
-async def _reads(workload: Workload, members: Iterable[str], keys: Sequence[str], within_s: float) -> dict[str, int]:
+async def _reads(
+    workload: Workload, members: Iterable[str], keys: Sequence[str], within_s: float, label: Label | None
+) -> dict[str, int]:
     names = list(members)
     return dict(
-        zip(names, await asyncio.gather(*(_read(workload, member, keys, within_s) for member in names)), strict=True)
+        zip(
+            names,
+            await asyncio.gather(*(_read(workload, member, keys, within_s, label) for member in names)),
+            strict=True,
+        )
     )
 
 
-async def _read(workload: Workload, member: str, keys: Sequence[str], within_s: float) -> int:
+async def _read(workload: Workload, member: str, keys: Sequence[str], within_s: float, label: Label | None) -> int:
     """Return the revision of a linearizable read of all keys through a member; 0 if it is not answered in time."""
     process, revision = workload.new_process(), 0
     try:
         async with asyncio.timeout(within_s):
             for first in range(0, len(keys), MAX_READS):
                 call = Call("txn", (), (), tuple(keys[first : first + MAX_READS]))
-                while (operation := await workload.do(process, member, call)).outcome is not Outcome.OK:
+                while (operation := await workload.do(process, member, call, label)).outcome is not Outcome.OK:
                     await asyncio.sleep(RETRY_S)
                 revision = operation.revision
     except TimeoutError:
@@ -122,26 +139,43 @@ async def _hash(recorder: Recorder, member: str, client: Client, revision: int) 
         recorder.mark("hash", member=member, revision=revision, hash=got.hash, compact_revision=got.compact_revision)
 
 
-async def _logs(clients: Mapping[str, Client], recorder: Recorder, held: Mapping[str, int], within_s: float) -> None:
+async def _logs(
+    clients: Mapping[str, Client], recorder: Recorder, held: Mapping[str, int], within_s: float, label: Label | None
+) -> None:
     """Record each member's history. A history that equals an earlier one is recorded as a reference to it."""
-    known: dict[str, list[Change]] = {}
+    known: dict[str, tuple[int, int, list[Change]]] = {}
     for member, revision in held.items():
         try:
-            log = await history(clients[member], revision, within_s=within_s)
+            start, log = await _kept_history(clients[member], revision, within_s)
         except CallError as error:
             recorder.mark("unread", member=member, unread="log", error=str(error))
             continue
-        same = next((other for other, found in known.items() if held[other] == revision and found == log), None)
+        if start > revision:
+            continue  # compacted up to its last revision, so it has no history
+        if label:
+            log = [(key, label(value), mod, create, version) for key, value, mod, create, version in log]
+        same = next((other for other, found in known.items() if found == (start, revision, log)), None)
         if same is not None:
-            recorder.mark("log", member=member, from_revision=1, revision=revision, same_as=same)
+            recorder.mark("log", member=member, from_revision=start, revision=revision, same_as=same)
             continue
-        known[member] = log
-        for first, last, changes in parts(log, revision):
+        known[member] = start, revision, log
+        for first, last, changes in parts(log, revision, start):
             recorder.mark("log", member=member, from_revision=first, revision=last, events=changes)
 
 
-async def history(client: Client, revision: int, *, within_s: float) -> list[Change]:
-    """Return all of a member's changes up to ``revision``, in the order it delivers them.
+async def _kept_history(client: Client, revision: int, within_s: float) -> tuple[int, list[Change]]:
+    """Return the first revision that a member has in full, and its changes from there on."""
+    start = 1
+    while True:
+        try:
+            return start, await history(client, revision, within_s=within_s, start=start)
+        except _CompactedError as error:
+            # Not the compact revision itself: some versions drop its deletions (etcd issue 18089).
+            start = error.revision + 1
+
+
+async def history(client: Client, revision: int, *, within_s: float, start: int = 1) -> list[Change]:
+    """Return all of a member's changes from ``start`` to ``revision``, in the order it delivers them.
 
     ``within_s`` is the longest wait for the next response. Raises CallError if a watch ends or breaks, or if the
     revisions were compacted.
@@ -156,7 +190,7 @@ async def history(client: Client, revision: int, *, within_s: float) -> list[Cha
     try:
         async with asyncio.TaskGroup() as group:
             # Revision 1 is the empty store.
-            tasks = [group.create_task(window(first)) for first in range(2, revision + 1, size)]
+            tasks = [group.create_task(window(first)) for first in range(max(2, start), revision + 1, size)]
     except* CallError as errors:
         raise errors.exceptions[0] from None
     return [change for task in tasks for change in task.result()]
@@ -174,6 +208,8 @@ async def _window(client: Client, first: int, last: int, within_s: float) -> lis
                 raise CallError(
                     "DEADLINE_EXCEEDED", f"the watch from revision {first} on has not reached {last}"
                 ) from None
+            if answer is not None and answer.compact_revision >= first:
+                raise _CompactedError(first, answer.compact_revision)
             if answer is None or answer.canceled:
                 reason = answer.reason if answer else "the stream was ended by the server"
                 raise CallError("CANCELLED", f"the watch from revision {first} on was ended: {reason}")
@@ -183,12 +219,12 @@ async def _window(client: Client, first: int, last: int, within_s: float) -> lis
     return changes
 
 
-def parts(log: Sequence[Change], revision: int) -> Iterator[tuple[int, int, Sequence[Change]]]:
-    """Yield a history in parts (first revision, last revision, changes) that together cover 1 to ``revision``.
+def parts(log: Sequence[Change], revision: int, start: int = 1) -> Iterator[tuple[int, int, Sequence[Change]]]:
+    """Yield a history in parts (first revision, last revision, changes) that cover ``start`` to ``revision``.
 
     A revision is never split across parts.
     """
-    begin, first = 0, 1
+    begin, first = 0, start
     while begin < len(log):
         end = min(begin + PART, len(log))
         while end < len(log) and log[end][2] == log[end - 1][2]:
@@ -196,5 +232,5 @@ def parts(log: Sequence[Change], revision: int) -> Iterator[tuple[int, int, Sequ
         last = log[end - 1][2] if end < len(log) else revision
         yield first, last, log[begin:end]
         begin, first = end, last + 1
-    if first == 1:
-        yield 1, revision, ()
+    if not log:
+        yield start, revision, ()

@@ -11,7 +11,7 @@ import asyncio
 import random
 from collections.abc import Callable, Mapping
 
-from kchaos.engine.etcd.calls import Call, answered, build_call, send, unanswered, update_revisions
+from kchaos.engine.etcd.calls import Call, Label, answered, build_call, labelled, send, unanswered, update_revisions
 from kchaos.engine.etcd.counters import Counters
 from kchaos.engine.etcd.requests import Mix, RequestGenerator
 from kchaos.engine.etcd.tasks import sleep_or_stop
@@ -88,8 +88,11 @@ class Workload:
             if operation.outcome is not Outcome.OK:
                 await sleep_or_stop(stop, PAUSE_S)
 
-    async def do(self, process: int, member: str, call: Call) -> Operation:
-        """Make one call and record it, even if it is cancelled or a library fails, because it may have been sent."""
+    async def do(self, process: int, member: str, call: Call, label: Label | None = None) -> Operation:
+        """Make one call and record it, even if it is cancelled or a library fails, because it may have been sent.
+
+        With ``label``, the operation holds labels in place of values.
+        """
         # Rounding keeps two times in order or makes them equal, so it can't hide an overlap.
         called_s = round(self._now(), 6)
         try:
@@ -103,8 +106,11 @@ class Workload:
                 if isinstance(error, asyncio.CancelledError)
                 else CallError(type(error).__name__, str(error))
             )
-            self.record(unanswered(process, member, call, called_s, round(self._now(), 6), call_error))
+            operation = unanswered(process, member, call, called_s, round(self._now(), 6), call_error)
+            self.record(labelled(operation, label) if label else operation)
             raise
+        if label:
+            operation = labelled(operation, label)
         self.record(operation)
         return operation
 

@@ -8,6 +8,7 @@ take effect at any later time, or never).
 from __future__ import annotations
 
 from enum import StrEnum
+from hashlib import blake2b
 from typing import Any, NamedTuple
 
 import msgspec
@@ -76,6 +77,11 @@ class Operation(NamedTuple):
     def serializable(self) -> bool:
         """Return whether this is a serializable read, which may return a member's stale state."""
         return self.kind == "serializable-get"
+
+
+def label_of(value: str | None) -> str | None:
+    """Return a short digest that stands for a value in a history. None, an absent key, stays None."""
+    return None if value is None else blake2b(value.encode(), digest_size=6).hexdigest()
 
 
 _DEFAULTS = Operation._field_defaults
