@@ -16,6 +16,8 @@ purpose:
 
 from __future__ import annotations
 
+COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+
 REFUSED = frozenset(
     {
         "etcdserver: key is not provided",
@@ -26,7 +28,7 @@ REFUSED = frozenset(
         "etcdserver: duplicate key given in txn request",
         "etcdserver: request is too large",
         "etcdserver: too many requests",
-        "etcdserver: mvcc: required revision has been compacted",
+        COMPACTED,
         "etcdserver: mvcc: required revision is a future revision",
     }
 )
@@ -69,6 +71,11 @@ class CallError(Exception):
     def no_effect(self) -> bool:
         """Return whether the call certainly changed nothing."""
         return had_no_effect(self.code, self.details)
+
+    @property
+    def compacted(self) -> bool:
+        """Return whether the requested revision was already compacted."""
+        return self.details == COMPACTED
 
     @property
     def not_connected(self) -> bool:

@@ -23,7 +23,7 @@ class _Linearizable(EtcdMonitor):
         operations = data.collected.operations
         read = any(one.outcome == Outcome.OK and one.reads and not one.serializable for one in operations)
         self.exercised = read and any(_acknowledged(one) for one in operations)
-        return linearizable(operations, data.log)
+        return linearizable(operations, data.log, leased=data.collected.leased)
 
 
 class _Durable(EtcdMonitor):
@@ -34,14 +34,17 @@ class _Durable(EtcdMonitor):
             final_s is not None and any(is_final_read(one, final_s) for one in collected.operations)
         )
         self.exercised = has_final_state and any(_acknowledged(one) for one in collected.operations)
-        return data.unless_unread(durable(collected.operations, data.logs, collected.process_events, final_s), "log")
+        found = durable(
+            collected.operations, data.logs, collected.process_events, final_s, collected.leased, data.compacted
+        )
+        return data.unless_unread(found, "log")
 
 
 class _PastReads(EtcdMonitor):
     def judge(self, data: RunData) -> Judgement:
         operations = data.collected.operations
         self.exercised = any(one.outcome == Outcome.OK and one.serializable for one in operations)
-        return past_reads(operations, data.log)
+        return past_reads(operations, data.log, leased=data.collected.leased)
 
 
 class _Ordered(EtcdMonitor):

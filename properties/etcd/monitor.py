@@ -14,7 +14,8 @@ from kchaos.errors import InvalidScenario
 from kchaos.history.etcd.anomaly import Anomaly, Judgement
 from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.member_witnesses import MemberActivity
-from kchaos.history.etcd.run_marks import ParsedMarks, majority_log
+from kchaos.history.etcd.run_marks import ParsedMarks, longest_like, majority_log
+from kchaos.history.etcd.watched_log import WatchedLog
 from kchaos.history.etcd.watches import LATE, WatchResults, watches
 from kchaos.history.record import Mark
 from kchaos.properties.user.declared import UNDECIDED
@@ -29,20 +30,38 @@ class RunData:
         """The monitor that collects the marks."""
 
     @cached_property
-    def logs(self) -> dict[str, Log]:
-        """Return the history of each member."""
+    def _read_logs(self) -> dict[str, Log]:
         return self.collected.logs()
+
+    @property
+    def compacted(self) -> bool:
+        """Return whether a member no longer had its whole history at the end."""
+        return any(log.first > 1 for log in self._read_logs.values())
+
+    @cached_property
+    def logs(self) -> dict[str, Log]:
+        """Return the history of each member, including what watchers received of its compacted part."""
+        if not self.compacted:
+            return self._read_logs
+        watched = WatchedLog(self.collected.streams)
+        return {member: watched.before(log) for member, log in self._read_logs.items()}
 
     @cached_property
     def log(self) -> Log | None:
-        """Return the history that most members have."""
-        return majority_log(self.logs)
+        """Return the history that most members have or, if none was read, the one that watchers received."""
+        log = majority_log(self.logs)
+        if log is None:
+            return WatchedLog(self.collected.streams).alone()
+        # A lease may end between the final reads of two members.
+        return longest_like(log, self.logs) if self.collected.leased else log
 
     @cached_property
     def watched(self) -> WatchResults:
         """Return the results of the watch checks."""
         found = self.collected
-        return watches(found.streams, found.operations, self.log, found.late, tuple(self.logs.values()), self.final_s)
+        return watches(
+            found.streams, found.operations, self.log, found.late, tuple(self.logs.values()), self.final_s, found.leased
+        )
 
     @property
     def activity(self) -> MemberActivity:

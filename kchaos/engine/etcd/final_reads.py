@@ -63,6 +63,7 @@ async def final_reads(
 
     With ``label``, labels are recorded in place of values.
     """
+    keys = keys or (FIRST,)  # an empty store must be read too, to learn its revision
     reads = await _reads(workload, clients, keys, within_s, label)
     behind = [member for member, revision in reads.items() if 0 < revision < max(reads.values())]
     reads |= await _reads(workload, behind, keys, within_s, label)
@@ -130,13 +131,22 @@ async def _await_agreement(
 
 
 async def _hash(recorder: Recorder, member: str, client: Client, revision: int) -> None:
-    """Record a member's hash as of a revision."""
+    """Record a member's hash as of a revision (0: its newest)."""
     try:
         got = await client.hash_kv(revision, timeout_s=HASH_TIMEOUT_S)
     except CallError as error:
-        recorder.mark("unread", member=member, unread="hash", error=str(error))
+        if revision and error.compacted:  # some versions refuse even the compact revision itself
+            await _hash(recorder, member, client, 0)
+        else:
+            recorder.mark("unread", member=member, unread="hash", error=str(error))
     else:
-        recorder.mark("hash", member=member, revision=revision, hash=got.hash, compact_revision=got.compact_revision)
+        recorder.mark(
+            "hash",
+            member=member,
+            revision=revision or got.revision,
+            hash=got.hash,
+            compact_revision=got.compact_revision,
+        )
 
 
 async def _logs(
@@ -150,8 +160,6 @@ async def _logs(
         except CallError as error:
             recorder.mark("unread", member=member, unread="log", error=str(error))
             continue
-        if start > revision:
-            continue  # compacted up to its last revision, so it has no history
         if label:
             log = [(key, label(value), mod, create, version) for key, value, mod, create, version in log]
         same = next((other for other, found in known.items() if found == (start, revision, log)), None)
@@ -171,7 +179,7 @@ async def _kept_history(client: Client, revision: int, within_s: float) -> tuple
             return start, await history(client, revision, within_s=within_s, start=start)
         except _CompactedError as error:
             # Not the compact revision itself: some versions drop its deletions (etcd issue 18089).
-            start = error.revision + 1
+            start = min(error.revision, revision) + 1
 
 
 async def history(client: Client, revision: int, *, within_s: float, start: int = 1) -> list[Change]:

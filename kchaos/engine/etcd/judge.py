@@ -45,6 +45,13 @@ NOT_MODELLED = (
     "two network faults never overlap (that can hang Toxiproxy 2.12)",
 )
 """What a run does not test."""
+NOT_MODELLED_WITH_KUBERNETES = (
+    "etcd's authentication and defragmentation are not part of the workload",
+    "lists are not checked against etcd's history, and neither is the time at which a lease ends",
+    "disks are not damaged: a killed member keeps what it wrote, synced or not, and a replaced one starts empty",
+    *NOT_MODELLED[2:],
+)
+"""The same for a run whose clients are API servers."""
 
 
 def result_of(run: Run, *, command: str, saved: str, kinds: Sequence[str] = ()) -> EtcdResult:
@@ -89,6 +96,9 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
     rate = counts[Outcome.OK] / seconds if seconds > 0 else 0.0
     exercised = monitors.exercised()
     wrong = [prop for prop, violation in (*broken, *inconclusive) if violation.severity is Severity.ERROR]
+    header = run.header.scenario
+    inputs = header.get("inputs", {})
+    kubernetes = inputs.get("workload") == "kubernetes"
     coverage = Coverage(
         properties={
             prop.id: _outcome(prop, broken, inconclusive, cut_short=bool(why))
@@ -100,10 +110,8 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
         faults_bit=_names(one.name for one in faults if one.bit),
         faults_inert=_names(one.name for one in faults if not one.bit),
         faults_never=tuple(name for name in kinds if all(one.name != name for one in faults)),
-        remarks=tuple(_remarks(counts, rate, coverage_of=exercised)),
+        remarks=tuple(_remarks(counts, rate, coverage_of=exercised, low_rate=0 if kubernetes else LOW_RATE)),
     )
-    header = run.header.scenario
-    inputs = header.get("inputs", {})
     ended = any(mark.what == "phase" and mark.data["name"] == "final" for mark in marks)
     verdict, reasons = _verdict(
         findings,
@@ -141,7 +149,7 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
         ),
         run=saved,
         digest=run.digest,
-        not_modelled=NOT_MODELLED,
+        not_modelled=NOT_MODELLED_WITH_KUBERNETES if kubernetes else NOT_MODELLED,
     )
 
 
@@ -272,9 +280,9 @@ def _names(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(names))
 
 
-def _remarks(counts: Counter[str], rate: float, coverage_of: Sequence[str]) -> Iterable[str]:
+def _remarks(counts: Counter[str], rate: float, coverage_of: Sequence[str], low_rate: float) -> Iterable[str]:
     total = sum(counts.values())
-    if counts[Outcome.OK] and rate < LOW_RATE:
+    if counts[Outcome.OK] and rate < low_rate:
         yield (
             f"only {rate:.0f} operations per second were acknowledged: a slow machine or a long outage; "
             f"this is not a failure, but little was tested"

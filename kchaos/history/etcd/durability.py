@@ -21,8 +21,14 @@ def durable(
     logs: Mapping[str, Log],
     process_events: Sequence[ProcessEvent] = (),
     final_s: float | None = None,
+    leased: tuple[str, ...] = (),
+    compacted: bool = False,
 ) -> Judgement:
-    """Check durability against each member's log or, without logs, against the reads called from ``final_s`` on."""
+    """Check durability against each member's log or, without logs, against the reads called from ``final_s`` on.
+
+    If the store was ``compacted``, only those reads show that a member still has an early change, so they count too.
+    etcd may itself delete keys with a prefix in ``leased``.
+    """
     written = [(number, one) for number, one in enumerate(operations) if one.outcome == Outcome.OK and is_write(one)]
     anomalies: list[Anomaly] = []
     omitted = 0
@@ -30,12 +36,12 @@ def durable(
         lost = [
             pair
             for pair in written
-            if pair[1].revision >= log.first and not _matches(pair[1], log.revisions.get(pair[1].revision, ()))
+            if not _matches(pair[1], log.revisions.get(pair[1].revision, ())) and not log.unseen(pair[1].revision)
         ]
-        anomalies += [_lost(number, one, log, logs, process_events) for number, one in lost[:MAX_PER_RULE]]
+        anomalies += [_lost(number, one, log, logs, process_events, written) for number, one in lost[:MAX_PER_RULE]]
         omitted += len(lost[MAX_PER_RULE:])
-    if not logs and final_s is not None:
-        anomalies += _by_reads(operations, written, final_s)
+    if (compacted or not logs) and not anomalies and final_s is not None:
+        anomalies += _by_reads(operations, written, final_s, leased)
     return judgement(anomalies, omitted=omitted)
 
 
@@ -73,7 +79,12 @@ def _matches(one: Operation, events: Sequence[Event]) -> bool:
 
 
 def _lost(
-    number: int, one: Operation, log: Log, logs: Mapping[str, Log], process_events: Sequence[ProcessEvent]
+    number: int,
+    one: Operation,
+    log: Log,
+    logs: Mapping[str, Log],
+    process_events: Sequence[ProcessEvent],
+    written: Sequence[tuple[int, Operation]],
 ) -> Anomaly:
     events = log.revisions.get(one.revision, ())
     whose = f"the history of {log.member}"
@@ -87,7 +98,7 @@ def _lost(
     else:
         actual = f"{whose} holds nothing at revision {one.revision}"
     witnesses = [Witness(-1, None, actual)]
-    elsewhere = _find_elsewhere(one, log)
+    elsewhere = _find_elsewhere(one, log, written)
     if elsewhere is not None:
         witnesses.append(Witness(-1, None, f"{whose} holds it elsewhere: {elsewhere.describe()}"))
     holding = [
@@ -109,26 +120,31 @@ def _lost(
     return Anomaly(OTHERWISE if events else LOST, message, one.return_s, (witness(number, one), *witnesses))
 
 
-def _find_elsewhere(one: Operation, log: Log) -> Event | None:
+def _find_elsewhere(one: Operation, log: Log, written: Sequence[tuple[int, Operation]]) -> Event | None:
     """Return an event that has the content of a change but a different revision, if the log has one."""
     wanted = {(key, value) for key, value in one.writes if value is not None}
+    # Values may repeat, and the same value from another acknowledged call is not this change.
+    taken = {other.revision for _, other in written if not wanted.isdisjoint(other.writes)}
     for events in log.revisions.values():
         for event in events:
-            if (event.key, event.value) in wanted and event.mod_revision != one.revision:
+            if (event.key, event.value) in wanted and event.mod_revision not in taken:
                 return event
     return None
 
 
 def _by_reads(
-    operations: Sequence[Operation], written: Sequence[tuple[int, Operation]], final_s: float
+    operations: Sequence[Operation], written: Sequence[tuple[int, Operation]], final_s: float, leased: tuple[str, ...]
 ) -> list[Anomaly]:
     """Check that the final reads see the last acknowledged change to each key, or a later one."""
     last: dict[str, tuple[int, Operation]] = {}
-    deleted = {key for one in operations if one.outcome != Outcome.FAILED for key, value in one.writes if value is None}
     for number, one in written:
         for key, _ in one.writes:
             if key not in last or last[key][1].revision < one.revision:
                 last[key] = (number, one)
+    deleted = {key for key, (_, one) in last.items() if (key, None) in one.writes or key.startswith(leased)}
+    deleted |= {
+        key for one in operations if one.outcome == Outcome.UNKNOWN for key, value in one.writes if value is None
+    }
     out = []
     for number, read in enumerate(operations):
         if not is_final_read(read, final_s):

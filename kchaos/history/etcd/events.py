@@ -37,10 +37,24 @@ class Log(NamedTuple):
     """The events of each revision, sorted by key. The order within a revision has no meaning."""
     misplaced: tuple[str, Event, Event] | None = None
     """The first event delivered out of "order" or "twice", as (rule, the earlier event, that event)."""
+    partial_to: int = 0
+    """Up to this revision, one that is not in ``revisions`` may exist: no watcher received it before compaction."""
+
+    def unseen(self, revision: int) -> bool:
+        """Return whether a revision is missing only because it could not be read."""
+        return revision < self.first or (revision <= self.partial_to and revision not in self.revisions)
+
+    def expiries(self, leased: tuple[str, ...]) -> frozenset[int]:
+        """Return the revisions that only delete keys with these prefixes, as the end of a lease does."""
+        return frozenset(
+            revision
+            for revision, events in (self.revisions.items() if leased else ())
+            if events and all(one.value is None and one.key.startswith(leased) for one in events)
+        )
 
     def covers(self, revision: int) -> bool:
-        """Return whether a revision is within the log's range."""
-        return self.first <= revision <= self.last
+        """Return whether the log says what happened at a revision."""
+        return self.first <= revision <= self.last and (revision > self.partial_to or revision in self.revisions)
 
 
 def events_of(rows: Sequence[Sequence[Any]]) -> list[Event]:
@@ -52,12 +66,17 @@ def log_of(member: str, events: Iterable[Event], first: int, last: int) -> Log:
     """Build a member's log from its events, given in the order they were delivered."""
     by_revision: dict[int, list[Event]] = {}
     misplaced = newest = None
+    keys: set[str] = set()
+    """Those of the latest revision, which has thousands when a lease ends."""
     for event in events:
         there = by_revision.setdefault(event.mod_revision, [])
-        if there and misplaced is None:
+        if not there:
+            keys.clear()
+        elif misplaced is None and (event.key in keys or there[-1] is not newest):
             again = next((one for one in there if one.key == event.key), None)
             misplaced = ("twice", again, event) if again is not None else None
         there.append(event)
+        keys.add(event.key)
         if newest is None or event.mod_revision >= newest.mod_revision:
             newest = event
         elif misplaced is None:

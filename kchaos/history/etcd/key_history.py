@@ -11,11 +11,12 @@ from kchaos.history.etcd.operations import Operation, Outcome
 
 
 class KeyHistory:
-    """Events by key. If ``complete`` is true, an event that is not here did not happen."""
+    """Events by key. ``complete`` is true if they come from a log."""
 
     def __init__(self, operations: Sequence[Operation], log: Log | None) -> None:
         self.complete = log is not None
-        self.first = log.first if log is not None else 1
+        self._partial_to = max(log.first - 1, log.partial_to) if log is not None else 0
+        self._seen = sorted(log.revisions) if log is not None and self._partial_to else []
         self.last = log.last if log is not None else 0
         self._revisions: dict[str, list[int]] = {}
         self._events: dict[str, list[Event]] = {}
@@ -33,6 +34,14 @@ class KeyHistory:
         revisions = self._revisions.get(key, ())
         found = bisect_right(revisions, revision)
         return self._events[key][found - 1] if found else None
+
+    def knows(self, key: str, revision: int) -> bool:
+        """Return whether the log has all revisions since the key's last known change, so that :meth:`at` is exact."""
+        if not self._partial_to:
+            return self.complete
+        event = self.at(key, revision)
+        low, high = event.mod_revision if event is not None else 1, min(revision, self._partial_to)
+        return high <= low or bisect_right(self._seen, high) - bisect_right(self._seen, low) == high - low
 
 
 def _acknowledged(operations: Sequence[Operation]) -> list[Event]:

@@ -21,35 +21,68 @@ from kchaos.history.etcd.events import Log
 from kchaos.history.etcd.explain import Explainer
 from kchaos.history.etcd.operations import Operation
 from kchaos.history.etcd.replay import Replay
-from kchaos.history.etcd.revision_order import against_real_time, gaps, place, timed, two_at_one_revision
+from kchaos.history.etcd.revision_order import (
+    FIRST_REVISION,
+    Placed,
+    against_real_time,
+    gaps,
+    place,
+    timed,
+    two_at_one_revision,
+)
 from kchaos.history.etcd.search import Search
 
 EFFORT = 3_000_000
 """How many operations a search may replay or revisit before it gives up: about five seconds of work."""
 
 
-def linearizable(operations: Sequence[Operation], log: Log | None = None, effort: int | None = None) -> Judgement:
+def linearizable(
+    operations: Sequence[Operation], log: Log | None = None, effort: int | None = None, leased: tuple[str, ...] = ()
+) -> Judgement:
     """Check a history that started with an empty store at revision 1 and includes every write.
 
     Serializable reads are skipped because they may be stale (see :mod:`kchaos.history.etcd.serializable`). If ``log``
     is given, it must contain each change with its revision and content, and it shows what unanswered writes did.
-    ``effort`` defaults to :data:`EFFORT`.
+    ``effort`` defaults to :data:`EFFORT`. Values need not be unique.
+
+    etcd may itself delete any keys with a prefix in ``leased``, and only the log shows which. So a response after a gap
+    that the log does not cover can make the verdict "unknown", but is a violation only if its revision is wrong.
     """
     effort = EFFORT if effort is None else effort
     placed = place(operations)
+    expiries = log.expiries(leased) if log is not None else frozenset()
+    found = _check(operations, placed, log, effort, expiries)
+    if found.verdict == "ok" or not leased or placed.doubled:
+        return found
+    last = max(max(placed.position, default=0) >> 1, log.last if log is not None else 0)
+    free = (at for at in range(FIRST_REVISION + 1, last + 1) if at not in placed.writer)
+    unseen = next((at for at in free if log is None or not log.covers(at)), None)
+    if unseen is None:
+        return found
+    earlier = placed._replace(order=[index for index in placed.order if placed.position[index] < 2 * unseen])
+    log = log._replace(last=min(log.last, unseen - 1)) if log is not None else None
+    found = _check(operations, earlier, log, effort, expiries)
+    reason = f"revision {unseen} is in no history, so it is not known whether the end of a lease deleted keys there"
+    return Judgement("unknown", reason=reason) if found.verdict == "ok" else found
+
+
+def _check(
+    operations: Sequence[Operation], placed: Placed, log: Log | None, effort: int, expiries: frozenset[int]
+) -> Judgement:
+    """Compare all operations with real time, and replay those in ``placed.order``."""
     times = timed(operations, placed)
     anomalies = [*two_at_one_revision(operations, placed), *against_real_time(operations, times)]
     omitted = len(placed.doubled) + len(times.inverted) - len(anomalies)
     if placed.doubled:
         return judgement(anomalies, omitted=omitted)  # two changes at one revision can't be replayed
-    free, unfillable = gaps(operations, placed, times, log)
+    free, unfillable = gaps(operations, placed, times, log, expiries)
     anomalies += unfillable
     if unfillable:
         return judgement(anomalies, omitted=omitted)
     explainer = Explainer(operations, placed, len(free), log)
     if not free:
         return judgement([*anomalies, *_replayed(Replay(operations, placed, log), explainer)], omitted=omitted)
-    found = Search(operations, placed, times, free, log, effort).run()
+    found = Search(operations, placed, times, free, log, effort, expiries).run()
     if found.assigned:
         return judgement(anomalies, omitted=omitted)
     if not found.exhausted:

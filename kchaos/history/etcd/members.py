@@ -51,8 +51,7 @@ def members_agree(
 
 
 def _first_difference(a: Log, b: Log) -> int | None:
-    low, high = max(a.first, b.first), min(a.last, b.last)
-    for revision in sorted({one for log in (a, b) for one in log.revisions if low <= one <= high}):
+    for revision in sorted({one for log in (a, b) for one in log.revisions if a.covers(one) and b.covers(one)}):
         if a.revisions.get(revision, ()) != b.revisions.get(revision, ()):
             return revision
     return None

@@ -142,12 +142,12 @@ class Replay:
             else:
                 self.state[key] = have
 
-    def fill(self, operation: Operation) -> bool:
-        """Apply an unknown write at the next revision, and return whether that agrees with the log."""
+    def fill(self, writes: Sequence[tuple[str, str | None]]) -> bool:
+        """Apply an unknown write or an expiry at the next revision, and return whether that agrees with the log."""
         assert self._undo is not None, "what may have happened must be undoable"
         self.revision += 1
-        before = {key: self.state.get(key) for key, _ in operation.writes}
-        for key, value in operation.writes:
+        before = {key: self.state.get(key) for key, _ in writes}
+        for key, value in writes:
             have = before[key]
             self._undo.append((key, have))
             if value is None:

@@ -141,11 +141,16 @@ def against_real_time(operations: Sequence[Operation], timed_: Timed) -> list[An
 
 
 def gaps(
-    operations: Sequence[Operation], placed: Placed, timed_: Timed, log: Log | None = None
+    operations: Sequence[Operation],
+    placed: Placed,
+    timed_: Timed,
+    log: Log | None = None,
+    expiries: frozenset[int] = frozenset(),
 ) -> tuple[list[int], list[Anomaly]]:
     """Return the gaps (revisions that no acknowledged change took), and an anomaly if unknown writes can't fill them.
 
-    With a ``log``, all revisions up to its last are known to exist, even if no response mentions them.
+    With a ``log``, all revisions up to its last are known to exist, even if no response mentions them. Gaps among
+    ``expiries`` need no write.
 
     An unknown write can take any revision above its floor, so the j-th lowest gap needs j writes that can take it or an
     earlier gap. A write that can take one gap can take all later ones, so for timing this condition is also sufficient
@@ -154,7 +159,7 @@ def gaps(
     floors = sorted(timed_.floor.values())
     found: list[int] = []
     last = FIRST_REVISION
-    able = 0
+    able = needed = 0
     end = log.last if log is not None else 0
     for place_, index in enumerate((*placed.order, -1)):
         at = placed.position[index] if index >= 0 else 2 * end + 1
@@ -164,7 +169,8 @@ def gaps(
         while low <= high:
             while able < len(floors) and floors[able] < low:
                 able += 1
-            if len(found) >= able:
+            needed += low not in expiries
+            if needed > able:
                 return found, [_unfillable_gap(operations, placed, log, (low, high), place_, able)]
             found.append(low)
             low += 1

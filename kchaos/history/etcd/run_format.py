@@ -4,6 +4,8 @@ A run of `kchaos etcd` has the same file format as any other run: a header, the 
 and the digest. `t` and every field that ends in `_s` are seconds since the start of the run, on one monotonic clock in
 the kchaos process. The scenario in the header has `system: etcd`. Its `inputs` list the faults that could be injected
 (`faults`), whether the user named them (`named`), the workload (`clients`, `rate`) and the command line (`command`).
+
+If `inputs` has `workload: kubernetes`, the clients were API servers. Each value is then recorded as a short digest.
 """
 
 from __future__ import annotations
@@ -42,7 +44,7 @@ MARKS: tuple[MarkFormat, ...] = (
         "watch",
         ("watcher", "member", "prefix", "from_revision", "single"),
         "A watch is requested. `from_revision` 0 means from now on. `single` is present, and true, "
-        "if `prefix` is the one key being watched.",
+        "if `prefix` is the one key being watched. An empty `prefix` means all keys.",
     ),
     MarkFormat("watch-created", ("watcher", "revision"), "etcd confirmed the watch."),
     MarkFormat(
@@ -84,7 +86,8 @@ MARKS: tuple[MarkFormat, ...] = (
     MarkFormat(
         "member",
         ("member", "event"),
-        "A member's process changed state: `started`, `killed`, `restarted`, `paused`, `resumed` or `exited`.",
+        "A member's process changed state: `started`, `killed`, `restarted`, `paused`, `resumed` or `exited`. "
+        "`replaced` means that it starts again with a new id and an empty disk.",
     ),
     MarkFormat(
         "fault",
@@ -109,7 +112,8 @@ MARKS: tuple[MarkFormat, ...] = (
         "log",
         ("member", "from_revision", "revision", "events", "same_as"),
         "After settling: each member's whole history from revision 1, read with watches and recorded in parts. "
-        "`events` are as in `watched`. If another member has the same history, `same_as` names it instead.",
+        "`events` are as in `watched`. If another member has the same history, `same_as` names it instead. "
+        "After a compaction it starts later, and the checkers take the earlier part from the watchers of all keys.",
     ),
     MarkFormat(
         "final",
@@ -127,5 +131,7 @@ MARKS: tuple[MarkFormat, ...] = (
         "The run ended early, because of Ctrl-C or a failure in the cluster's environment. "
         "Only `evidence` marks follow it.",
     ),
+    MarkFormat("leased", ("prefix",), "Keys with this prefix have leases, so etcd may delete them without a call."),
+    MarkFormat("compact", ("member", "revision"), "A member is about to be asked to compact the store at `revision`."),
     MarkFormat("panic", ("member", "line"), "A member's log contains a panic or a fatal error."),
 )

@@ -58,6 +58,19 @@ class WatchStream:
         first = next((one.events[0].mod_revision for one in self.responses if one.events), after)
         return first if self.confirmed_late and self.known_revision < first < after else after
 
+    @property
+    def all_keys(self) -> bool:
+        """Return whether the watch covers every key, and so must deliver every revision."""
+        return not self.prefix and not self.single
+
+    def delivered(self) -> dict[int, dict[str, Event]]:
+        """Return the events that arrived, by revision and key."""
+        got: dict[int, dict[str, Event]] = {}
+        for response in self.responses:
+            for event in response.events:
+                got.setdefault(event.mod_revision, {})[event.key] = event
+        return got
+
     def wants(self, key: str) -> bool:
         """Return whether the watch covers a key."""
         return key == self.prefix if self.single else key.startswith(self.prefix)
@@ -154,6 +167,8 @@ class ParsedMarks:
         self.phases: list[tuple[float, str]] = []
         self.members: dict[str, None] = {}
         """Member names, in order of first appearance."""
+        self.leased: tuple[str, ...] = ()
+        """Prefixes of the keys that etcd may delete by itself."""
         self._current: dict[str, WatchStream] = {}
         self._parts: dict[str, list[tuple[int, int, list[Event]]]] = {}
         self._same: dict[str, str] = {}
@@ -183,7 +198,11 @@ class ParsedMarks:
             "watch-late": self._late,
             "unread": self._unread,
             "versions": self._versions,
+            "leased": self._leased,
         }
+
+    def _leased(self, mark: Mark) -> None:
+        self.leased += (msgspec.convert(mark.data["prefix"], str),)
 
     def _versions(self, mark: Mark) -> None:
         self._confirms_late = confirms_late(str(mark.data.get("etcd", "")))
@@ -297,7 +316,7 @@ class ParsedMarks:
         self.unread.append(Unread(mark.data["member"], mark.data["unread"], str(mark.data["error"])))
 
     def logs(self) -> dict[str, Log]:
-        """Return the full history of each member that it could be read from."""
+        """Return the history, since its last compaction, of each member that it could be read from."""
         out = {
             member: log_of(
                 member,
@@ -332,6 +351,12 @@ def majority_log(logs: Mapping[str, Log]) -> Log | None:
         else:
             same.append(log)
     return max(groups, key=lambda group: (len(group), group[0].last), default=[None])[0]
+
+
+def longest_like(log: Log, logs: Mapping[str, Log]) -> Log:
+    """Return the longest log that holds all of ``log``."""
+    longer = [one for one in logs.values() if one.last > log.last and log.revisions.items() <= one.revisions.items()]
+    return max(longer, key=lambda one: one.last, default=log)
 
 
 def _number(value: Any, what: str = "revision") -> int:

@@ -26,6 +26,8 @@ from kchaos.history.etcd.revision_order import Placed, Timed
 
 ANY = ""
 """In a class, a value that was never read. In a demand, any value. Real values have a prefix (:func:`_tagged`)."""
+EXPIRY = -1
+"""In place of an operation's index: the end of a lease, which no client requests."""
 
 
 @dataclass(slots=True, eq=False)
@@ -50,7 +52,7 @@ class Node:
     mark: tuple[int, int]
     options: list[WriteClass]
     touches: frozenset[str]
-    """Keys that this gap may have changed, regardless of earlier choices."""
+    """Keys whose state may depend on the choice for this gap, regardless of earlier choices."""
     conflicts: set[int]
     """Earlier nodes whose choices caused an option here to be rejected."""
     chosen: WriteClass | None = None
@@ -88,7 +90,9 @@ class Search:
         gaps: Sequence[int],
         log: Log | None,
         effort: int,
+        expiries: frozenset[int] = frozenset(),
     ) -> None:
+        self._expiries = expiries
         self._operations = operations
         self._placed = placed
         self._gaps = gaps
@@ -158,7 +162,9 @@ class Search:
 
     def _push(self, gap: int, at: int) -> None:
         options = list(self._options(gap, at))
-        touches = frozenset(key for one in options for key in one.effects)
+        # Where the log dictates the change, every option leaves the same state, so trying another one repairs nothing.
+        logged = self._log is not None and self._log.covers(gap)
+        touches = frozenset(() if logged else (key for one in options for key in one.effects))
         number = len(self._nodes)
         self._nodes.append(Node(gap, at, self._replay.mark(), options, touches, set()))
         if gap not in self._demands:
@@ -197,7 +203,7 @@ class Search:
                 node.conflicts.update(self._before(number, key))
             return False  # it would have changed nothing, and taken no revision
         member = one.members[len(one.users)]
-        if not self._replay.fill(self._operations[member]):
+        if not self._replay.fill(tuple(one.effects.items()) if member == EXPIRY else self._operations[member].writes):
             self._replay.rewind(node.mark)
             for key in one.effects:
                 node.conflicts.update(self._before(number, key))
@@ -310,6 +316,10 @@ class Search:
                         yield one
             return
         if not demand:
+            return
+        if gap in self._expiries:
+            # An unknown delete may fit too, but leaving it free for another gap is never worse.
+            yield WriteClass((), demand, [EXPIRY], [0])
             return
         key = min(demand, key=lambda one: (demand[one] == ANY, demand[one] is None, one))
         exact = self._log is not None and self._log.covers(gap)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Sequence
+from functools import cache
 
 from kchaos.history.etcd.anomaly import Anomaly, Judgement, anomaly, describe_key, is_write, judgement, seconds, witness
 from kchaos.history.etcd.events import Event, Log
@@ -17,10 +18,14 @@ from kchaos.history.etcd.operations import KeyState, Operation, Outcome
 from kchaos.history.etcd.writers import Authors
 
 
-def past_reads(operations: Sequence[Operation], log: Log | None = None) -> Judgement:
-    """Check the serializable reads against ``log`` or, without one, the acknowledged and unanswered writes."""
+def past_reads(operations: Sequence[Operation], log: Log | None = None, leased: tuple[str, ...] = ()) -> Judgement:
+    """Check the serializable reads against ``log`` or, without one, the acknowledged and unanswered writes.
+
+    etcd may itself delete keys with a prefix in ``leased``.
+    """
     past = KeyHistory(operations, log)
-    makers = Authors(operations)
+    without_log = cache(lambda: past if log is None else KeyHistory(operations, None))
+    makers = Authors(operations, leased)
     writers = sorted(
         (one.revision, number) for number, one in enumerate(operations) if one.outcome == Outcome.OK and is_write(one)
     )
@@ -42,6 +47,8 @@ def past_reads(operations: Sequence[Operation], log: Log | None = None) -> Judge
         for key, value in one.writes
         if value is None
     }
+    if leased:
+        maybe |= {(key, None) for one in operations for key in one.reads if key.startswith(leased)}
     by_revision = dict(writers)
     anomalies = []
     for number, one in enumerate(operations):
@@ -65,10 +72,14 @@ def past_reads(operations: Sequence[Operation], log: Log | None = None) -> Judge
             )
         elif past.complete and one.revision > past.last and up_to < len(revisions):
             continue  # beyond the end of the log
-        for seen in one.seen if one.revision >= past.first else ():
-            found = _why_impossible(seen, past.at(seen.key, one.revision), one.revision, past.complete, maybe)
+        for seen in one.seen:
+            # A lease can still end after the log was read.
+            exact = past.knows(seen.key, one.revision) and not (
+                one.revision > past.last and seen.key.startswith(leased)
+            )
+            event = (past if exact else without_log()).at(seen.key, one.revision)
+            found = _why_impossible(seen, event, one.revision, exact, maybe)
             if found:
-                event = past.at(seen.key, one.revision)
                 wrote = [
                     by_revision.get(at) for at in (seen.mod_revision, event.mod_revision if event is not None else 0)
                 ]

@@ -46,13 +46,15 @@ class ActualChanges(NamedTuple):
     first: int
     last: int
     authors: Authors
+    partial_to: int = 0
+    """As in :class:`Log`: up to here, whole revisions may be missing after all."""
 
 
-def actual_changes(operations: Sequence[Operation], log: Log | None) -> ActualChanges:
+def actual_changes(operations: Sequence[Operation], log: Log | None, leased: tuple[str, ...] = ()) -> ActualChanges:
     """Return the changes in the log or, without one, the acknowledged changes except ambiguous multi-key deletes."""
-    authors = Authors(operations)
+    authors = Authors(operations, leased)
     if log is not None:
-        return ActualChanges(log.revisions, sorted(log.revisions), True, log.first, log.last, authors)
+        return ActualChanges(log.revisions, sorted(log.revisions), True, log.first, log.last, authors, log.partial_to)
     found = {}
     for revision, number in authors.acknowledged.items():
         one = operations[number]
@@ -77,13 +79,14 @@ def watches(
     late: Sequence[LateWatcher] = (),
     logs: Sequence[Log] = (),
     final_s: float | None = None,
+    leased: tuple[str, ...] = (),
 ) -> WatchResults:
     """Check all watchers, and the watches that read the members' histories (``logs``).
 
     ``final_s`` is the start of the final reads, which determine where those histories end. A watcher that is merely
-    late makes completeness unknown.
+    late makes completeness unknown. etcd may itself delete keys with a prefix in ``leased``.
     """
-    known = actual_changes(operations, log)
+    known = actual_changes(operations, log, leased)
     ordered = [one for each in logs for one in misplaced(each)]
     complete: list[Anomaly] = []
     atomic: list[Anomaly] = []
@@ -100,8 +103,9 @@ def watches(
         together += several
         complete += missing
         atomic += torn
+        complete += _skipped_by_all(stream, last, known, operations)
         complete += too_soon(stream, known.authors, operations)
-        if log is not None and final_s is not None and last is not None and last > log.last:
+        if log is not None and final_s is not None and last is not None and last > max(log.last, log.partial_to):
             complete += vanished(stream, log, final_s)
     overdue: list[Anomaly] = []
     reasons: list[str] = []
@@ -231,10 +235,7 @@ def _compare(
         return 0, 0, [], []
     low, high = max(begins, known.first), min(last, known.last)
     reach = _reach(stream)
-    got: dict[int, dict[str, Event]] = {}
-    for response in stream.responses:
-        for event in response.events:
-            got.setdefault(event.mod_revision, {})[event.key] = event
+    got = stream.delivered()
     due = together = 0
     missing: list[Anomaly] = []
     torn: list[Anomaly] = []
@@ -288,7 +289,7 @@ def _compare(
                 )
             )
     for revision, events in got.items() if known.complete else ():
-        if low <= revision <= high:
+        if low <= revision <= high and revision > known.partial_to:
             extra = next(iter(events.values()))
             message = f"the watcher received: {extra.describe()}; the history holds nothing at this revision"
             missing.append(
@@ -300,6 +301,22 @@ def _compare(
                 )
             )
     return due, together, missing, torn
+
+
+def _skipped_by_all(
+    stream: WatchStream, last: int | None, known: ActualChanges, operations: Sequence[Operation]
+) -> Iterable[Anomaly]:
+    """Yield the first revision that a watch of all keys passed, and that is in no log because nobody received it."""
+    if not stream.all_keys or stream.begins is None or last is None:
+        return
+    # Revision 1 is the empty store. Every later one has an event.
+    for revision in range(max(stream.begins, 2), min(last, known.partial_to) + 1):
+        if revision not in known.revisions:
+            reach = _reach(stream)
+            message = f"revision {revision} was never delivered, though the watch of all keys reached revision {last}"
+            shown = _witnesses(stream, reach, revision, [], known, operations)
+            yield Anomaly("missing", message, _when(stream, reach, revision), shown)
+            return
 
 
 def _overdue(

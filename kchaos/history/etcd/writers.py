@@ -16,7 +16,8 @@ from kchaos.history.etcd.operations import Operation, Outcome
 class Authors:
     """Looks up the author of a change by revision and content. Operations are identified by their index."""
 
-    def __init__(self, operations: Sequence[Operation]) -> None:
+    def __init__(self, operations: Sequence[Operation], leased: tuple[str, ...] = ()) -> None:
+        """Deleting a key with a prefix in ``leased`` needs no author."""
         self._operations = operations
         self.acknowledged: dict[int, int] = {}
         self.unanswered: dict[tuple[str, str | None], int] = {}
@@ -27,6 +28,8 @@ class Authors:
                     self.acknowledged[one.revision] = number
             elif one.outcome == Outcome.UNKNOWN:
                 for change in one.writes:
+                    if change[1] is None and change[0].startswith(leased):
+                        continue
                     first = self.unanswered.setdefault(change, number)
                     if one.call_s < operations[first].call_s:
                         self.unanswered[change] = number

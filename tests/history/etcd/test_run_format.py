@@ -66,10 +66,11 @@ class _DeclaredOnly(dict[str, Any]):
 
 def test_the_reader_uses_only_declared_marks_and_fields() -> None:
     handlers = ParsedMarks().handlers()
-    assert FIELDS.keys() - handlers.keys() == {"fault", "evidence", "broken-off"}, "only the result needs these"
+    assert FIELDS.keys() - handlers.keys() == {"fault", "evidence", "broken-off", "compact"}, "no checker needs these"
     story = Story()
     story.more += [
         (0.0, "versions", {"etcd": "3.6.2"}),
+        (0.0, "leased", {"prefix": "k9"}),
         (1.9, "status", {"member": "m2", "error": "unavailable"}),
         (2.4, "log", {"member": "m4", "same_as": "m1"}),
         (2.4, "panic", {"member": "m2", "line": "panic: x"}),
