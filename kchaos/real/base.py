@@ -14,6 +14,7 @@ from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real.cluster import Clients
 from kchaos.real.links import Pair, ToxicLinks
 from kchaos.real.ports import HOST, Ports
+from kchaos.real.traffic import Traffic
 
 SIZES = (1, 3, 5)
 
@@ -67,6 +68,8 @@ class Base(ABC):
         self._versions: dict[str, str] = {}
         self._links: ToxicLinks | None = None
         self._lock = threading.RLock()
+        self._traffic = Traffic({})
+        self._stopping = threading.Event()
         self._owner = os.getpid()
 
     @property
@@ -91,16 +94,34 @@ class Base(ABC):
             raise HarnessError("the cluster is not started")
         return f"{HOST}:{self._link_ports[client, member]}"
 
-    @abstractmethod
     def start(self) -> None:
         """Start the cluster, and wait until every member serves a linearizable read.
 
         Raises HarnessError or InvalidScenario, after cleaning up.
         """
+        with self._lock:
+            self._bring_up()
+
+    def stop(self) -> None:
+        """Remove everything. Safe to call twice, after a failed start, and while another thread is starting."""
+        if self._is_fork():
+            return
+        self._stopping.set()
+        with self._lock:
+            self._stopping.clear()
+            self._clean()
 
     @abstractmethod
-    def stop(self) -> None:
-        """Remove everything. Safe to call twice, and after a failed start."""
+    def _bring_up(self) -> None:
+        """Do the work of :meth:`start`, calling :meth:`_check_not_stopping` while it waits."""
+
+    @abstractmethod
+    def _clean(self) -> None:
+        """Remove everything of the cluster, including what an interrupted start has not recorded yet."""
+
+    def _check_not_stopping(self) -> None:
+        if self._stopping.is_set():
+            raise HarnessError("the cluster was stopped while it was starting")
 
     def __enter__(self) -> Self:
         self.start()

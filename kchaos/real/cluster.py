@@ -56,6 +56,9 @@ class Links(Protocol):
     def heal(self) -> None:
         """Undo everything at once."""
 
+    def faulty(self) -> frozenset[tuple[str, str]]:
+        """Return the pairs that have a cut or a toxic."""
+
     def bytes(self) -> Mapping[tuple[str, str], LinkBytes]:
         """Return the byte counts between members since the start. A member that is down keeps its counts."""
 
@@ -88,7 +91,7 @@ class Cluster(Protocol):
     def stop(self) -> None:
         """Remove all processes, containers, networks, ports and folders.
 
-        Safe to call twice, or after a failed start.
+        Safe to call twice, after a failed start, and from any thread. A start that is under way fails.
         """
 
     def endpoint(self, member: str) -> str:
@@ -105,6 +108,9 @@ class Cluster(Protocol):
 
         Raises MemberExited if it exits at once.
         """
+
+    def wipe(self, member: str) -> None:
+        """Kill a member and drop its data, but not its log. Add it to the cluster anew before restarting it."""
 
     def pause(self, member: str) -> None:
         """Pause a member with SIGSTOP, or freeze its container."""

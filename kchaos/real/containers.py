@@ -16,8 +16,10 @@ it when the process ends) and is removed with the container, so there are no vol
 from __future__ import annotations
 
 import atexit
+import threading
 import time
 from collections.abc import Callable, Sequence
+from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
@@ -33,7 +35,8 @@ from kchaos.real.leases import Lease, sweep
 from kchaos.real.links import ToxicLinks
 from kchaos.real.logs import exited, reason
 from kchaos.real.ports import HOST, Ports
-from kchaos.real.processes import FLAGS, STARTED, reads
+from kchaos.real.probe import post
+from kchaos.real.startup import FLAGS, JOIN, STARTED, not_serving, reads
 from kchaos.real.toxiproxy import Toxiproxy
 from kchaos.real.traffic import Traffic
 
@@ -42,8 +45,6 @@ FIRST_LISTEN = 2400
 """Proxies to member j listen on this port plus j."""
 READY_WITHIN_S = 60.0
 POLL_S = 0.03
-READ_TIMEOUT_S = 0.25
-"""A read sent before there is a leader hangs, so it is retried; a new one succeeds as soon as there is a leader."""
 GONE_WITHIN_S = 30.0
 """How long a killed container may take to exit; Docker is slow on a busy machine."""
 TRIES = 3
@@ -68,6 +69,8 @@ class ContainerCluster(Base):
         super().__init__(size, flags, clients)
         self._image = image or images.ETCD
         self._toxiproxy = toxiproxy
+        self._swap_lock = threading.Lock()
+        """Held while reading from a member's container, so that it is not replaced meanwhile."""
         self._reset()
 
     def _reset(self) -> None:
@@ -80,12 +83,16 @@ class ContainerCluster(Base):
         self._proxies: dict[str, DockerContainer] = {}
         self._paused: set[str] = set()
         self._killed: set[str] = set()
+        self._wiped: set[str] = set()
+        """Members whose next restart replaces their container."""
+        self._old_logs: dict[str, list[str]] = {member: [] for member in self.members}
+        self._network = ""
+        self._ryuk_watches = False
         self._links = None
 
     # start and stop
 
-    def start(self) -> None:
-        """As in :class:`Base`."""
+    def _bring_up(self) -> None:
         if self._lease is not None:
             raise HarnessError("the cluster is started already")
         for attempt in range(TRIES):
@@ -95,7 +102,7 @@ class ContainerCluster(Base):
                 return
             except BaseException as error:  # Ctrl-C included, at any moment
                 try:
-                    self.stop()
+                    self._clean()
                 except HarnessError as left:  # the first error has the cause
                     error.add_note(str(left))
                 if not isinstance(error, HarnessError) or _TAKEN not in str(error) or attempt == TRIES - 1:
@@ -112,27 +119,22 @@ class ContainerCluster(Base):
         self._clients = {member: self._ports.take() for member in self.members}
         self._apis = {member: self._ports.take() for member in self.members if proxied}
         self._take_link_ports(self._ports)
-        network = daemon.network(f"kchaos-{lease.id}")
-        with ryuk(daemon):
-            self._proxies = dict(
-                zip(
-                    self._apis,
-                    daemon.start_all(self._toxiproxy_spec(member, network) for member in self._apis),
-                    strict=True,
-                )
-            )
-            specs = [self._etcd_spec(member, network) for member in self.members]
-            self._etcds = dict(zip(self.members, daemon.start_all(specs), strict=True))
+        self._check_not_stopping()
+        self._network = daemon.network(f"kchaos-{lease.id}")
+        with ryuk(daemon) as self._ryuk_watches:
+            started = daemon.each("start a container", self._start_member, self.members)
+        self._etcds = dict(zip(self.members, started, strict=True))
         # create the proxies only now, so that peers refuse connections until all have started (see STARTED)
         self._wait_for_members(lambda member: STARTED in self.log(member))
         servers = dict(zip(self._apis, daemon.each("set up Toxiproxy", self._create_proxies, self._apis), strict=True))
+        self._traffic = Traffic({member: self.endpoint(member) for member in self.members})
         self._links = ToxicLinks(
             {(a, b): (servers[a], f"{a}-{b}") for a in servers for b in servers if a != b}
             | {(a, b): (servers[b], f"{a}-{b}") for a, b in self._link_ports},
-            Traffic({member: self.endpoint(member) for member in self.members}),
+            self._traffic,
             self._paused.__contains__,
         )
-        self._wait_for_members(lambda member: reads(HOST, self._clients[member], READ_TIMEOUT_S))
+        self._wait_for_members(lambda member: reads(HOST, self._clients[member]))
         self._versions = {
             "etcd": self._version(),
             "backend": "containers",
@@ -141,6 +143,13 @@ class ContainerCluster(Base):
         }
         if proxied:
             self._versions["toxiproxy"] = servers["m1"].version()
+
+    def _start_member(self, member: str) -> DockerContainer:
+        """Start a member's Toxiproxy and then its etcd, without waiting for those of the others."""
+        daemon = self._docker()
+        if member in self._apis:
+            self._proxies[member] = daemon.start(self._toxiproxy_spec(member, self._network))
+        return daemon.start(self._etcd_spec(member, self._network))
 
     def _toxiproxy_spec(self, member: str, network: str) -> ContainerSpec:
         """Return the spec of a member's Toxiproxy container, which also holds the member's names and ports."""
@@ -171,6 +180,7 @@ class ContainerCluster(Base):
         container = self._proxies[member].get_wrapped_container()
         until = time.monotonic() + READY_WITHIN_S
         while True:
+            self._check_not_stopping()
             try:
                 server.version()
                 return server
@@ -214,6 +224,7 @@ class ContainerCluster(Base):
         waiting = list(self.members)
         until = time.monotonic() + READY_WITHIN_S
         while True:
+            self._check_not_stopping()
             results = [good(member) for member in waiting]
             waiting = [member for member, yes in zip(waiting, results, strict=True) if not yes]
             for member in waiting:
@@ -224,42 +235,34 @@ class ContainerCluster(Base):
             if not waiting:
                 return
             if time.monotonic() > until:
-                printed = reason(self.log(waiting[0]))
-                raise HarnessError(
-                    f"etcd {', '.join(waiting)} is not serving {READY_WITHIN_S:g} s after its start; "
-                    f"last log message: {printed}"
-                )
+                raise not_serving(waiting, READY_WITHIN_S, self.log(waiting[0]))
             time.sleep(POLL_S)
 
     def _version(self) -> str:
         """Return the etcd version of the running container, since the image's tag may be wrong."""
-        container = self._etcds["m1"].get_wrapped_container()
-        printed = self._docker().ask(
-            "ask etcd for its version", lambda: container.exec_run(["etcd", "--version"]).output
-        )
-        return etcd_version(bytes(printed).decode(errors="replace"), self._image)
+        try:
+            version = post(self.endpoint("m1"), "maintenance/status", {}, READY_WITHIN_S)["version"]
+        except (OSError, HTTPException, ValueError) as error:
+            raise HarnessError(f"etcd m1 stopped answering right after its start ({error}): run again") from error
+        return etcd_version(f"etcd Version: {version}", self._image)
 
-    def stop(self) -> None:
-        """Remove all containers, networks and ports. Safe to call twice, and after a failed start."""
-        if self._is_fork():
-            return
-        with self._lock:
-            daemon, lease, ports = self._daemon, self._lease, self._ports
-            try:
-                if daemon is not None:
-                    daemon.settle()
-                    if lease is not None:
-                        lease.clean(daemon.remove)
-                elif lease is not None:  # nothing was created yet
-                    lease.release()
-            finally:
+    def _clean(self) -> None:
+        daemon, lease, ports = self._daemon, self._lease, self._ports
+        try:
+            if daemon is not None:
+                daemon.settle()
                 if lease is not None:
-                    lease.leave()
-                if daemon is not None:
-                    daemon.close()
-                ports.close()
-                self._reset()
-                atexit.unregister(self.stop)
+                    lease.clean(daemon.remove)
+            elif lease is not None:  # nothing was created yet
+                lease.release()
+        finally:
+            if lease is not None:
+                lease.leave()
+            if daemon is not None:
+                daemon.close()
+            ports.close()
+            self._reset()
+            atexit.unregister(self.stop)
 
     # members
 
@@ -294,11 +297,34 @@ class ContainerCluster(Base):
         with self._lock:
             if self.state(member) != "exited":
                 return
-            container = self._container(member)
-            self._docker().ask(f"start {member} again", container.start)
+            if member in self._wiped:
+                self._replace_container(member)
+            else:
+                self._docker().ask(f"start {member} again", self._container(member).start)
             self._killed.discard(member)
             if self.state(member) == "exited":
                 raise exited(member, self.log(member))
+
+    def wipe(self, member: str) -> None:
+        """As in :class:`kchaos.real.cluster.Cluster`. The data goes with the container, at the restart."""
+        with self._lock:
+            self.kill(member)
+            self._wiped.add(member)
+        self._traffic.replaced(member)
+
+    def _replace_container(self, member: str) -> None:
+        """Start a new container before removing the old one, so that the member has one even if that fails."""
+        daemon, old = self._docker(), self._container(member)
+        log = self._read(member, old)
+        spec = self._etcd_spec(member, self._network)
+        spec = spec._replace(name=f"{spec.name}-{len(self._old_logs[member]) + 2}", command=[*spec.command, JOIN])
+        with ryuk(daemon, self._ryuk_watches):
+            new = daemon.ask(f"start a new {member}", lambda: daemon.start(spec))
+        with self._swap_lock:
+            self._etcds[member] = new
+            self._old_logs[member].append(log)
+        self._wiped.discard(member)
+        daemon.ask(f"remove the old {member}", lambda: old.remove(v=True))
 
     def pause(self, member: str) -> None:
         """Freeze a member, if it is running."""
@@ -316,9 +342,10 @@ class ContainerCluster(Base):
 
     def state(self, member: str) -> str:
         """Return running, paused or exited. Raises HarnessError if a container was removed or a Toxiproxy has ended."""
-        container = self._container(member)
-        assert self._lease is not None
-        states = self._docker().states(self._lease.id)
+        with self._swap_lock:
+            container = self._container(member)
+            assert self._lease is not None
+            states = self._docker().states(self._lease.id)
         for one in self._proxies:
             proxy = self._proxies[one].get_wrapped_container()
             if states.get(proxy.name) != "running":
@@ -347,7 +374,9 @@ class ContainerCluster(Base):
 
     def log(self, member: str) -> str:
         """Return a member's log, across all restarts."""
-        return self._read(member, self._container(member))
+        with self._swap_lock:
+            newest = self._read(member, self._container(member))
+            return "".join((*self._old_logs[member], newest))
 
     def _read(self, name: str, container: Any) -> str:
         return self._docker().ask(f"read the log of {name}", lambda: _text(container))
@@ -355,13 +384,14 @@ class ContainerCluster(Base):
     def keep_logs(self, folder: Path) -> Sequence[Path]:
         """Write the logs of all members and proxies into a folder, creating it if needed."""
         self._docker()
-        named = dict(self._etcds) | {f"toxiproxy-{member}": one for member, one in self._proxies.items()}
+        named = dict(self._etcds) | {f"toxiproxy-{member}": one for member, one in sorted(self._proxies.items())}
         kept = []
         try:
             folder.mkdir(parents=True, exist_ok=True)
             for name, container in named.items():
                 path = folder / f"{name}.log"
-                path.write_text(self._read(name, container.get_wrapped_container()), encoding="utf-8")
+                text = self.log(name) if name in self.members else self._read(name, container.get_wrapped_container())
+                path.write_text(text, encoding="utf-8")
                 kept.append(path)
         except OSError as error:
             raise HarnessError(f"the logs can't be saved in {folder}: {error.strerror}") from error

@@ -130,11 +130,8 @@ class Daemon:
         self._do("create a network", lambda: self.client.networks.create(name, driver="bridge", labels=self.labels))
         return name
 
-    def start_all(self, specs: Iterable[ContainerSpec]) -> list[DockerContainer]:
-        """Start several containers in parallel."""
-        return self.each("start a container", self._start, specs)
-
-    def _start(self, spec: ContainerSpec) -> DockerContainer:
+    def start(self, spec: ContainerSpec) -> DockerContainer:
+        """Start a container. Run it through :meth:`ask` or :meth:`each`."""
         container = DockerContainer(spec.image, docker_client_kw={"timeout": TIMEOUT_S})
         self._containers.append(container)
         endpoint = self.client.api.create_endpoint_config(aliases=list(spec.aliases))
@@ -220,6 +217,8 @@ class Daemon:
         self.client.close()
 
     def _do(self, doing: str, function: Callable[[], T]) -> T:
+        if not threading.main_thread().is_alive():  # Python is exiting, and its thread pools take no more work
+            return guarded(doing, function)
         return self._submitted(doing, function).result()
 
     def _submitted(self, doing: str, function: Callable[[], T]) -> Future[T]:
@@ -339,15 +338,15 @@ def unavailable(message: str, installed: bool, host: str) -> str:
 
 
 @contextlib.contextmanager
-def ryuk(daemon: Daemon) -> Iterator[bool]:
+def ryuk(daemon: Daemon, wanted: bool = True) -> Iterator[bool]:
     """Let Ryuk watch the containers started in this block if its image is available, and disable it otherwise.
 
-    Yields whether Ryuk is active. It stays off if the user disabled it. It is started here so that a Ryuk that fails to
-    come up is removed, not left half-started.
+    Yields whether Ryuk is active. It stays off if the user disabled it, or if it is not ``wanted``. It is started here
+    so that a Ryuk that fails to come up is removed, not left half-started.
     """
     with _ryuk_lock:
         before = testcontainers_config.ryuk_disabled
-        watches = not before and daemon.ask("start Ryuk", _start_ryuk(daemon))
+        watches = wanted and not before and daemon.ask("start Ryuk", _start_ryuk(daemon))
         testcontainers_config.ryuk_disabled = not watches
         try:
             yield watches

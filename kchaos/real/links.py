@@ -179,6 +179,11 @@ class ToxicLinks:
             self._layers.clear()
             self._apply()
 
+    def faulty(self) -> frozenset[Pair]:
+        """Return the pairs that have a cut or a toxic."""
+        with self._lock:
+            return frozenset(pair for layer in self._layers.values() for pair in layer.pairs)
+
     def bytes(self) -> Mapping[Pair, LinkBytes]:
         """Return the byte counts of each directed pair."""
         return self._traffic() if self._traffic is not None else self.ended()

@@ -6,11 +6,13 @@ client, so that a fault's evidence does not depend on the calls that the fault d
 
 from __future__ import annotations
 
+import json
 import re
 import urllib.error
 import urllib.request
 from collections.abc import Mapping
 from http.client import HTTPException
+from typing import Any
 
 TIMEOUT_S = 2.0
 PEER_TROUBLE = (
@@ -22,6 +24,12 @@ PEER_TROUBLE = (
 _SAMPLE = re.compile(r"^(\w+)(?:\{[^}]*\})? (\S+)$", re.MULTILINE)
 # members are local: ignore proxy settings
 _OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def post(endpoint: str, path: str, body: Mapping[str, Any], timeout_s: float = TIMEOUT_S) -> Any:
+    """Return the answer of etcd's JSON gateway to ``/v3/path``. Raises OSError, HTTPException or ValueError."""
+    with _OPENER.open(f"http://{endpoint}/v3/{path}", json.dumps(body).encode(), timeout_s) as response:
+        return json.load(response)
 
 
 def serves(endpoint: str, timeout_s: float = TIMEOUT_S) -> bool:

@@ -11,7 +11,6 @@ docs/adr/0007-peer-proxies-of-processes.md.
 from __future__ import annotations
 
 import atexit
-import http.client
 import json
 import shutil
 import signal
@@ -31,6 +30,7 @@ from kchaos.real.leases import Hook, Lease, remove, sweep
 from kchaos.real.links import ToxicLinks
 from kchaos.real.logs import TAKEN, exited, reason
 from kchaos.real.ports import HOST, Ports
+from kchaos.real.startup import FLAGS, JOIN, STARTED, not_serving, reads
 from kchaos.real.toxiproxy import Toxiproxy
 from kchaos.real.traffic import Traffic
 
@@ -39,29 +39,8 @@ READY_WITHIN_S = 30.0
 POLL_S = 0.01
 RECOVERS_WITHIN_S = 0.5
 """How long to watch a restarted member while it reads its data (measured: 10 to 25 ms for little data)."""
-STARTED = "became follower at term"
-"""The log line of a member that has started Raft.
-
-Before that, a new member asks each peer whether it already belongs to a cluster (etcd: isMemberBootstrapped). A peer
-that listens but does not serve yet costs a second; one that refuses the connection costs nothing.
-"""
 TRIES = 3
 """Attempts to start, each with new ports, in case another program takes one first."""
-FLAGS = (
-    # etcd's own defaults, written out since elections and the settling time of a run depend on them
-    "--heartbeat-interval",
-    "100",
-    "--election-timeout",
-    "1000",
-    "--initial-election-tick-advance=true",
-    # one JSON object a line on stderr, elections among them (3.4's default is another format)
-    "--logger",
-    "zap",
-    "--log-outputs",
-    "stderr",
-    "--log-level",
-    "info",
-)
 
 
 def address(index: int) -> str:
@@ -120,8 +99,7 @@ class ProcessCluster(Base):
 
     # start and stop
 
-    def start(self) -> None:
-        """As in :class:`Base`."""
+    def _bring_up(self) -> None:
         if self._lease is not None:
             raise HarnessError("the cluster is started already")
         path, version = binaries.etcd(self._binary)
@@ -148,18 +126,6 @@ class ProcessCluster(Base):
                 self._clean()
                 raise
 
-    def stop(self) -> None:
-        """Remove all processes, ports and folders. Safe to call twice, and after a failed start."""
-        if self._is_fork():
-            return
-        with self._lock:
-            if self._lease is None:
-                return
-            try:
-                self._end_all()
-            finally:
-                self._clean()
-
     def _end_all(self) -> None:
         """Kill all known processes at once, then wait for each."""
         processes = [member.process for member in self._running.values() if member.process is not None]
@@ -174,7 +140,6 @@ class ProcessCluster(Base):
                 process.stdout.close()
 
     def _clean(self) -> None:
-        """Remove everything of the cluster, including what an interrupted start has not recorded yet."""
         lease, folder, ports = self._lease, self._folder, self._ports
         try:
             self._end_all()
@@ -207,9 +172,10 @@ class ProcessCluster(Base):
         self._take_link_ports(self._ports)
         for (a, b), port in self._link_ports.items():
             proxies[a, b] = toxiproxy.create(f"{a}-{b}", f"{HOST}:{port}", f"{HOST}:{clients[b]}")
+        self._traffic = Traffic({name: f"{HOST}:{port}" for name, port in clients.items()})
         self._links = ToxicLinks(
             {pair: (toxiproxy, proxy.name) for pair, proxy in proxies.items()},
-            Traffic({name: f"{HOST}:{port}" for name, port in clients.items()}),
+            self._traffic,
             lambda name: name in self._running and self._running[name].paused,
         )
         routes = {
@@ -335,6 +301,7 @@ class ProcessCluster(Base):
         waiting = dict(self._running)
 
         def ready() -> bool:
+            self._check_not_stopping()
             for name, member in tuple(waiting.items()):
                 if member.process is not None and member.process.poll() is not None:
                     self._ended(f"etcd {name}", name)
@@ -345,11 +312,7 @@ class ProcessCluster(Base):
         try:
             _until(ready, "")
         except TimeoutError:
-            names = ", ".join(waiting)
-            last = reason(self._text(next(iter(waiting))))
-            raise HarnessError(
-                f"etcd {names} is not serving {READY_WITHIN_S:g} s after its start; last log message: {last}"
-            ) from None
+            raise not_serving(waiting, READY_WITHIN_S, self._text(next(iter(waiting)))) from None
 
     # members
 
@@ -387,6 +350,17 @@ class ProcessCluster(Base):
 
             with suppress(TimeoutError):  # much data or a slow machine: callers check whether it serves
                 _until(ready, "", RECOVERS_WITHIN_S)
+
+    def wipe(self, member: str) -> None:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        with self._lock:
+            self.kill(member)
+            assert self._folder is not None
+            remove(self._folder / member)
+            found = self._member(member)
+            if JOIN not in found.command:
+                found.command += (JOIN,)
+        self._traffic.replaced(member)
 
     def pause(self, member: str) -> None:
         """Send SIGSTOP to a member, if it is running, and wait until it has stopped."""
@@ -484,18 +458,3 @@ def _listens(host: str, port: int) -> bool:
     with socket.socket() as probe:
         probe.settimeout(1.0)
         return probe.connect_ex((host, port)) == 0
-
-
-def reads(host: str, port: int, timeout_s: float = 1.0) -> bool:
-    """Return whether a member serves a linearizable read: there is a leader, and the member has caught up with it."""
-    connection = http.client.HTTPConnection(host, port, timeout=timeout_s)
-    try:
-        connection.request("POST", "/v3/kv/range", b'{"key":"AA=="}', {"Content-Type": "application/json"})
-        response = connection.getresponse()
-        response.read()
-    except (OSError, http.client.HTTPException):  # not yet listening, not yet serving
-        return False
-    else:
-        return response.status == 200
-    finally:
-        connection.close()

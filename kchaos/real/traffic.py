@@ -3,19 +3,20 @@
 Toxiproxy counts a connection's bytes only when it ends, and a peer stream lives for hours. etcd counts each message
 (``etcd_network_peer_sent_bytes_total{To}``, ``…_received_bytes_total{From}``, on its client port). The difference is
 what the link holds or has dropped. A member that is down keeps its last counts, and continues from them after a
-restart.
+restart or replacement.
 """
 
 from __future__ import annotations
 
-import json
 import re
+import threading
 import urllib.request
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
 
 from kchaos.real.cluster import LinkBytes
+from kchaos.real.probe import post
 
 TIMEOUT_S = 1.0
 _SAMPLE = re.compile(
@@ -37,33 +38,43 @@ class Traffic:
     def __init__(self, endpoints: Mapping[str, str]) -> None:
         self._endpoints = dict(endpoints)
         self._ids: dict[str, str] = {}
+        self._all_ids: dict[str, set[str]] = {name: set() for name in endpoints}
+        """The ids that each name has had. Peers go on reporting their counts for the old ones."""
+        self._lock = threading.Lock()
         self._last: dict[str, Counts] = {name: {} for name in endpoints}
         self._before: dict[str, dict[tuple[str, str], int]] = {name: {} for name in endpoints}
 
     def __call__(self) -> Mapping[tuple[str, str], LinkBytes]:
         """Poll all members. Pairs of members that never responded have no bytes."""
         # in parallel, because the counts of two members are compared
-        with ThreadPoolExecutor(len(self._endpoints), "traffic") as pool:
+        with self._lock, ThreadPoolExecutor(len(self._endpoints), "traffic") as pool:
             list(pool.map(self._poll, self._endpoints))
-        names = list(self._endpoints)
-        return {
-            (a, b): LinkBytes(self._sum(a, "sent", b), self._sum(b, "received", a))
-            for a in names
-            for b in names
-            if a != b
-        }
+            return {
+                (a, b): LinkBytes(self._sum(a, "sent", b), self._sum(b, "received", a))
+                for a in self._endpoints
+                for b in self._endpoints
+                if a != b
+            }
+
+    def replaced(self, name: str) -> None:
+        """Take note that a member that is down will come back with a new id."""
+        with self._lock:
+            self._ids.pop(name, None)
+            for key, value in self._last[name].items():
+                self._before[name][key] = self._before[name].get(key, 0) + value
+            self._last[name] = {}
 
     def _sum(self, name: str, which: str, peer: str) -> int:
-        key = which, self._ids.get(peer, "")
-        return self._last[name].get(key, 0) + self._before[name].get(key, 0)
+        keys = [(which, one) for one in self._all_ids[peer]]
+        return sum(self._last[name].get(key, 0) + self._before[name].get(key, 0) for key in keys)
 
     def _poll(self, name: str) -> None:
         base = f"http://{self._endpoints[name]}"
         try:
             if name not in self._ids:
-                request = urllib.request.Request(f"{base}/v3/maintenance/status", data=b"{}")
-                with _OPENER.open(request, timeout=TIMEOUT_S) as response:
-                    self._ids[name] = f"{int(json.load(response)['header']['member_id']):x}"
+                status = post(self._endpoints[name], "maintenance/status", {}, TIMEOUT_S)
+                self._ids[name] = f"{int(status['header']['member_id']):x}"
+                self._all_ids[name].add(self._ids[name])
             with _OPENER.open(f"{base}/metrics", timeout=TIMEOUT_S) as response:
                 now = parse(response.read().decode())
         except (OSError, HTTPException, ValueError):  # cut off, down, paused or starting: keep its last counts

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from kchaos.nemesis.etcd.catalog import catalog
+from kchaos.nemesis.etcd.catalog import catalog_with_clients
 from kchaos.nemesis.etcd.target import Target
 from kchaos.real.cluster import LinkBytes, Undo
 
@@ -34,6 +34,9 @@ class FakeLinks:
 
     def heal(self) -> None:
         self.laid.clear()
+
+    def faulty(self) -> frozenset[tuple[str, str]]:
+        return frozenset(pair for _, pairs, _ in self.laid for pair in pairs)
 
     def bytes(self) -> Mapping[tuple[str, str], LinkBytes]:
         return dict(self.counts)
@@ -63,6 +66,8 @@ class FakeCluster:
 
     def __init__(self, count: int) -> None:
         self.members = tuple(f"m{n}" for n in range(1, count + 1))
+        self.clients = {"api": self.members[:2], "other": self.members[-1:]}
+        self.wiped: list[str] = []
         self.links = FakeLinks()
         self.versions: Mapping[str, str] = {}
         self.states = dict.fromkeys(self.members, "running")
@@ -73,6 +78,13 @@ class FakeCluster:
     def stop(self) -> None: ...
     def endpoint(self, member: str) -> str:
         return f"{member}:2379"
+
+    def client_endpoint(self, client: str, member: str) -> str:
+        return f"{client}-{member}:2379"
+
+    def wipe(self, member: str) -> None:
+        self.kill(member)
+        self.wiped.append(member)
 
     def kill(self, member: str) -> None:
         self.states[member] = "exited"
@@ -127,7 +139,7 @@ def calm_down(target: Target, t: float, applied: int = 100, term: int = 2, leade
 
 
 def inject(target_: Target, name: str, /, **args: Any) -> Any:
-    kind = catalog().get(name)
+    kind = catalog_with_clients().get(name)
     return kind.inject(target_, kind.complete(args))
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.nemesis.etcd import links, processes
+from kchaos.nemesis.etcd import clients, links, processes, replace
 from kchaos.nemesis.etcd.target import Target, resolve
 from kchaos.nemesis.fault import Catalog
 
@@ -17,4 +17,7 @@ def catalog() -> Catalog[Target]:
 
 def catalog_with_clients() -> Catalog[Target]:
     """Return :func:`catalog` plus the faults of clients' links and the replacement of a member."""
-    return catalog()
+    found = catalog()
+    for kind in (*clients.KINDS, *replace.KINDS):
+        found.add(kind)
+    return found

@@ -16,30 +16,34 @@ from kchaos.real.logs import disturbed
 
 
 # Faults may overlap on a member, so a member is killed only if it is up, and started only if it is down.
-def _kill(target: Target, member: str) -> bool:
-    if target.cluster.state(member) == "exited":
-        if member not in target.down:  # no fault killed it
-            if reason := disturbed(target.cluster, member):
-                raise HarnessError(reason)
+def kill_member(target: Target, member: str) -> bool:
+    """Kill a member and record that. Return False if it was down already."""
+    with target.process_lock:
+        if target.cluster.state(member) == "exited":
+            if member not in target.down:  # no fault killed it
+                if reason := disturbed(target.cluster, member):
+                    raise HarnessError(reason)
+                target.mark("member", member=member, event="exited")
+                target.down.add(member)
+            return False
+        target.down.add(member)
+        target.cluster.kill(member)
+        target.mark("member", member=member, event="killed")
+        return True
+
+
+def restart_member(target: Target, member: str) -> None:
+    """Restart a member and record that, unless it is up or is being replaced."""
+    with target.process_lock:
+        if member in target.replacing or target.cluster.state(member) != "exited":
+            return
+        try:
+            target.cluster.restart(member)
+        except MemberExited:  # it stays down; the cause is in its log, which is checked later
             target.mark("member", member=member, event="exited")
-            target.down.add(member)
-        return False
-    target.down.add(member)
-    target.cluster.kill(member)
-    target.mark("member", member=member, event="killed")
-    return True
-
-
-def _restart(target: Target, member: str) -> None:
-    if target.cluster.state(member) != "exited":
-        return
-    try:
-        target.cluster.restart(member)
-    except MemberExited:  # it stays down; the cause is in its log, which is checked later
-        target.mark("member", member=member, event="exited")
-        return
-    target.down.discard(member)
-    target.mark("member", member=member, event="restarted")
+            return
+        target.down.discard(member)
+        target.mark("member", member=member, event="restarted")
 
 
 class _Killed:
@@ -51,7 +55,7 @@ class _Killed:
         self._began = time.monotonic()
         self._down_s = 0.0
         self._up = False
-        self._members = [member for member in members if _kill(target, member)]
+        self._members = [member for member in members if kill_member(target, member)]
 
     def undo(self) -> None:
         """Restart the members without waiting for them: a fault that is undone later may keep them from serving."""
@@ -59,7 +63,7 @@ class _Killed:
             return
         self._up = True
         for member in self._members:
-            _restart(self._target, member)
+            restart_member(self._target, member)
         self._down_s = time.monotonic() - self._began
         self._traces.close()
 
@@ -91,9 +95,10 @@ class _Paused:
         """Resume the member."""
         if self._paused_s:
             return
-        if self._silent and self._target.cluster.state(self._member) == "paused":
-            self._target.cluster.resume(self._member)
-            self._target.mark("member", member=self._member, event="resumed")
+        with self._target.process_lock:
+            if self._silent and self._target.cluster.state(self._member) == "paused":
+                self._target.cluster.resume(self._member)
+                self._target.mark("member", member=self._member, event="resumed")
         self._paused_s = time.monotonic() - self._began
         self._traces.close()
 
@@ -126,8 +131,8 @@ def _restart_in_turn(target: Target, members: Sequence[str], serving_s: float) -
     traces = EvidenceCollector(target)
     kills, down_s = 0, 0.0
     for member in members:
-        kills += _kill(target, member)
-        _restart(target, member)
+        kills += kill_member(target, member)
+        restart_member(target, member)
         took_s = target.await_serving(member)
         if took_s is None or target.ended.wait(serving_s):
             break

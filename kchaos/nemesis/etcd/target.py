@@ -72,7 +72,12 @@ class Target:
         self.listeners: list[Callable[[str, Status], None]] = []
         self.calls: dict[str, CallCounts] = {}
         """The calls of each client that has made any."""
-        self.call_listeners: list[Callable[[str, float, bool], None]] = []
+        self.call_listeners: dict[str, list[Callable[[float, bool], None]]] = {}
+        """For each client, one listener for each of its active faults."""
+        self.replacing: set[str] = set()
+        """Members that are being replaced. The undo of another fault must not start them with their old data."""
+        self.process_lock = threading.RLock()
+        """Keeps the change of a member's state and its mark together, as an undo may run beside another fault."""
         self.down: set[str] = set()
         """Members that a fault has killed and not restarted, or whose exit is already recorded."""
         self.watched: tuple[FaultObserver, ...] = ()
@@ -118,8 +123,15 @@ class Target:
             if failed
             else counts._replace(succeeded=counts.succeeded + 1, took_s=counts.took_s + seconds)
         )
-        for listener in tuple(self.call_listeners):
-            listener(client, seconds, failed)
+        for listener in tuple(self.call_listeners.get(client, ())):
+            listener(seconds, failed)
+
+    def has_leader(self, member: str) -> bool:
+        """Return whether a member is up and has just reported a leader."""
+        status = self.statuses.get(member)
+        return (
+            member not in self.down and status is not None and bool(status.leader) and status.t >= self.now() - FRESH_S
+        )
 
     def calm(self) -> bool:
         """Return whether all members respond and agree on leader and term, with no lag and no connections breaking.

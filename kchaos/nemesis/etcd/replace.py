@@ -1,0 +1,136 @@
+"""Replaces a member, as an operator does after its disk is lost.
+
+The member is killed before it is removed, because a removed member exits by itself. There is no way back from the
+removal, etcd adds a member only while all others are connected, and a new member that can't reach them exits with a
+fatal error. So the fault begins only when all others serve and no link between members has a fault.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from kchaos.errors import HarnessError
+from kchaos.nemesis.etcd.evidence import EvidenceCollector
+from kchaos.nemesis.etcd.processes import kill_member, restart_member
+from kchaos.nemesis.etcd.target import Target
+from kchaos.nemesis.fault import Active, Kind, Once
+from kchaos.real import membership
+from kchaos.real.membership import Listed, NotNow
+from kchaos.real.probe import serves
+
+MIN_MEMBERS = 3
+BEGINS_WITHIN_S = 8.0
+"""How long to wait for other faults to end, and for the election after them."""
+CHANGES_WITHIN_S = 60.0
+"""How long a cluster without faults may take to change its members. It usually needs an election and 5 s at most."""
+RETRY_S = 0.1
+
+
+def _replace(target: Target, args: dict[str, Any]) -> Active:
+    cluster, member = target.cluster, args["target"]
+    others = [name for name in cluster.members if name != member]
+    old = _await_start(target, others) if len(cluster.members) >= MIN_MEMBERS else None
+    if old is None:
+        return Once({"replaced": 0})
+    endpoints = [cluster.endpoint(name) for name in others]
+    cluster.links.bytes()  # the last chance to read the old member's counters
+    traces = EvidenceCollector(target, victims=(member,))
+    began = time.monotonic()
+    try:
+        with target.process_lock:
+            target.replacing.add(member)
+            kill_member(target, member)
+        replaced = _change(target, member, lambda: _remove(endpoints, old)) and _change(
+            target, member, lambda: _add(endpoints, old)
+        )
+        if replaced:
+            cluster.wipe(member)
+            target.mark("member", member=member, event="replaced")
+            # not on failure: with its old data the member may no longer belong to the cluster
+            target.replacing.discard(member)
+            restart_member(target, member)
+            target.await_serving(member)
+    finally:
+        found = traces.close()
+    return Once({"replaced": int(replaced), "down_s": round(time.monotonic() - began, 2), **found})
+
+
+def _await_start(target: Target, others: Sequence[str]) -> Listed | None:
+    """Wait until the replacement can begin, and return the old member's entry. Return None if it can't."""
+    cluster = target.cluster
+
+    def old_member() -> Listed:
+        if any(a in cluster.members and b in cluster.members for a, b in cluster.links.faulty()):
+            raise NotNow("a link between members has a fault")
+        if not all(cluster.state(name) == "running" and serves(cluster.endpoint(name)) for name in others):
+            raise NotNow("another member does not serve")
+        # not by its own name, which a member that has never served lacks
+        rest = [one for one in membership.listed(cluster.endpoint(others[0])) if one.name not in others]
+        if len(rest) != 1:
+            raise NotNow("the member list is not up to date")
+        return rest[0]
+
+    until = time.monotonic() + BEGINS_WITHIN_S
+    while not target.ended.is_set() and time.monotonic() < until:
+        try:
+            return old_member()
+        except NotNow:
+            target.ended.wait(RETRY_S)
+    return None
+
+
+def _change(target: Target, member: str, attempt: Callable[[], None]) -> bool:
+    """Repeat a change until it is done. Return False if the run is aborted first."""
+    until = time.monotonic() + CHANGES_WITHIN_S
+    while True:
+        try:
+            attempt()
+        except NotNow as error:
+            if time.monotonic() > until:
+                raise HarnessError(
+                    f"etcd {member} could not be replaced within {CHANGES_WITHIN_S:g} s ({error}): "
+                    f"look at the logs of the other members, or run without the fault replace"
+                ) from error
+            if target.ended.wait(RETRY_S):
+                return False
+        else:
+            return True
+
+
+def _remove(endpoints: Sequence[str], old: Listed) -> None:
+    """Remove the old member. Raises NotNow until all know, so that none sends its messages to the new one."""
+
+    def done(endpoint: str) -> bool:
+        return all(one.id != old.id for one in membership.listed(endpoint))
+
+    _ask_once(endpoints, done, lambda endpoint: membership.remove(endpoint, old.id))
+
+
+def _add(endpoints: Sequence[str], old: Listed) -> None:
+    """Add the new member. Raises NotNow until all know, since it exits if the peer that it asks does not list it."""
+
+    def done(endpoint: str) -> bool:
+        return any(one.peer_urls == old.peer_urls for one in membership.listed(endpoint))
+
+    _ask_once(endpoints, done, lambda endpoint: membership.add(endpoint, old.peer_urls))
+
+
+def _ask_once(endpoints: Sequence[str], done: Callable[[str], bool], ask: Callable[[str], None]) -> None:
+    if not any(map(done, endpoints)):
+        ask(endpoints[0])
+    if behind := [one for one in endpoints if not done(one)]:
+        raise NotNow(f"{behind[0]} has not applied the change")
+
+
+KINDS: tuple[Kind[Target], ...] = (
+    Kind(
+        name="replace",
+        summary="a member loses its disk, and a new one takes its place (three or five members)",
+        klass="process",
+        target="member",
+        inject=_replace,
+        evidence="members replaced, seconds down, terms, leaders",
+    ),
+)
