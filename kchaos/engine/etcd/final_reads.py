@@ -200,8 +200,10 @@ async def history(client: Client, revision: int, *, within_s: float, start: int 
             # Revision 1 is the empty store.
             tasks = [group.create_task(window(first)) for first in range(max(2, start), revision + 1, size)]
     except* CallError as errors:
-        raise errors.exceptions[0] from None
-    return [change for task in tasks for change in task.result()]
+        failure = errors.exceptions[0]
+    else:
+        return [change for task in tasks for change in task.result()]
+    raise failure  # inside except*, Python before 3.11.4 would wrap it in a group again
 
 
 async def _window(client: Client, first: int, last: int, within_s: float) -> list[Change]:

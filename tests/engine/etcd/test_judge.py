@@ -186,3 +186,11 @@ def test_display_result_and_report_count_the_same_elections() -> None:
     run = recorder.finish()
     assert all(isinstance(one, Mark) for one in run.entries)
     assert poller.elections == result_of(run, command="", saved="").elections == len(facts(run).terms) - 1 == 4
+
+
+@pytest.mark.parametrize("kubernetes", [False, True])
+def test_api_servers_may_be_slow_and_do_compact(kubernetes: bool) -> None:
+    header = Header(scenario={"system": "etcd", "inputs": {"workload": "kubernetes"} if kubernetes else {}})
+    result = result_of(Run(header, Story().run().entries, ""), command="", saved="")
+    assert any("operations per second" in one for one in result.coverage.remarks) is not kubernetes
+    assert any("compaction" in one for one in result.not_modelled) is not kubernetes

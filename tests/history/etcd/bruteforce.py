@@ -6,6 +6,7 @@ It shares no logic with the checker under test. It uses no revision order, only 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import combinations
 from math import inf
 
 from kchaos.history.etcd.events import Event, Log
@@ -51,11 +52,11 @@ def changes(before: Store, after: Store) -> tuple[Event, ...]:
     )
 
 
-def linearizable(operations: Sequence[Operation], log: Log | None = None) -> bool:
+def linearizable(operations: Sequence[Operation], log: Log | None = None, leased: tuple[str, ...] = ()) -> bool:
     """Return whether some real-time order of all acknowledged and some unknown operations explains every response.
 
     With ``log``, each step to a revision it covers must make exactly the logged changes, and its last revision must be
-    reached.
+    reached. Any keys with a prefix in ``leased`` may be deleted together at any time.
     """
     ops = [
         one
@@ -87,12 +88,23 @@ def linearizable(operations: Sequence[Operation], log: Log | None = None) -> boo
                 one.deleted,
             ):
                 continue
-            if (
-                log is not None
-                and after[0] != store[0]
-                and log.first <= after[0] <= log.last
-                and changes(store, after) != log.revisions.get(after[0], ())
-            ):
-                continue
-            stack.append((done | 1 << i, after))
+            if _fits(log, store, after):
+                stack.append((done | 1 << i, after))
+        stack += [(done, after) for after in expired(store, leased) if _fits(log, store, after)]
     return False
+
+
+def expired(store: Store, leased: tuple[str, ...]) -> list[Store]:
+    """Return every store that the end of one lease can leave."""
+    keys = [key for key, _ in store[1] if key.startswith(leased)]
+    return [
+        (store[0] + 1, tuple(one for one in store[1] if one[0] not in gone))
+        for count in range(1, len(keys) + 1)
+        for gone in combinations(keys, count)
+    ]
+
+
+def _fits(log: Log | None, store: Store, after: Store) -> bool:
+    if log is None or after[0] == store[0] or not log.covers(after[0]):
+        return True
+    return changes(store, after) == log.revisions.get(after[0], ())

@@ -7,7 +7,7 @@ from random import Random
 
 from kchaos.history.etcd.events import Event, Log, log_of
 from kchaos.history.etcd.operations import KeyState, Operation, Outcome
-from tests.history.etcd.bruteforce import EMPTY, Store, apply, changes
+from tests.history.etcd.bruteforce import EMPTY, Store, apply, changes, expired
 
 KEYS = ("a", "b", "c")
 
@@ -46,10 +46,34 @@ def _random_request(random: Random, store: Store, number: int, keys: Sequence[st
             }
 
 
-def history(random: Random, most: int = 8, processes: int = 4, events: list[Event] | None = None) -> list[Operation]:
+def _api_request(random: Random, store: Store, keys: Sequence[str], sent: Sequence[Operation]) -> dict[str, object]:
+    """Generate an API server's request: a get, a guarded write of one of two values, or an earlier write again."""
+    if random.random() < 0.25:
+        return {"kind": "get", "reads": (random.choice(keys),)}
+    if sent and random.random() < 0.35 and (again := random.choice(sent[-3:])).writes:
+        return {"kind": "txn", "compares": again.compares, "writes": again.writes}
+    held = dict(store[1])
+    many = random.sample(keys, random.randint(1, len(keys)))
+    return {
+        "kind": "txn",
+        "compares": tuple((key, held[key][1] if key in held else 0) for key in many),
+        "writes": tuple((key, random.choice(("v0", "v0", "v1", None))) for key in many[: random.randint(1, 3)]),
+    }
+
+
+def history(
+    random: Random,
+    most: int = 8,
+    processes: int = 4,
+    events: list[Event] | None = None,
+    *,
+    api: bool = False,
+    leased: tuple[str, ...] = (),
+) -> list[Operation]:
     """Return a linearizable history of up to ``most`` operations. Some responses are lost, with or without effect.
 
-    The actual changes are appended to ``events``, whether or not a client saw them.
+    The actual changes are appended to ``events``, whether or not a client saw them. With ``api``, the requests
+    are those of API servers. Keys with a prefix in ``leased`` expire now and then.
     """
     keys = KEYS[: random.randint(1, 3)]
     values = random.choice((0, 0, 1, 2))
@@ -77,7 +101,9 @@ def history(random: Random, most: int = 8, processes: int = 4, events: list[Even
         t = max(t, call)
         end = t + random.choice((0.0, 0.5, 1.0, 3.0))
         busy[process] = end + random.choice((0.0, 0.5))
-        request = _random_request(random, store, number, keys, values)
+        request = (
+            _api_request(random, store, keys, out) if api else _random_request(random, store, number, keys, values)
+        )
         one = Operation(process, random.choice(("m1", "m2")), call_s=call, return_s=end, outcome=Outcome.OK, **request)  # type: ignore[arg-type]
         unknown = random.random() < lost
         if unknown:
@@ -94,6 +120,10 @@ def history(random: Random, most: int = 8, processes: int = 4, events: list[Even
         out.append(one)
         if late and random.random() < 0.3:
             take(out[late.pop(random.randrange(len(late)))])
+        if (stores := expired(store, leased)) and random.random() < 0.3:
+            before, store = store, random.choice(stores)
+            if events is not None:
+                events.extend(changes(before, store))
     random.shuffle(out)
     return out
 
