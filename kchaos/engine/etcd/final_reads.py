@@ -195,15 +195,15 @@ async def history(client: Client, revision: int, *, within_s: float, start: int 
         async with turn:
             return await _window(client, first, min(first + size - 1, revision), within_s)
 
+    # Revision 1 is the empty store.
+    tasks = [asyncio.create_task(window(first)) for first in range(max(2, start), revision + 1, size)]
+    # Not a TaskGroup: in Python 3.11, one that fails leaves this task marked as cancelled, which ends later calls.
     try:
-        async with asyncio.TaskGroup() as group:
-            # Revision 1 is the empty store.
-            tasks = [group.create_task(window(first)) for first in range(max(2, start), revision + 1, size)]
-    except* CallError as errors:
-        failure = errors.exceptions[0]
-    else:
-        return [change for task in tasks for change in task.result()]
-    raise failure  # inside except*, Python before 3.11.4 would wrap it in a group again
+        return [change for part in await asyncio.gather(*tasks) for change in part]
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def _window(client: Client, first: int, last: int, within_s: float) -> list[Change]:

@@ -133,5 +133,7 @@ MARKS: tuple[MarkFormat, ...] = (
     ),
     MarkFormat("leased", ("prefix",), "Keys with this prefix have leases, so etcd may delete them without a call."),
     MarkFormat("compact", ("member", "revision"), "A member is about to be asked to compact the store at `revision`."),
+    MarkFormat("api-link", ("server", "member"), "An API server now watches this member, or none if it is empty."),
+    MarkFormat("clock", ("cluster_time",), "The control plane's own time in seconds, recorded ten times a second."),
     MarkFormat("panic", ("member", "line"), "A member's log contains a panic or a fatal error."),
 )

@@ -48,7 +48,8 @@ def test_binary_values_expire_and_are_read_as_labels_after_compaction(server: st
                 (read,), (log,), (hashed,) = (run.marks(what) for what in ("op", "log", "hash"))
                 assert [seen.value for seen in operation_of(read).seen] == [label_of(BYTES), None]
                 assert (log.data["from_revision"], list(log.data["events"])) == (revision + 1, kept)
-                assert (hashed.data["revision"], hashed.data["compact_revision"]) == (5, revision)
+                # etcd 3.6 may return the hash that it took during the compaction, which names the one before.
+                assert hashed.data["revision"] == 5 and hashed.data["compact_revision"] in (4, revision)
             with pytest.raises(CallError, match="compacted"):
                 await client.get(Get("a", revision=2))
 

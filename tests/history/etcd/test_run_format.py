@@ -24,11 +24,18 @@ from tests.reports.etcdrun import etcd_run
 def _recording_calls() -> Iterator[tuple[str, ast.Call]]:
     """Yield each call in the source that records a mark of an etcd run, with the mark's kind."""
     root = Path(kchaos.__file__).parent
-    for path in (*root.glob("engine/etcd/*.py"), *root.glob("nemesis/etcd/*.py"), root / "nemesis/schedule.py"):
+    below_kubernetes = [root / f"engine/on_etcd/{name}.py" for name in ("connection", "etcd", "recorded")]
+    for path in (
+        *below_kubernetes,
+        *root.glob("engine/etcd/*.py"),
+        *root.glob("nemesis/etcd/*.py"),
+        root / "nemesis/schedule.py",
+    ):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(node, ast.Call) and ast.unparse(node.func).endswith((".mark", "._mark")):
                 what = node.args[0]
-                yield OP if ast.unparse(what) == "OP" else ast.literal_eval(what), node
+                for one in (what.body, what.orelse) if isinstance(what, ast.IfExp) else (what,):
+                    yield OP if ast.unparse(one) == "OP" else ast.literal_eval(one), node
 
 
 def test_the_recording_code_matches_the_declaration() -> None:
@@ -66,7 +73,9 @@ class _DeclaredOnly(dict[str, Any]):
 
 def test_the_reader_uses_only_declared_marks_and_fields() -> None:
     handlers = ParsedMarks().handlers()
-    assert FIELDS.keys() - handlers.keys() == {"fault", "evidence", "broken-off", "compact"}, "no checker needs these"
+    assert FIELDS.keys() - handlers.keys() == {"fault", "evidence", "broken-off", "compact", "api-link", "clock"}, (
+        "no checker needs these"
+    )
     story = Story()
     story.more += [
         (0.0, "versions", {"etcd": "3.6.2"}),
