@@ -22,6 +22,7 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import Event, Store, StoreImage
 from kchaos.models.client.client import Session
+from kchaos.models.controllers.base import EventSink
 from kchaos.models.controlplane import ControlPlane, node_object
 from kchaos.models.leader_labels import Leaders
 from kchaos.models.network.admits import Gate
@@ -51,6 +52,9 @@ SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 SOON_S = 1.0
 """The check for a quiet cluster ignores timers due within this time, because housekeeping always has some."""
 KUBELET, PROXY, CALLS = "kubelet", "kube-proxy", "pods"
+
+ControlPlaneFactory = Callable[[World, int, Constants, EventSink, Callable[..., None]], ControlPlane]
+"""Builds a control plane from a world, the number of masters, and where to record Events and marks."""
 
 
 class Image(NamedTuple):
@@ -101,7 +105,7 @@ class AssumptionTable:
 
 
 class Cluster:
-    """One simulated cluster, running."""
+    """One running cluster. ``world`` and ``control`` replace virtual time and the store in memory."""
 
     def __init__(
         self,
@@ -116,25 +120,31 @@ class Cluster:
         elect: bool = True,
         webhooks: Mapping[str, WebhookTable] | None = None,
         jobs: Mapping[str, Obj] | None = None,
+        world: World | None = None,
+        control: ControlPlaneFactory | None = None,
     ) -> None:
         self.topology = topology
         self.jobs: Mapping[str, Obj] = jobs or {}
         """The original manifests of Jobs and CronJobs, by target; used to run them again."""
         self.constants = constants or Constants()
         self.assumptions = assumptions or AssumptionTable()
-        self.world = World(seed, noise, image.at_s if image is not None else 0.0)
-        store = Store.from_image(image.store) if image is not None else Store()
+        self.world = world or World(seed, noise, image.at_s if image is not None else 0.0)
         initial = _initial_objects(image) if image is not None else {}
         self.recorder = Recorder(
             Header(kchaos=__version__, scenario=scenario or {}, initial=initial), self.world.loop.time
         )
-        self.control = ControlPlane(
-            self.world, topology.masters, elect, store, self.constants, events=self._kubernetes_event
-        )
+        events = self._kubernetes_event
+        if control is None:
+            memory = Store.from_image(image.store) if image is not None else Store()
+            self.control = ControlPlane(self.world, topology.masters, elect, memory, self.constants, events=events)
+        else:
+            self.control = control(self.world, topology.masters, self.constants, events, self.recorder.mark)
+        store = self.control.store
         self.last_change_s = self.world.loop.time()
         self._notice_s = 0.0
         store.subscribe(self._committed)
         self.control.hooks.on_audit.append(self._audited)
+        self.control.hooks.on_slow_audit.append(self._audited)
         if image is None:
             for one in SYSTEM_NAMESPACES:
                 self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": one}})
@@ -264,6 +274,12 @@ class Cluster:
 
     # -- recording -----------------------------------------------------------------------------------------------------
 
+    def restart_history(self) -> None:
+        """Forget what was recorded, and go on as if the cluster had started from an image of this moment."""
+        tables = self.control.store.image().tables
+        self.recorder.restart({plural: dict(table) for plural, table in tables.items() if plural != "leases"})
+        self.members = ServingPods(self.control.store, self._is_serving)
+
     def _committed(self, event: Event) -> None:
         if event.resource == "leases" and event.type == "MODIFIED":
             return  # heartbeats
@@ -290,7 +306,7 @@ class Cluster:
             message=message,
         )
 
-    def _audited(self, request: Request, stage: str, code: int) -> None:
+    def _audited(self, request: Request, stage: str, code: int, took_s: float = 0.0) -> None:
         """Record an ordinary user's request, the stage that it reached and the response code."""
         attributes = attributes_of(request.identity, request, self.control.security.custom)
         self.recorder.mark(
@@ -305,6 +321,7 @@ class Cluster:
             name=attributes.name,
             stage=stage,
             code=code,
+            **({"took_s": round(took_s, 6)} if took_s else {}),
         )
 
     # -- traffic -------------------------------------------------------------------------------------------------------
@@ -385,9 +402,9 @@ class Cluster:
             return "timeout"
         return "" if self.kubelets[node].serving(pod) else "refused"
 
-    def audit_network(self) -> None:
-        """If a fault has changed the network tables, probe each path and DNS name and record the results."""
-        if self.network.touched:
+    def audit_network(self, always: bool = False) -> None:
+        """Probe each path and DNS name and record the results; by default only if a fault has changed a table."""
+        if always or self.network.touched:
             tables = {node: proxy.tables() for node, proxy in self.proxies.items()}
             for what, data in audit(self.network, self.control.store, tables):
                 self.recorder.mark(what, **data)
@@ -463,7 +480,7 @@ class Cluster:
 
     def execute(self, request: Request) -> Obj:
         """Execute a request immediately on the first API server, to read the final state. Raises ApiError."""
-        return next(iter(self.control.apis.values())).execute(request)
+        return self.control.execute(request)
 
     def close(self) -> None:
         """End the run."""

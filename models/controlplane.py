@@ -23,6 +23,7 @@ from kchaos.models.controllers.manager import ControllerManager
 from kchaos.models.scheduler.shell import Scheduler
 from kchaos.models.security.request_stages import Security, make_bootstrap
 from kchaos.models.topology import NodeSpec, default_labels
+from kchaos.runtime import Runtime
 from kchaos.sim.world import World
 
 RESTART_S = 10.0
@@ -52,8 +53,7 @@ class ControlPlane:
         self.world = world
         self.store = store if store is not None else Store()
         self.constants = constants or Constants()
-        if not self.store.table("clusterroles"):
-            make_bootstrap(self.store.put)
+        self._bootstrap()
         self.security = security or Security(self.store.table)
         self.store.subscribe(self.security.committed)
         self._events = events
@@ -70,14 +70,21 @@ class ControlPlane:
             self._start_api(host)
             world.on_boot.setdefault(host, []).append(partial(self._boot, host))
 
+    def _bootstrap(self) -> None:
+        if not self.store.table("clusterroles"):
+            make_bootstrap(self.store.put)
+
     # -- processes -----------------------------------------------------------------------------------------------------
+
+    def _new_api(self, rt: Runtime) -> ApiServer:
+        return ApiServer(rt, self.store, self.security, self.hooks)
 
     def _start_api(self, host: str) -> None:
         rt = self.world.start(host, APISERVER)
         created: list[ApiServer] = []
         self.world.loop.run_as(
             self.world.processes[rt.address].owner,
-            lambda: created.append(ApiServer(rt, self.store, self.security, self.hooks)),
+            lambda: created.append(self._new_api(rt)),
         )
         self.apis[host] = created[0]
 
@@ -170,15 +177,21 @@ class ControlPlane:
         if resource is None:
             raise HarnessError(f"unknown kind {obj['apiVersion']} {obj['kind']}")
         space = obj["metadata"].get("namespace", "default") if resource.namespaced else ""
-        request = Request("create", resource.plural, space, body=obj, identity=USER)
+        return self.execute(Request("create", resource.plural, space, body=obj, identity=USER))
+
+    def execute(self, request: Request) -> Obj:
+        """Execute a request immediately on the first API server. Raises ApiError."""
         return next(iter(self.apis.values())).execute(request)
 
     def client(self, name: str, identity: Identity) -> Session:
         """Return an API session for a user, who gets a separate host."""
+        return RetryingClient(self._user_process(name), self.servers).as_(identity)
+
+    def _user_process(self, name: str) -> Runtime:
         host = f"{name}-host"
         if host not in self.world.hosts:
             self.world.add_host(host)
-        return RetryingClient(self.world.start(host, name), self.servers).as_(identity)
+        return self.world.start(host, name)
 
 
 def node_object(spec: NodeSpec, capacity: Mapping[str, str], now: str, ready: bool = True) -> Obj:

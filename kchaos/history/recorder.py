@@ -36,6 +36,11 @@ class Recorder:
         for listener in self.listeners:
             listener(entry)
 
+    def restart(self, initial: dict[str, dict[str, Any]]) -> None:
+        """Drop all entries, and begin again with these objects."""
+        self._header = msgspec.structs.replace(self._header, initial=initial)
+        self.entries = []
+
     def describe(self, scenario: dict[str, Any]) -> None:
         """Set the header's scenario, for runs whose scenario is not known at the start."""
         self._header = msgspec.structs.replace(self._header, scenario=scenario)

@@ -171,10 +171,12 @@ class SimGate:
 class World:
     """The hosts of one simulated run. Determined by ``seed``, ``noise`` and the caller's actions."""
 
-    def __init__(self, seed: int = 0, noise: Noise | None = None, start_s: float = 0.0) -> None:
+    def __init__(
+        self, seed: int = 0, noise: Noise | None = None, start_s: float = 0.0, loop: SimLoop | None = None
+    ) -> None:
         self.seed = seed
         self._start_s = start_s  # keys the random streams, so that names do not repeat after an image
-        self.loop = SimLoop(start_s)  # type: ignore[abstract]  # the rest is fenced off at import
+        self.loop = loop or SimLoop(start_s)  # type: ignore[abstract]  # the rest is fenced off at import
         self.hosts: dict[str, Host] = {}
         self.processes: dict[str, Process] = {}
         self.picker = picker(noise or Quiet())

@@ -58,6 +58,8 @@ class Constants:
     client_qps: float | None = None
     """Requests per second of controller manager and scheduler (defaults 20 and 50); None: limits lifted."""
     client_burst: int = 0
+    cancel_met_deadlines: bool = False
+    """Drop a finished rollout's deadline timer. It does nothing, but a run in real time would wait for it."""
 
 
 def constants(version: str = DEFAULT) -> Constants:

@@ -14,16 +14,16 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.quota import check_quota, pod_resources
-from kchaos.models.apiserver.store import Store
+from kchaos.models.apiserver.store import StoreView
 from kchaos.models.security import limitranger, noderestriction, podsecurity
 
 IMMORTAL = ("default", "kube-system", "kube-public", "kube-node-lease")
 SYSTEM_PRIORITIES = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
 
-Plugin = Callable[[Store, Request, Resource, Obj], Obj]
+Plugin = Callable[[StoreView, Request, Resource, Obj], Obj]
 
 
-def namespace_lifecycle(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def namespace_lifecycle(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Refuse new objects in a namespace that is missing or terminating."""
     if not resource.namespaced:
         return obj
@@ -44,7 +44,7 @@ def namespace_lifecycle(store: Store, request: Request, resource: Resource, obj:
     return obj
 
 
-def service_account(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def service_account(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Default a pod's service account name.
 
     The account is assumed to exist, because its manifest is often not part of the input.
@@ -57,7 +57,7 @@ def service_account(store: Store, request: Request, resource: Resource, obj: Obj
     return {**obj, "spec": spec}
 
 
-def priority(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def priority(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Resolve priorityClassName to a number (plugin/pkg/admission/priority)."""
     if resource.plural != "pods" or "priority" in obj["spec"]:
         return obj
@@ -93,7 +93,7 @@ def _tolerates(tolerations: list[Obj], key: str) -> bool:
     return False
 
 
-def default_tolerations(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def default_tolerations(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Tolerate not-ready and unreachable for 300 s (plugin/pkg/admission/defaulttolerationseconds)."""
     if resource.plural != "pods":
         return obj
@@ -105,7 +105,7 @@ def default_tolerations(store: Store, request: Request, resource: Resource, obj:
     return put(obj, tolerations, "spec", "tolerations") if len(tolerations) > before else obj
 
 
-def default_storage_class(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def default_storage_class(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Give a claim without a class the default one (plugin/pkg/admission/storage/storageclass/setdefault)."""
     if resource.plural != "persistentvolumeclaims" or obj["spec"].get("storageClassName") is not None:
         return obj
@@ -129,7 +129,7 @@ def newest_default_class(classes: Iterable[Obj]) -> Obj | None:
     return min(same, key=lambda one: str(one["metadata"]["name"]))
 
 
-def protect_storage(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def protect_storage(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Add the protection finalizer to PVCs and volumes (plugin/pkg/admission/storage/storageobjectinuseprotection)."""
     finalizer = {
         "persistentvolumeclaims": "kubernetes.io/pvc-protection",
@@ -141,36 +141,38 @@ def protect_storage(store: Store, request: Request, resource: Resource, obj: Obj
     return obj if finalizer in finalizers else put(obj, [*finalizers, finalizer], "metadata", "finalizers")
 
 
-def resource_quota(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def resource_quota(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Reject an object that would exceed a quota. Otherwise charge it to the quota's status immediately."""
     check_quota(store, request, resource, obj)
     return obj
 
 
-def limit_defaults(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def limit_defaults(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Apply the default requests and limits of the namespace's LimitRanges."""
     return limitranger.with_defaults(store.table, resource, request.namespace, obj)
 
 
-def limit_bounds(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def limit_bounds(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Reject an object that violates a LimitRange."""
     limitranger.check(store.table, resource, request.namespace, obj, pod_resources)
     return obj
 
 
-def node_restriction(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def node_restriction(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Reject an object that a kubelet may not create."""
     noderestriction.check(store.table, request, resource, "CREATE", obj, None)
     return obj
 
 
-def pod_security(store: Store, request: Request, resource: Resource, obj: Obj) -> Obj:
+def pod_security(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
     """Reject pods that violate the namespace's enforced level, and warn about other violations."""
     warn(request, pod_security_warnings(store, request, resource, obj, None))
     return obj
 
 
-def pod_security_warnings(store: Store, request: Request, resource: Resource, obj: Obj, old: Obj | None) -> list[str]:
+def pod_security_warnings(
+    store: StoreView, request: Request, resource: Resource, obj: Obj, old: Obj | None
+) -> list[str]:
     """Return PodSecurity's warnings about a new or changed object. Raises 403 or 422."""
     if resource.plural == "namespaces":
         return podsecurity.check_namespace(store.table, obj, old)
@@ -184,14 +186,14 @@ def warn(request: Request, texts: list[str]) -> None:
         wanted.extend(texts)
 
 
-def check_update(store: Store, request: Request, resource: Resource, new: Obj, old: Obj) -> None:
+def check_update(store: StoreView, request: Request, resource: Resource, new: Obj, old: Obj) -> None:
     """Run the admission plugins for an update. Raises ApiError."""
     noderestriction.check(store.table, request, resource, "UPDATE", new, old)
     if not request.subresource:
         warn(request, pod_security_warnings(store, request, resource, new, old))
 
 
-def check_delete(store: Store, request: Request, resource: Resource, old: Obj) -> None:
+def check_delete(store: StoreView, request: Request, resource: Resource, old: Obj) -> None:
     """Run the admission plugins for a deletion. Raises ApiError."""
     noderestriction.check(store.table, request, resource, "DELETE", None, old)
 

@@ -14,12 +14,12 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 
 if TYPE_CHECKING:
-    from kchaos.models.apiserver.store import Store
+    from kchaos.models.apiserver.store import StoreView
 
 MAX_DISRUPTED = 2000
 
 
-def matching_pdbs(store: Store, pod: Obj) -> list[Obj]:
+def matching_pdbs(store: StoreView, pod: Obj) -> list[Obj]:
     """Return the disruption budgets that select ``pod``."""
     namespace = pod["metadata"]["namespace"] + "/"
     labels = pod["metadata"].get("labels") or {}
@@ -30,7 +30,7 @@ def matching_pdbs(store: Store, pod: Obj) -> list[Obj]:
     ]
 
 
-def charge_budget(store: Store, pod: Obj, now_s: float) -> Obj | None:
+def charge_budget(store: StoreView, pod: Obj, now_s: float) -> Obj | None:
     """Return the PDB after charging this eviction, or None if none is charged. Raises 429 or 500 if refused."""
     if get(pod, "status", "phase") in ("Succeeded", "Failed", "Pending") or pod["metadata"].get("deletionTimestamp"):
         return None

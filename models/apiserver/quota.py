@@ -15,7 +15,7 @@ from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, put
 
 if TYPE_CHECKING:
-    from kchaos.models.apiserver.store import Store
+    from kchaos.models.apiserver.store import StoreView
 
 COMPUTE = ("cpu", "memory", "ephemeral-storage")
 
@@ -132,7 +132,7 @@ def _list(amounts: Iterable[tuple[str, object]]) -> str:
     return ",".join(f"{name}={amount}" for name, amount in sorted(amounts))
 
 
-def check_quota(store: Store, request: Request, resource: Resource, obj: Obj) -> None:
+def check_quota(store: StoreView, request: Request, resource: Resource, obj: Obj) -> None:
     """Charge ``obj`` to each matching quota of its namespace. Raises 403 with the real server's message."""
     prefix = request.namespace + "/"
     quotas = [q for key, q in sorted(store.table("resourcequotas").items()) if key.startswith(prefix)]

@@ -21,7 +21,7 @@ from kchaos.models.api.validation import status_error, validate_create, validate
 from kchaos.models.apiserver import admission
 from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
-from kchaos.models.apiserver.store import Key, Store
+from kchaos.models.apiserver.store import Key, StoreView
 from kchaos.models.apiserver.strategy import ServiceAllocator, job_status_error, prepare_create, prepare_update
 from kchaos.models.security.request_stages import Security
 from kchaos.runtime import Runtime
@@ -34,7 +34,7 @@ _DONE: Obj = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "S
 class Registry:
     """Executes requests that have passed authentication and authorisation."""
 
-    def __init__(self, store: Store, rt: Runtime, security: Security) -> None:
+    def __init__(self, store: StoreView, rt: Runtime, security: Security) -> None:
         self._store = store
         self._rt = rt
         self._security = security
@@ -155,8 +155,6 @@ class Registry:
             obj = self._services.allocate(obj, self._store)
         key = f"{request.namespace}/{name}" if resource.namespaced else name
         if self._store.get(resource.plural, key) is not None:
-            if not (body.get("metadata") or {}).get("name"):
-                raise already_exists(resource.group, resource.plural, name)
             raise already_exists(resource.group, resource.plural, name)
         if request.options.get("dry_run"):
             return obj
@@ -329,7 +327,7 @@ def _decoded(request: Request, current: Obj, patched: Obj) -> Obj:
     Raises 422 on a mismatch, like the real server, whose message also quotes the whole object. Only user requests are
     checked, because a component's typed client cannot send wrong types.
     """
-    if request.identity.user == USER.user:
+    if request.identity.user == USER.user or request.identity.actor == USER.actor:
         if (patched.get("apiVersion"), patched.get("kind")) != (current["apiVersion"], current["kind"]):
             why = f"unable to decode {patched.get('apiVersion')}, Kind={patched.get('kind')} into {current['kind']}"
         else:

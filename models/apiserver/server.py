@@ -62,6 +62,8 @@ class Hooks:
         """Called with each request and its status code."""
         self.on_audit: list[Audit] = []
         """Called after each request from an ordinary user, like the real server's audit log."""
+        self.on_slow_audit: list[Callable[[Request, str, int, float], None]] = []
+        """Called instead by servers whose requests take time, with the seconds that it took."""
         self.interceptors: list[Interceptor] = []
         self.watch_filters: list[WatchFilter] = []
         self.alone: dict[str, int] = {}
@@ -195,7 +197,10 @@ class ApiServer:
             self._rt.send(sender, ("end", key, error.status()), key)
             return
         if first:
-            self._rt.send(sender, ("events", key, first), key)
+            self._send_first(watcher, first)
+
+    def _send_first(self, watcher: Watcher, batch: list[Change]) -> None:
+        self._rt.send(watcher.address, ("events", watcher.key, batch), watcher.key)
 
     def _authorise_watch(self, request: Request) -> None:
         """Authenticate and authorise a watch, and write the audit log. Raises 401 or 403."""
@@ -241,7 +246,10 @@ class ApiServer:
         for watcher in self.cache.apply():
             batch: list[Change] = watcher.pending
             watcher.pending = []
-            self.send_changes(watcher, batch)
+            self._send_new(watcher, batch)
+
+    def _send_new(self, watcher: Watcher, batch: list[Change]) -> None:
+        self.send_changes(watcher, batch)
 
     def send_changes(self, watcher: Watcher, batch: list[Change]) -> None:
         """Send changes on one watch, after passing them through the fault filters."""
@@ -267,6 +275,6 @@ class ApiServer:
     def _bookmarks(self) -> None:
         for watcher in self.cache.watchers():
             if watcher.bookmarks:
-                mark = {"metadata": {"resourceVersion": str(max(self.cache.applied, watcher.sent_rv))}}
+                mark = {"metadata": {"resourceVersion": str(max(self.cache.applied, watcher.start_rv))}}
                 self._rt.send(watcher.address, ("events", watcher.key, [("BOOKMARK", mark)]), watcher.key)
         self._rt.call_later(BOOKMARK_S, self._bookmarks, background=True)

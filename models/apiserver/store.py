@@ -7,7 +7,7 @@ https://etcd.io/docs/v3.6/learning/api_guarantees/.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from kchaos.models.api.tree import Obj
 
@@ -20,6 +20,29 @@ def key_of(obj: Obj) -> Key:
     meta = obj["metadata"]
     namespace = meta.get("namespace")
     return f"{namespace}/{meta['name']}" if namespace else str(meta["name"])
+
+
+def at_version(obj: Obj, version: str) -> Obj:
+    """Return an object with another resourceVersion."""
+    return {**obj, "metadata": {**obj["metadata"], "resourceVersion": version}}
+
+
+class StoreView(Protocol):
+    """What a request is decided on. :class:`Store` commits each write at once; a draft keeps them for etcd."""
+
+    revision: int
+
+    def table(self, resource: str) -> dict[Key, Obj]:
+        """Return the objects of a kind by key; for reading only."""
+
+    def get(self, resource: str, key: Key) -> Obj | None:
+        """Return the object, or None."""
+
+    def put(self, resource: str, key: Key, obj: Obj, actor: str) -> Obj:
+        """Write an object, and return it as written."""
+
+    def remove(self, resource: str, key: Key, actor: str, last: Obj | None = None) -> Obj:
+        """Remove an object, and return its last state."""
 
 
 class Event(NamedTuple):

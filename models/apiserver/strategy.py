@@ -15,7 +15,7 @@ from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, drop, get, put
 
 if TYPE_CHECKING:
-    from kchaos.models.apiserver.store import Store
+    from kchaos.models.apiserver.store import StoreView
 
 KEEPS_STATUS_ON_CREATE = {"nodes", "customresourcedefinitions"}
 SERVICE_NETWORK = ipaddress.ip_network("10.96.0.0/16")
@@ -150,7 +150,7 @@ class ServiceAllocator:
     def __init__(self, rng: Callable[[], random.Random]) -> None:
         self._rng = rng
 
-    def allocate(self, service: Obj, store: Store) -> Obj:
+    def allocate(self, service: Obj, store: StoreView) -> Obj:
         """Return ``service`` with its missing IP and ports allocated.
 
         Raises ValueError with the real server's message if no IP is free.

@@ -29,7 +29,7 @@ class Watcher:
         "other",
         "pending",
         "resource",
-        "sent_rv",
+        "start_rv",
     )
 
     def __init__(
@@ -46,7 +46,7 @@ class Watcher:
         self.other: Callable[[Obj], bool] | None = parse_fields(fields) if fields and not self.node else None
         self.bookmarks = bookmarks
         self.pending: list[Change] = []
-        self.sent_rv = 0
+        self.start_rv = 0
 
     def selects(self, key: Key, obj: Obj | None) -> bool:
         """Return whether ``obj`` belongs to this watch."""
@@ -119,7 +119,7 @@ class WatchCache:
                 if change is not None
             ]
         # The revision may come from a server that is ahead of this one. Never send older events.
-        watcher.sent_rv = max(self.applied, since_rv)
+        watcher.start_rv = max(self.applied, since_rv)
         ident = (watcher.address, watcher.key)
         self._watchers[ident] = watcher
         group = self._by_node.setdefault(watcher.node, {}) if watcher.node else None
@@ -171,10 +171,9 @@ class WatchCache:
 
     @staticmethod
     def _feed(watcher: Watcher, event: Event, touched: dict[Watcher, None]) -> None:
-        if event.rv <= watcher.sent_rv:
+        if event.rv <= watcher.start_rv:
             return
         change = watcher.change(event)
         if change is not None:
             watcher.pending.append(change)
-            watcher.sent_rv = event.rv
             touched[watcher] = None

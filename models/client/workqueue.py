@@ -76,6 +76,11 @@ class WorkQueue:
             found[1].cancel()
         self._timers[key] = (due, self._rt.call_later(delay_s, self._due, key))
 
+    def cancel_delayed(self, key: str) -> None:
+        """Drop the sync of ``key`` that :meth:`add_after` has planned, if any."""
+        if (found := self._timers.pop(key, None)) is not None:
+            found[1].cancel()
+
     def _due(self, key: str) -> None:
         self._timers.pop(key, None)
         self.add(key)

@@ -355,6 +355,8 @@ class DeploymentController(Controller):
         wait = progress.deadline_check_delay_s(deployment, status, self.rt.wall())
         if wait is not None:
             self._queue.add_after(key_of(deployment), wait)
+        elif self.ctx.constants.cancel_met_deadlines:
+            self._queue.cancel_delayed(key_of(deployment))
         if status != (deployment.get("status") or {}):
             await self.api.update("deployments", {**deployment, "status": status}, "status")
 

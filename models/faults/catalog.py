@@ -6,6 +6,7 @@ from functools import cache
 
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults import (
+    api_users,
     containers,
     controlplane,
     corruption,
@@ -56,7 +57,8 @@ def catalog() -> Catalog[Cluster]:
 @cache
 def faults_with(trait: Trait, without: Trait = Trait.NONE) -> frozenset[str]:
     """Return the names of the faults that have any of the first traits and none of the second."""
-    return frozenset(kind.name for kind in catalog() if kind.traits & trait and not kind.traits & without)
+    kinds = (*catalog(), *api_users.KINDS)
+    return frozenset(kind.name for kind in kinds if kind.traits & trait and not kind.traits & without)
 
 
 @cache

@@ -15,7 +15,7 @@ from kchaos.models.api.pods import labels
 from kchaos.models.api.request import component
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
-from kchaos.models.apiserver.store import key_of
+from kchaos.models.apiserver.store import Store, key_of
 from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Informer
 from kchaos.models.network.addresses import net, number
@@ -137,6 +137,16 @@ class Proxy:
     def tables(self) -> dict[str, Table]:
         """Return all tables of the node."""
         return assemble((fragment(*one, ANY) for entry in self.rules.values() for one in entry.use), self._options)
+
+    def outdated(self, store: Store) -> list[str]:
+        """Return the Services whose rules are not what the store's objects call for."""
+        slices: dict[str, list[Obj]] = {}
+        for one in store.table("endpointslices").values():
+            slices.setdefault(f"{one['metadata']['namespace']}/{labels(one).get(SERVICE, '')}", []).append(one)
+        services = store.table("services")
+        wanted = {key: tuple(in_use(one, slices.get(key, ()), self._options)) for key, one in services.items()}
+        written = {key: entry.use for key, entry in self.rules.items()}
+        return [key for key in {**wanted, **written} if wanted.get(key, ()) != written.get(key, ())]
 
     def _service_changed(self, old: Obj | None, new: Obj | None) -> None:
         one = new if new is not None else old

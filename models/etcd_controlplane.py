@@ -1,0 +1,190 @@
+"""A control plane whose API servers share nothing but etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine, Mapping
+from typing import Any, Protocol, TypeVar
+
+from kchaos.errors import HarnessError
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.request import Identity, Request, component
+from kchaos.models.api.times import stamp
+from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import Constants
+from kchaos.models.apiserver.server import ApiServer
+from kchaos.models.client.client import Client, Session
+from kchaos.models.client.recorder import Correlator
+from kchaos.models.controllers.base import EventSink
+from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
+from kchaos.models.security.request_stages import make_bootstrap
+from kchaos.models.storage.connection import Connection, Transaction, Unavailable
+from kchaos.models.storage.journal import Journal, Proposal
+from kchaos.models.storage.layout import Codec, path_of
+from kchaos.models.storage.server import EtcdApiServer
+from kchaos.models.storage.users import TeamClient, roles
+from kchaos.nemesis.fault import Active
+from kchaos.nemesis.targets import Resolved
+from kchaos.runtime import Runtime
+from kchaos.sim.world import World
+
+T = TypeVar("T")
+POLL_S = 0.02
+READY_WITHIN_S = 600.0
+BATCH = 100
+"""Writes in one transaction; etcd allows 128."""
+MAX_EVENTS_IN_FLIGHT = 4
+"""More Events are dropped, as client-go drops them when its queue is full."""
+
+
+class Etcd(Protocol):
+    """An etcd cluster, as the control plane and its faults see it."""
+
+    def report_to(self, journal: Journal) -> None:
+        """From now on, pass all events to the journal before any connection delivers them."""
+
+    def connect(self, rt: Runtime, alive: Callable[[], bool]) -> Connection:
+        """Return a client for the API server of ``rt.host``. It closes when ``alive`` returns false."""
+
+    def resolve(self, fault: str, target: str) -> Resolved:
+        """Return the members that a target such as ``leader()`` means now."""
+
+    def inject(self, fault: str, args: Mapping[str, Any]) -> Active:
+        """Inject one of etcd's faults."""
+
+
+class EtcdControlPlane(ControlPlane):
+    """All masters of one cluster. ``store`` is the journal's copy, for observers only."""
+
+    def __init__(
+        self,
+        etcd: Etcd,
+        codec: Codec,
+        world: World,
+        masters: int,
+        constants: Constants,
+        events: EventSink,
+        mark: Callable[..., None],
+    ) -> None:
+        self.etcd = etcd
+        self._codec = codec
+        self.journal = Journal(codec, mark)
+        self._connections: dict[str, Connection] = {}
+        self._record_event = events
+        self._correlator = Correlator()
+        self._events_in_flight = self._events_sent = 0
+        etcd.report_to(self.journal)
+        super().__init__(world, masters, store=self.journal.store, constants=constants, events=self._event)
+        world.add_host("setup-host")
+        self._rt = world.start("setup-host", "setup")
+        self._setup = TeamClient(self._rt, self.servers)
+        self._event_client = Client(world.start("setup-host", "events"), self.servers)
+        self._wait_for(self._write_default_roles())
+        for one in roles():
+            self.create(one)
+
+    def _bootstrap(self) -> None:
+        """Do nothing yet: the default roles need a connection to etcd."""
+
+    def _new_api(self, rt: Runtime) -> ApiServer:
+        owner = self.world.processes[rt.address].owner
+        etcd = self._connections[rt.host] = self.etcd.connect(rt, lambda: not owner.crashed)
+        return EtcdApiServer(rt, etcd, self._codec, self.journal, self.security, self.hooks)
+
+    async def _write_default_roles(self) -> None:
+        values: dict[str, bytes] = {}
+
+        def put(resource: str, key: str, obj: Obj, _actor: str) -> None:
+            values[path_of(resource, key)] = self._codec.encode(path_of(resource, key), obj)
+
+        make_bootstrap(put)
+        while missing := [path for path in values if path not in self.journal.store.revisions][:BATCH]:
+            proposal = Proposal(Transaction(dict.fromkeys(missing, 0), {path: values[path] for path in missing}))
+            self.journal.proposed(proposal)
+            try:
+                await self._connections[self.hosts[0]].commit(proposal.transaction)
+            except Unavailable:
+                await self._rt.sleep(1.0)
+
+    @property
+    def working(self) -> bool:
+        """Return whether all API servers follow etcd, and a controller manager and a scheduler lead."""
+        return all(
+            isinstance(api, EtcdApiServer)
+            and api.ready
+            and not self.world.processes[f"{host}/{APISERVER}"].owner.crashed
+            for host, api in self.apis.items()
+        ) and all(self.leader(process) for process in (MANAGER, SCHEDULER))
+
+    def client(self, name: str, identity: Identity) -> Session:
+        """Return an API session in which people with limited roles do the administrator's work."""
+        return TeamClient(self._user_process(name), self.servers).as_(identity)
+
+    def execute(self, request: Request) -> Obj:
+        """Send a request, and let time pass until it is answered. Raises ApiError.
+
+        From within the cluster, where nothing can wait, it is only sent and its body is returned.
+        """
+        if self.world.loop.is_running():
+            self._setup.call(request, lambda _response, _error: None)
+            return dict(request.body)
+        return self._wait_for(self._exactly_once(request))
+
+    async def _exactly_once(self, request: Request) -> Obj:
+        name = request.body["metadata"].get("name", "") if request.verb == "create" else request.name
+        key = f"{request.namespace}/{name}".lstrip("/")
+        existed = self.store.get(request.resource, key) is not None
+        try:
+            return await self._setup.request(request)
+        except ApiError as error:
+            stored = self.store.get(request.resource, key)
+            if error.reason == "AlreadyExists" and not existed and stored is not None:
+                return stored  # a try that timed out has created it
+            if error.reason == "Timeout" or not error.code:
+                raise _no_answer() from error
+            raise
+
+    def _wait_for(self, work: Coroutine[Any, Any, T]) -> T:
+        loop = self.world.loop
+        task = loop.create_task(work)
+        until = loop.time() + READY_WITHIN_S
+        while not task.done():
+            if loop.time() > until:
+                raise _no_answer()
+            self.world.run(loop.time() + POLL_S)
+        result: T = task.result()
+        return result
+
+    def _event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
+        """Record a Kubernetes Event in the history, and store it."""
+        self._record_event(controller, regarding, kind, reason, message)
+        meta = regarding["metadata"]
+        text = self._correlator.record(controller, meta.get("uid", ""), kind, reason, message, self._rt.now())
+        if text is None or self._events_in_flight >= MAX_EVENTS_IN_FLIGHT:
+            return
+        self._events_in_flight += 1
+        self._events_sent += 1
+        about = {name: meta[name] for name in ("namespace", "name", "uid") if name in meta}
+        now = stamp(self._rt.wall())
+        body = {
+            "metadata": {"name": f"{meta['name']}.{self._events_sent:016x}"},
+            "involvedObject": {"kind": regarding["kind"], **about},
+            "type": kind,
+            "reason": reason,
+            "message": text,
+            "source": {"component": controller},
+            "firstTimestamp": now,
+            "lastTimestamp": now,
+            "count": 1,
+        }
+        request = Request("create", "events", meta.get("namespace", "default"), body=body, identity=component(MANAGER))
+        self._event_client.call(request, self._event_answered)
+
+    def _event_answered(self, _response: Obj | None, _error: ApiError | None) -> None:
+        self._events_in_flight -= 1  # Events are best effort
+
+
+def _no_answer() -> HarnessError:
+    return HarnessError(
+        "etcd stopped answering while the cluster was being set up, before any fault: "
+        "check that the machine has free processors and disk space, and run again",
+    )

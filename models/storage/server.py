@@ -1,0 +1,300 @@
+"""An API server on etcd. It keeps nothing but a replica, which it reads from etcd whenever it starts.
+
+A request is decided on the replica. If it writes, one transaction commits the writes; if etcd refuses that, the replica
+catches up and the request is decided again. Any other answer is given only after a quorum read, except to reads that
+accept stale data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.request import AS_CONNECTED, Request
+from kchaos.models.api.resources import BY_PLURAL
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.registry import Registry
+from kchaos.models.apiserver.server import ApiServer, Hooks
+from kchaos.models.apiserver.watchcache import Change as WatchChange
+from kchaos.models.apiserver.watchcache import WatchCache, Watcher
+from kchaos.models.client.client import TIMEOUT_S
+from kchaos.models.security.authentication import ANONYMOUS
+from kchaos.models.security.request_stages import Security, with_identity
+from kchaos.models.security.reviews import KINDS as REVIEWS
+from kchaos.models.storage.connection import Change, Compacted, Connection, Unavailable
+from kchaos.models.storage.draft import Draft, committed_at
+from kchaos.models.storage.journal import Journal, Proposal
+from kchaos.models.storage.layout import Codec
+from kchaos.models.storage.replica import Replica
+from kchaos.models.storage.upkeep import EventLeases, compact_periodically
+from kchaos.runtime import Refused, Runtime
+
+RECONNECT_S = 0.5
+READS = ("get", "list")
+
+
+@dataclass(slots=True)
+class _Exchange:
+    """A request that is being served."""
+
+    request: Request
+    received_s: float
+    synced: bool = False
+    """Whether the replica has everything that was committed when the request arrived."""
+    stage: str = "authentication"
+    audited: bool = False
+
+
+def accepts_stale(request: Request) -> bool:
+    """Return whether a request may be answered from the watch cache."""
+    return request.verb in READS and request.options.get("resource_version") == "0"
+
+
+class EtcdApiServer(ApiServer):
+    """One API server. ``shared`` supplies the webhooks and custom kinds, which all servers have in common."""
+
+    def __init__(
+        self, rt: Runtime, etcd: Connection, codec: Codec, journal: Journal, shared: Security, hooks: Hooks
+    ) -> None:
+        self.replica = Replica(codec)
+        super().__init__(rt, self.replica, shared, hooks)
+        self._etcd = etcd
+        self._codec = codec
+        self._journal = journal
+        self._leases = EventLeases(rt, etcd)
+        self._positions: dict[tuple[str, int], int] = {}
+        """The last revision that the client of each watch knows."""
+        self.ready = False
+        """Whether it follows etcd. If not, it gets no new requests, as behind a load balancer that asks /readyz."""
+        rt.spawn(self._follow(), "follow etcd")
+
+    # -- the replica ---------------------------------------------------------------------------------------------------
+
+    async def _follow(self) -> None:
+        await self._load()
+        self._rt.spawn(compact_periodically(self._rt, self._etcd, self._journal, lambda: self.replica), "compact")
+        while True:
+            try:
+                await self._etcd.watch(self.replica.revision + 1, self._changed)
+            except Compacted:
+                self.ready = False
+                await self._load()
+            except Unavailable:
+                self.ready = False
+                await self._rt.sleep(RECONNECT_S)
+
+    async def _load(self) -> None:
+        """Build replica, watch cache and authorisers from etcd's content."""
+        while True:
+            try:
+                snapshot = await self._etcd.snapshot()
+                break
+            except Unavailable:
+                await self._rt.sleep(RECONNECT_S)
+        self.close_watches()
+        self._store = self.replica = Replica(self._codec, snapshot)
+        self.cache = WatchCache(self.replica)
+        shared, self._security = self._security, Security(self.replica.table)
+        self._security.webhooks, self._security.custom = shared.webhooks, shared.custom
+        self.replica.subscribe(self._security.committed)
+        self.replica.subscribe(self._committed)
+
+    def _changed(self, changes: Sequence[Change]) -> None:
+        self.ready = True
+        for change in changes:
+            self.replica.apply(change)
+
+    # -- requests ------------------------------------------------------------------------------------------------------
+
+    def _receive(self, sender: str, payload: Any) -> None:
+        if not self.ready and isinstance(payload, tuple) and payload[0] in ("req", "watch"):
+            self._rt.send(sender, Refused(payload))
+        else:
+            super()._receive(sender, payload)
+
+    def _respond(self, sender: str, payload: tuple[Any, ...]) -> None:
+        self._rt.spawn(self._answer(sender, payload[1], payload[2]), "request")
+
+    async def _answer(self, sender: str, key: int, request: Request) -> None:
+        at_least = 0 if accepts_stale(request) else self._journal.store.revision
+        try:
+            response, status, code = await self.serve(request), None, 200
+        except ApiError as error:
+            response, status, code = None, error.status(), error.code
+        if request.verb in READS and request.resource in BY_PLURAL and not request.subresource and code in (200, 404):
+            scoped = request if BY_PLURAL[request.resource].namespaced else replace(request, namespace="")
+            self._journal.read(self._rt.host, self._etcd.member, scoped, response, at_least)
+        for hook in self._hooks.on_response:
+            hook(request, code)
+        if code:  # a fault may drop the response
+            self._rt.send(sender, ("resp", key, response, status))
+
+    async def serve(self, request: Request) -> Obj:
+        """Execute one request. Raises ApiError; after a Timeout, a write may still take effect."""
+        exchange = _Exchange(request, self._rt.now())
+        try:
+            await self._authorise(exchange)
+            response = await self._execute(exchange)
+        except Unavailable as error:
+            raise ApiError("Timeout", f"etcdserver: request timed out: {error}") from None
+        except ApiError as error:
+            self._audit(exchange, error.code)
+            raise
+        if not exchange.audited:
+            self._audit(exchange)
+        return response
+
+    async def _sync(self, exchange: _Exchange) -> None:
+        if not exchange.synced:
+            await self._etcd.sync()
+            exchange.synced = True
+
+    def _is_user(self, request: Request) -> bool:
+        """Return whether a request comes from somebody whose rights may have been revoked."""
+        return request.credential is not AS_CONNECTED or self._security.ordinary(request.identity)
+
+    async def _authorise(self, exchange: _Exchange) -> None:
+        request = exchange.request
+        if not self._is_user(request):
+            try:
+                return self._check_rights(exchange, request)
+            except ApiError:
+                pass  # the replica may not have the binding, or the node's pod, yet
+        await self._sync(exchange)
+        self._check_rights(exchange, request)
+
+    def _check_rights(self, exchange: _Exchange, request: Request) -> None:
+        security = self._security
+        if request.credential is not AS_CONNECTED:
+            exchange.request = with_identity(request, ANONYMOUS)
+        exchange.request = with_identity(request, security.authenticate(request, self._rt.wall()))
+        exchange.stage = "authorization"
+        exchange.request = with_identity(request, security.acting(exchange.request.identity, request))
+        security.authorise(exchange.request.identity, exchange.request)
+        exchange.stage = "admission"
+
+    async def _execute(self, exchange: _Exchange) -> Obj:
+        request = exchange.request
+        if request.resource in REVIEWS:
+            await self._sync(exchange)
+            return self._security.review(request, self._rt.wall())
+        for hook in self._hooks.on_request:
+            hook(request)
+        self._intercept("before", request)
+        if accepts_stale(request):
+            registry = Registry(self.replica, self._rt, self._security)
+            response = registry.execute(request, self.cache.table(request.resource), self.cache.applied)
+        elif request.verb == "deletecollection":
+            response = await self._delete_each(exchange)
+        else:
+            response = await self._decide_and_commit(exchange, request)
+        self._intercept("after", request)
+        return response
+
+    def _intercept(self, phase: str, request: Request) -> None:
+        for interceptor in self._hooks.interceptors:
+            if (error := interceptor(phase, request)) is not None:
+                raise error
+
+    async def _decide_and_commit(self, exchange: _Exchange, request: Request) -> Obj:
+        if request.verb in READS or request.subresource == "eviction":  # it may read a budget without writing it
+            await self._sync(exchange)
+        # After the deadline the client has gone on, and a late decision could undo what it did next.
+        while self._rt.now() < exchange.received_s + TIMEOUT_S:
+            draft = Draft(self.replica)
+            try:
+                response = Registry(draft, self._rt, self._security).execute(request, None, 0)
+            except ApiError:
+                if exchange.synced:
+                    raise
+                await self._sync(exchange)
+                continue
+            if not draft.writes:
+                if exchange.synced:
+                    return response
+                await self._sync(exchange)
+            elif revision := await self._commit(exchange, draft):
+                return committed_at(response, revision)
+            else:
+                exchange.synced = True  # a refusal, too, waits for the replica
+        raise Unavailable("the request's deadline has passed")
+
+    async def _commit(self, exchange: _Exchange, draft: Draft) -> int:
+        transaction = draft.transaction(self._codec)
+        if events := [path for path, one in draft.writes.items() if one.resource == "events"]:
+            transaction = transaction._replace(leases=dict.fromkeys(events, await self._leases.current()))
+        proposal = Proposal(transaction, draft.writes, partial(self._audit, exchange))
+        self._journal.proposed(proposal)
+        member = self._etcd.member
+        revision = await self._etcd.commit(transaction)
+        self._journal.withdraw(proposal)
+        if revision:
+            self._journal.acknowledged(self._rt.host, member, draft.writes, revision)
+        return revision
+
+    async def _delete_each(self, exchange: _Exchange) -> Obj:
+        """Delete a collection one by one, as the real server does: a transaction holds at most 128 writes."""
+        request = exchange.request
+        found = await self._decide_and_commit(exchange, replace(request, verb="list"))
+        deleted = []
+        for item in found["items"]:
+            one = replace(request, verb="delete", name=item["metadata"]["name"])
+            try:
+                deleted.append(await self._decide_and_commit(exchange, one))
+            except ApiError as error:
+                if error.reason != "NotFound":
+                    raise
+        return {**found, "items": deleted}
+
+    def _audit(self, exchange: _Exchange, error_code: int = 0) -> None:
+        request, exchange.audited = exchange.request, True
+        if self._security.ordinary(request.identity):
+            took_s = self._rt.now() - exchange.received_s
+            code = error_code or (201 if request.verb == "create" else 200)
+            for hook in self._hooks.on_slow_audit:
+                hook(request, exchange.stage if error_code else "complete", code, took_s)
+
+    # -- watches -------------------------------------------------------------------------------------------------------
+
+    def _open(self, sender: str, payload: tuple[Any, ...]) -> None:
+        _, key, resource, _, _, _, since, _, identity, credential = payload
+        self._positions[sender, key] = since
+        if self._is_user(Request("watch", resource, identity=identity, credential=credential)):
+            self._rt.spawn(self._open_with_current_rights(sender, payload), "watch")
+        else:
+            super()._open(sender, payload)
+
+    async def _open_with_current_rights(self, sender: str, payload: tuple[Any, ...]) -> None:
+        try:
+            await self._etcd.sync()
+        except Unavailable:
+            self._rt.send(sender, ("end", payload[1], None), payload[1])
+        else:
+            super()._open(sender, payload)
+
+    def _send_first(self, watcher: Watcher, batch: list[WatchChange]) -> None:
+        self._record(watcher, batch)
+        super()._send_first(watcher, batch)
+
+    def _send_new(self, watcher: Watcher, batch: list[WatchChange]) -> None:
+        self._record(watcher, batch)
+        super()._send_new(watcher, batch)
+
+    def _record(self, watcher: Watcher, batch: list[WatchChange]) -> None:
+        if watcher.labels is not None or watcher.other is not None or watcher.node:
+            return
+        revisions = [int(obj["metadata"]["resourceVersion"]) for _, obj in batch]
+        after = self._positions[watcher.address, watcher.key]
+        self._positions[watcher.address, watcher.key] = max(revisions) if after else self.cache.applied
+        if after:  # a watch from 0 begins with the current objects, not with events
+            self._journal.sent(
+                server=self._rt.host,
+                member=self._etcd.member,
+                resource=watcher.resource,
+                prefix=watcher.namespace,
+                after=after,
+                revisions=revisions,
+            )
