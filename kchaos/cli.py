@@ -78,6 +78,11 @@ APPLICATION = (
 )
 """Options for an application's files, nodes and assumptions, shared by all commands that read them."""
 
+BACKENDS, MEMBERS = click.Choice(["process", "containers"]), click.Choice(["1", "3", "5"])
+_binary = click.option(
+    "--binary", type=_NonEmptyPath(), metavar="PATH", help="The etcd to run as processes. Default: etcd on PATH."
+)
+_image = click.option("--image", metavar="NAME", help="The etcd image to run in containers. Default: the official one.")
 _formats = click.option(
     "-o",
     "--output",
@@ -138,6 +143,18 @@ def cli() -> None:
 @click.option(
     "--baseline", type=PATH, metavar="FILE", help="result.json of an earlier run: its findings do not fail this run."
 )
+@click.option(
+    "--store",
+    type=click.Choice(["memory", "etcd"]),
+    default="memory",
+    show_default=True,
+    help="etcd: three API servers on a real etcd under faults, in real time, for --budget (default: 60s).",
+)
+@click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process.")
+@click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3.")
+@_binary
+@_image
+@click.option("--speed", type=float, metavar="1..60", help="With --store etcd: shorten waits by this. Default: 10.")
 @click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")
 @click.option(
@@ -227,18 +244,14 @@ def explain(what: str) -> int:
 @click.pass_context
 @click.option(
     "--backend",
-    type=click.Choice(["process", "containers"]),
+    type=BACKENDS,
     default="process",
     show_default=True,
     help="Local processes (etcd and toxiproxy-server on PATH), or containers (Docker).",
 )
-@click.option(
-    "--members", type=click.Choice(["1", "3", "5"]), default="3", show_default=True, help="Members of the cluster."
-)
-@click.option(
-    "--binary", type=_NonEmptyPath(), metavar="PATH", help="The etcd to run as processes. Default: etcd on PATH."
-)
-@click.option("--image", metavar="NAME", help="The image to run in containers. Default: the official one.")
+@click.option("--members", type=MEMBERS, default="3", show_default=True, help="Members of the cluster.")
+@_binary
+@_image
 @click.option(
     "--faults",
     metavar="LIST",

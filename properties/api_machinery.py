@@ -19,12 +19,14 @@ class _Versions(BaseMonitor):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._last = 0
+        self._shared = bool(context.facts.get("etcd"))
+        """etcd gives all objects of a transaction the same revision."""
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return dict.fromkeys(BY_PLURAL, self._check)
 
     def _check(self, entry: Write) -> Iterable[Violation]:
-        if entry.rv <= self._last:
+        if entry.rv < self._last or (entry.rv == self._last and not self._shared):
             text = f"resourceVersion went from {self._last} to {entry.rv}"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="versions")
         self._last = entry.rv

@@ -166,7 +166,7 @@ class _Granted(_RbacMonitor):
 
     def _audited(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
-        if data["code"] >= 400 or mark.t - self._changed_s <= REVOKED_S:
+        if data["code"] >= 400 or mark.t - data.get("took_s", 0.0) - self._changed_s <= REVOKED_S:
             return
         request = (data["verb"], data["group"], data["resource"], data["namespace"], data["name"])
         if not self.permissions().may(data["user"], data["groups"], *request):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -16,6 +15,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 
 from kchaos.check.property import Severity
 from kchaos.commands.application import application
+from kchaos.commands.printing import print_result, warn
 from kchaos.commands.report import read_result
 from kchaos.engine.campaign.examples import Example
 from kchaos.engine.campaign.rounds import BudgetOption
@@ -34,7 +34,6 @@ from kchaos.engine.support.output import (
     UNFINISHED,
     Files,
     command_line,
-    discard_stdout,
     output_name,
     terminal_safe,
     unwritable,
@@ -102,6 +101,7 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
     """Run the campaign and return the exit code."""
     errors = Console(stderr=True)
     formats = parse(options["formats"])
+    _check_store_options(options)
     _check_corpus_name(options["corpus"])
     asked, helm = application(paths, options)
     corpus = _corpus(options["corpus"], paths)
@@ -118,6 +118,10 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         shard=Shard.parse(options["shard"]),
         baseline=(str(options["baseline"]), read_result(options["baseline"])) if options["baseline"] else None,
     )
+    if options["store"] == "etcd":
+        from kchaos.commands.run_on_etcd import run_on_etcd
+
+        return run_on_etcd(question, options, formats, options["out"] or Path(FOLDER) / f"{output_name(paths)}-on-etcd")
     _check_sweep_options(options)
     if options["sweep"] in ("writes", "stale"):
         from kchaos.commands.write_sweep import writes
@@ -147,13 +151,11 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
         problems += [f"not tried again: {file}: {why}" for file, why in result.corpus.get("why", {}).items()]
         where = str(folder / "report.html") if folder is not None and "html" in formats else str(folder or "")
         kept_in = str(corpus) if answer.corpus and corpus is not None else ""
-        _print_result(result, where, options["as_json"], options["quiet"], kept_in)
+        print_result(result, where, options["as_json"], options["quiet"], kept_in)
         if folder is not None and not options["as_json"] and not options["quiet"]:
             _print_next_step(result, folder, can_fix=question.shard.whole and not question.triggers)
         for problem in problems:
-            errors.print(
-                f"warning: {terminal_safe(problem)}", style="yellow", markup=False, highlight=False, soft_wrap=True
-            )
+            warn(errors, problem)
     if interrupts and not stopped.early:
         stopped = _Stopped(True, isinstance(interrupts[0], Terminated), "the run had already finished")
     if stopped.early:
@@ -224,27 +226,6 @@ def _keep(answer: RunOutput, folder: Path | None) -> list[str]:
     return []
 
 
-def _print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_in: str) -> None:
-    """Print the result. A broken pipe is ignored; on other write errors the verdict goes to standard error."""
-    from kchaos.reports.headline import headline
-    from kchaos.reports.terminal import show
-
-    try:
-        if as_json:
-            sys.stdout.buffer.write(result.to_json())
-            sys.stdout.buffer.flush()
-        else:
-            show(result, Console(), where, quiet)
-            if kept_in and not quiet:
-                click.echo(terminal_safe(f"Failures are saved in {kept_in} and tried first next time (commit them)"))
-            sys.stdout.flush()
-    except (BrokenPipeError, SystemExit):  # rich converts BrokenPipeError to SystemExit
-        discard_stdout()
-    except OSError:
-        Console(stderr=True).print(terminal_safe(headline(result)), markup=False, highlight=False, soft_wrap=True)
-        raise
-
-
 def _print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
     """Print how to apply the fix or, without one, the command that searches for it."""
     from kchaos.commands.fix import how_to_apply
@@ -257,6 +238,21 @@ def _print_next_step(result: Result, folder: Path, can_fix: bool) -> None:
         lines = [f"To search for the smallest edit that fixes this: {result.command} --fix"] if fixable else []
     for line in lines:
         click.echo(terminal_safe(line))
+
+
+def _check_store_options(options: dict[str, Any]) -> None:
+    """Reject options that the chosen store would ignore."""
+    if options["store"] == "memory":
+        for name in ("backend", "members", "binary", "image", "speed"):
+            if options[name] is not None:
+                raise InvalidScenario(f"--{name} is for a run on a real etcd", hint="add --store etcd")
+        return
+    for name in ("sweep", "corpus", "baseline", "shard", "jobs", "fix"):
+        if options[name] not in (None, False, "faults", "none"):
+            raise InvalidScenario(
+                f"--{name} can't be used with --store etcd, which makes one run in real time",
+                hint="leave out one of the two",
+            )
 
 
 def _check_sweep_options(options: dict[str, Any]) -> None:

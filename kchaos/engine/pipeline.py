@@ -296,7 +296,7 @@ def _build_result(
         assumptions=assumptions(system, booted, request.settings),
         command=request.command,
         again=request.again,
-        inputs=_inputs(request),
+        inputs=input_hashes(request),
         coverage=coverage(done, request.shard),
         corpus=found.corpus,
         matrix=matrix(
@@ -416,7 +416,7 @@ def _flips(
     )
 
 
-def _inputs(request: RunRequest) -> dict[str, str]:
+def input_hashes(request: RunRequest) -> dict[str, str]:
     """Return the hash of each input file."""
     found = {text.name: hashlib.sha256(text.data).hexdigest() for text in (*request.texts, *request.context)}
     settings = request.settings

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, suppress
@@ -19,6 +18,7 @@ import msgspec
 
 from kchaos import __version__
 from kchaos.engine.etcd.final_reads import final_reads
+from kchaos.engine.etcd.members import Members
 from kchaos.engine.etcd.requests import Mix
 from kchaos.engine.etcd.schedule import BLOCKING, LASTS_S, estimate_s
 from kchaos.engine.etcd.status_poller import Poller
@@ -26,7 +26,7 @@ from kchaos.engine.etcd.tasks import freeze_gc
 from kchaos.engine.etcd.watchers import Watchers
 from kchaos.engine.etcd.workload import Workload
 from kchaos.engine.support.signals import cancel_on_signal, ignore_signals
-from kchaos.errors import HarnessError, KchaosError
+from kchaos.errors import KchaosError
 from kchaos.history.record import Entry, Header, Mark, Run
 from kchaos.history.recorder import Recorder
 from kchaos.nemesis.etcd.catalog import catalog
@@ -35,15 +35,11 @@ from kchaos.nemesis.fault import had_effect
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.real.client import Client
 from kchaos.real.cluster import Cluster
-from kchaos.real.logs import alarms, disturbed
-from kchaos.real.probe import serves
 from kchaos.scenario import At, Scenario
 
 AFTER_S = 1.0
 """How long the workload goes on once the cluster has settled, so that there are reads after the last fault."""
-TICK_S = 0.05
 PROGRESS_S = 0.25
-MONITOR_S = 2.0
 
 
 class Load(NamedTuple):
@@ -111,7 +107,7 @@ def drive(
         ignore_signals()  # ignore further signals while the run is saved and the cluster is stopped
         raise Interrupted(driver.so_far("interrupted")) from error
     except Exception as error:
-        cause = driver.disturbed() or _cause(error)  # errors that follow from a disturbance would mislead
+        cause = driver.members.disturbed() or _cause(error)  # errors that follow from a disturbance would mislead
         raise Failed(driver.so_far(str(cause))) from cause
     return driver.recorder.finish()
 
@@ -142,9 +138,8 @@ class _Driver:
         header = Header(kchaos=__version__, scenario=msgspec.to_builtins(scenario))
         self.recorder = Recorder(header, self._now)
         self._target = Target(cluster, self.recorder.mark, self._now)
-        self._nemesis = Nemesis(self._target, catalog(), scenario.steps, _never, self.recorder.mark)
-        self._alarms: Counter[str] = Counter()
-        """How many panic lines of each member's log are already recorded."""
+        self._nemesis = Nemesis(self._target, catalog(), scenario.steps, no_triggers, self.recorder.mark)
+        self.members = Members(self._target)
         self._faults = 0
         self._effective = 0
         self._phase = ""
@@ -165,7 +160,7 @@ class _Driver:
     def so_far(self, why: str) -> Run:
         """Finish an aborted run: record why, and any exits, panics and fault evidence that can still be read."""
         with suppress(KchaosError):
-            self._record_exits_and_panics()
+            self.members.record_exits_and_panics()
         self.recorder.mark("broken-off", reason=why)
         with suppress(KchaosError):
             self._nemesis.report()
@@ -213,7 +208,7 @@ class _Driver:
                     group.create_task(poller.run(stop_polling))
                     workload_task = group.create_task(workload.run(stop_workload))
                     group.create_task(watchers.watch_from_past(stop_workload))
-                    group.create_task(self._monitor_environment(stop_polling))
+                    group.create_task(self.members.monitor(stop_polling))
                     group.create_task(self._report_progress(workload, poller, stop_polling))
                     with ThreadPoolExecutor(1, "nemesis") as pool:
                         try:
@@ -221,7 +216,8 @@ class _Driver:
                             await self._heal(pool)
                         finally:
                             self._target.ended.set()
-                    await self._settle()
+                    self._begin("settle")
+                    await self.members.await_agreement(self._scenario.budget.settle_s)
                     await asyncio.sleep(AFTER_S)
                     stop_workload.set()
                     await workload_task
@@ -233,7 +229,8 @@ class _Driver:
                     )
                     for late, revision in await watchers.caught_up(held, within_s=within_s):
                         self.recorder.mark("watch-late", watcher=late, revision=revision)
-                    await asyncio.to_thread(self._final_checks)
+                    await asyncio.to_thread(self.members.check_environment)
+                    await asyncio.to_thread(self.members.record_exits_and_panics)
                 finally:
                     stop_workload.set()
                     stop_polling.set()
@@ -286,68 +283,6 @@ class _Driver:
         await asyncio.get_running_loop().run_in_executor(pool, self._nemesis.heal)
         await asyncio.to_thread(self._cluster.links.heal)
 
-    async def _settle(self) -> None:
-        """Wait, up to the scenario's limit, until all members serve and follow one leader. KC410 checks the outcome."""
-        self._begin("settle")
-        until_s = self._now() + self._scenario.budget.settle_s
-        while self._now() < until_s:
-            served = await asyncio.gather(
-                *(asyncio.to_thread(serves, self._cluster.endpoint(name)) for name in self._cluster.members)
-            )
-            recent = [
-                one
-                for name in self._cluster.members
-                if (one := self._target.statuses.get(name)) is not None and one.t > self._now() - 1.0
-            ]
-            if (
-                all(served)
-                and len(recent) == len(self._cluster.members)
-                and len({one.leader for one in recent}) == 1
-                and recent[0].leader
-            ):
-                return
-            await asyncio.sleep(TICK_S)
-
-    def _final_checks(self) -> None:
-        """Record unexpected exits and panics. Members that faults killed have been restarted by now."""
-        self._check_environment()
-        self._record_exits_and_panics()
-
-    def _record_exits_and_panics(self) -> None:
-        for member in self._cluster.members:
-            if (
-                self._cluster.state(member) == "exited"
-                and member not in self._target.down
-                and not disturbed(self._cluster, member)
-            ):
-                self.recorder.mark("member", member=member, event="exited")
-                self._target.down.add(member)
-            for line in list(alarms(self._cluster.log(member)))[self._alarms[member] :]:
-                self.recorder.mark("panic", member=member, line=line)
-                self._alarms[member] += 1
-
-    def disturbed(self) -> HarnessError | None:
-        """Return an error if another program is holding a member, or a member exited because of its environment."""
-        with suppress(KchaosError):
-            for member in self._cluster.members:
-                if reason := disturbed(self._cluster, member):
-                    return HarnessError(reason)
-        return None
-
-    def _check_environment(self) -> None:
-        """Raise HarnessError if a member was disturbed from outside, or a proxy between the members has exited."""
-        for member in self._cluster.members:
-            self._cluster.state(member)
-        if error := self.disturbed():
-            raise error
-
-    async def _monitor_environment(self, stop: asyncio.Event) -> None:
-        """Check the environment periodically, so that a long run stops as soon as it can no longer prove anything."""
-        while not stop.is_set():
-            await asyncio.to_thread(self._check_environment)
-            with suppress(TimeoutError):
-                await asyncio.wait_for(stop.wait(), MONITOR_S)
-
     async def _report_progress(self, workload: Workload, poller: Poller, stop: asyncio.Event) -> None:
         while self._listener is not None and not stop.is_set():
             self._listener.on_progress(
@@ -371,5 +306,6 @@ def _delayed(due: Due, fire: Callable[[int], None], by_s: float) -> Due:
     return later
 
 
-def _never(_after_s: float, _callback: Callable[[], None]) -> Any:
+def no_triggers(_after_s: float, _callback: Callable[[], None]) -> Any:
+    """Stand in for the timer that a nemesis needs only for steps that wait for events."""
     raise AssertionError("faults of real etcd fire at times, not at events")

@@ -87,7 +87,7 @@ def _step(rng: random.Random, kind: Kind[Target], members: Sequence[str], at_s: 
     who = (
         "cluster" if kind.target == "cluster" else rng.choice([*SYMBOLS, *members] if len(members) > 1 else [*members])
     )
-    args: dict[str, Any] = {"target": who, **{one.name: _value(rng, one) for one in kind.arguments}}
+    args: dict[str, Any] = {"target": who, **{one.name: draw_value(rng, one) for one in kind.arguments}}
     return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in BLOCKING else lasts_s)
 
 
@@ -106,7 +106,8 @@ def estimate_s(step: Step, members: Sequence[str]) -> float:
     return round(float(step.args["times"]) * (RESTART_S + float(step.args["serving_ms"]) / 1000), 2)
 
 
-def _value(rng: random.Random, one: Argument) -> float | int | str:
+def draw_value(rng: random.Random, one: Argument) -> float | int | str:
+    """Return a usual value of an argument."""
     if one.choices:
         return rng.choice(one.choices)
     low, high = one.drawn

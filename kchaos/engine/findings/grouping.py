@@ -37,9 +37,10 @@ def findings_from_examples(
     groups: dict[tuple[str, str], list[tuple[Example, Violation]]] = {}
     shipped = cache(unaltered)  # cached, because it inspects all the models
     for one in done.examples:
-        for prop, violation in downgrade_model_bugs(
-            [(known[ident], violation) for ident, violation in one.violations], one.steps, shipped
-        ):
+        found = [(known[ident], violation) for ident, violation in one.violations]
+        if one.case.scenario.system == "kubernetes":  # on a real store, the models are not the only suspects
+            found = downgrade_model_bugs(found, one.steps, shipped)
+        for prop, violation in found:
             groups.setdefault((prop.id, violation.root or violation.object), []).append((one, violation))
     return [_finding(known[ident], root, members, manifests, accepts) for (ident, root), members in groups.items()]
 

@@ -16,6 +16,7 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.findings.sensitivity import Flips
 from kchaos.engine.results.matrix import Matrix
 from kchaos.engine.results.recovery import Recovery
+from kchaos.engine.results.store import StoreResult
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.engine.story.timeline import Timeline
 
@@ -333,6 +334,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """With ``kchaos report --before``: differences from the earlier result."""
     change: ChangeResult | None = None
     """With ``--fix``: the suggested change."""
+    store: StoreResult | None = None
+    """With ``--store etcd``: the members, the API servers and their faults."""
     python: str = platform.python_version()
     """Version of Python."""
     duration_s: float = 0.0

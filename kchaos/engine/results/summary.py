@@ -14,7 +14,9 @@ from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.results.recovery import recoveries
 from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, WorkloadResult
 from kchaos.engine.simulation.boot import Boot, System
+from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
+from kchaos.nemesis.fault import Catalog
 
 
 def counts(done: CampaignRun) -> Counts:
@@ -95,7 +97,7 @@ def workloads(booted: Boot, done: CampaignRun, manifests: dict[str, Any]) -> tup
     return tuple(out)
 
 
-def faults(done: CampaignRun) -> tuple[FaultResult, ...]:
+def faults(done: CampaignRun, kinds: Catalog[Cluster] | None = None) -> tuple[FaultResult, ...]:
     """Return each kind of fault that was exercised."""
     found: dict[str, list[int]] = {}
     for one in done.examples:
@@ -104,10 +106,9 @@ def faults(done: CampaignRun) -> tuple[FaultResult, ...]:
             row[0] += 1
             row[1] += line["status"] == "bit"
             row[2] += line["status"] == "inert"
-    kinds = catalog()
     return tuple(
         FaultResult(name=kind.name, summary=kind.summary, exercised=row[0], bit=row[1], inert=row[2])
-        for kind in kinds
+        for kind in kinds or catalog()
         if (row := found.get(kind.name, []))
     )
 

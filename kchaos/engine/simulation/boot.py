@@ -159,12 +159,13 @@ def boot(system: System, seed: int = 0) -> Boot:
         system.topology, seed=seed, constants=system.constants, assumptions=system.assumptions, webhooks=system.webhooks
     )
     try:
-        return _boot(cluster, system)
+        return deploy(cluster, system)
     finally:
         cluster.close()
 
 
-def _boot(cluster: Cluster, system: System) -> Boot:
+def deploy(cluster: Cluster, system: System) -> Boot:
+    """Apply the objects to a new, running cluster and let it settle."""
     cluster.run_for(5.0)
     first, configurations, later = install_stages(install_order(system.objects))
     refused = _apply(cluster, [*system.context, *first])

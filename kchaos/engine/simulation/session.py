@@ -28,7 +28,7 @@ from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.jobs import job_of, rerunnable_jobs
 from kchaos.models.faults.objects import ObjectOperation
 from kchaos.models.network.traffic import RATE
-from kchaos.nemesis.fault import Evidence, Trait
+from kchaos.nemesis.fault import Catalog, Evidence, Trait
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.corruption import blame_corruption
@@ -98,29 +98,16 @@ class Session:
         self._booted = booted
         self._look = look
         self._checked_entries = -1
-        self.cluster = Cluster(
-            system.topology,
-            seed=scenario.seed,
-            noise=noise,
-            constants=system.constants,
-            assumptions=system.assumptions,
-            image=booted.image,
-            webhooks=system.webhooks,
-            jobs=rerunnable_jobs(list(system.objects)),
-        )
+        self.cluster = self._start_cluster(noise)
         self._loop = self.cluster.world.loop
         self._began_s = self._loop.time()
-        self._facts: dict[str, Any] = {
-            "epoch_s": EPOCH_S,
-            "ready_before": booted.ready_before,
-            "noise": scenario.noise.get("type", "quiet") != "quiet",
-        }
+        self._facts = self._known_facts()
         self._monitors = self._attach_monitors(
             [*CATALOG.values(), *system.properties] if properties is None else properties
         )
         self._nemesis: Nemesis[Cluster] = Nemesis(
             self.cluster,
-            catalog(),
+            self._catalog(),
             scenario.steps,
             lambda delay, callback: self._loop.schedule(self._loop.time() + delay, callback, (), None),
             self.cluster.recorder.mark,
@@ -130,6 +117,29 @@ class Session:
         self.t = 0.0
         self._start_s = 0.0
         self._begin()
+
+    def _start_cluster(self, noise: Noise) -> Cluster:
+        system = self._system
+        return Cluster(
+            system.topology,
+            seed=self._scenario.seed,
+            noise=noise,
+            constants=system.constants,
+            assumptions=system.assumptions,
+            image=self._booted.image,
+            webhooks=system.webhooks,
+            jobs=rerunnable_jobs(list(system.objects)),
+        )
+
+    def _known_facts(self) -> dict[str, Any]:
+        return {
+            "epoch_s": EPOCH_S,
+            "ready_before": self._booted.ready_before,
+            "noise": self._scenario.noise.get("type", "quiet") != "quiet",
+        }
+
+    def _catalog(self) -> Catalog[Cluster]:
+        return catalog()
 
     def _attach_monitors(self, properties: Sequence[Property]) -> Monitors:
         tables = self._booted.image.store.tables
@@ -243,14 +253,23 @@ class Session:
 
     def finish(self) -> Outcome:
         """Wait for chaos to end, heal, let the cluster settle, and check the whole run."""
-        cluster, scenario = self.cluster, self.scenario
+        scenario = self.scenario
         self.advance(scenario.budget.chaos_at_least_s)
         self.rest(max(0.0, scenario.budget.chaos_s - self.t))
+        self._heal()
+        self._settle(scenario)
+        return self._conclude(scenario)
+
+    def _heal(self) -> None:
+        cluster = self.cluster
         cluster.traffic.finish()
         cluster.recorder.mark("phase", name="heal")
         self._nemesis.heal()
         cluster.set_operator_present(True)
         cluster.traffic_changed()
+
+    def _settle(self, scenario: Scenario) -> None:
+        cluster = self.cluster
         cluster.recorder.mark("phase", name="settle")
         cluster.run_until_quiet(scenario.budget.settle_s, QUIET_S)
         if not self._recovered():  # a back-off may still expire: kubelets retry within five minutes
@@ -258,6 +277,9 @@ class Session:
             cluster.run_until_quiet(scenario.budget.settle_s, BACKOFF_S)
         cluster.traffic.finish()
         cluster.audit_network()
+
+    def _conclude(self, scenario: Scenario) -> Outcome:
+        cluster = self.cluster
         steps = self._nemesis.report()
         self._facts["rollback_targets"] = self._targets("rollback")
         self._facts["resized"] = self._targets(*faults_with(Trait.RESIZES))

@@ -227,7 +227,7 @@ class _StoryBuilder:
             yield Sentence(t, f"{name} of {_target(data)}: {summary}{_format_arguments(data['args'])}")
         elif data["action"] == "unresolved":
             yield Sentence(t, f"{name} of {data['args'].get('target', '')} does nothing: {data['why']}")
-        elif data["action"] == "healed" and not self._kinds.get(name).operation:
+        elif data["action"] == "healed" and not (name in self._kinds and self._kinds.get(name).operation):
             yield Sentence(t, f"{name} is over: healed")
 
     def _operation(self, data: dict[str, Any], t: float) -> Iterator[Sentence]:

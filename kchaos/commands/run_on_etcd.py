@@ -1,0 +1,98 @@
+"""`kchaos run --store etcd`: runs the control plane on a real etcd, writes its files and prints the result."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+from rich.console import Console
+
+from kchaos.check.verdict import Verdict
+from kchaos.commands.etcd import LIBRARIES
+from kchaos.commands.extras import require_extra
+from kchaos.commands.printing import print_result, warn
+from kchaos.engine.etcd.run_folder import LOGS, RUN
+from kchaos.engine.findings.replays import SUFFIX
+from kchaos.engine.on_etcd.options import EtcdOptions
+from kchaos.engine.request import RunRequest
+from kchaos.engine.results.result import Result
+from kchaos.engine.support.folder_lock import claimed
+from kchaos.engine.support.output import Files, write_all
+from kchaos.engine.support.signals import handling_signals
+from kchaos.reports.formats import FORMATS
+
+if TYPE_CHECKING:
+    from kchaos.engine.on_etcd.pipeline import EtcdRunOutput
+
+CLUSTER_RUN, SCENARIO = "cluster.run.jsonl", f"steps{SUFFIX}"
+
+
+def run_on_etcd(request: RunRequest, options: dict[str, Any], formats: tuple[str, ...], out: Path) -> int:
+    """Run, and return the exit code. After Ctrl-C or a failure of the machine, save what is known and raise."""
+    require_extra("etcd", LIBRARIES)
+    from kchaos.engine.on_etcd.pipeline import execute
+
+    given = {name: options[name] for name in EtcdOptions.__struct_fields__ if options[name] is not None}
+    etcd = EtcdOptions(**{**given, "members": int(given.get("members", 3))})
+    errors, began = Console(stderr=True), time.monotonic()
+    with claimed(out):
+        with ExitStack() as stack:
+            status = stack.enter_context(errors.status("")) if errors.is_terminal and not options["quiet"] else None
+            output = execute(request, etcd, status.update if status is not None else lambda _: None)
+        result = msgspec.structs.replace(output.result, duration_s=round(time.monotonic() - began, 3))
+        interrupts: list[KeyboardInterrupt] = []
+        with handling_signals(interrupts):  # a real run cannot be repeated, so it is saved first
+            folder, problems = write_all(out, partial(_files, output, result, formats), keep=True)
+            where = str(folder / "report.html") if folder is not None and "html" in formats else str(folder or "")
+            print_result(_placed(result, folder) if folder else result, where, options["as_json"], options["quiet"])
+            for problem in problems:
+                warn(errors, problem)
+    for stop in (output.stopped, *interrupts):
+        if stop is not None:
+            raise stop
+    return result.exit_code
+
+
+def _subfolder(result: Result) -> str:
+    """Return where the histories go. Those of a failure get their own folder, which no later run overwrites."""
+    return f"failure-{result.digest[:8]}" if result.verdict == Verdict.FAIL and _is_of_run(result) else "last"
+
+
+def _is_of_run(result: Result) -> bool:
+    return any(one.examples for one in result.findings)
+
+
+def _placed(result: Result, folder: Path) -> Result:
+    """Return the result with the paths of its files."""
+    assert result.store is not None
+    below = folder / _subfolder(result)
+    etcd = msgspec.structs.replace(result.store.etcd, run=str(below / RUN), command=result.command)
+    return msgspec.structs.replace(
+        result,
+        store=msgspec.structs.replace(result.store, etcd=etcd, run=str(below / CLUSTER_RUN)),
+        findings=tuple(
+            msgspec.structs.replace(one, replay=str(below / SCENARIO)) if one.examples else one
+            for one in result.findings
+        ),
+    )
+
+
+def _files(output: EtcdRunOutput, result: Result, formats: tuple[str, ...], folder: Path) -> Files:
+    placed, below = _placed(result, folder), _subfolder(result)
+
+    def report(name: str, path: Path) -> None:
+        path.write_bytes(FORMATS[name].render(placed))
+
+    files: dict[str, Callable[[Path], object]] = {
+        f"{below}/{CLUSTER_RUN}": output.run.save,
+        f"{below}/{RUN}": output.etcd_run.save,
+        f"{below}/{SCENARIO}": output.scenario.save,
+    }
+    for member, text in output.logs.items():
+        files[f"{below}/{LOGS}/{member}.log"] = partial(Path.write_text, data=text, encoding="utf-8")
+    return files | {FORMATS[name].file: partial(report, name) for name in formats}

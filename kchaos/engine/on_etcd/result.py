@@ -1,0 +1,164 @@
+"""Builds the result of a run on etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from kchaos.check.property import Severity
+from kchaos.check.verdict import Finding, Verdict
+from kchaos.engine.campaign.examples import Case, CaseKind, Example
+from kchaos.engine.campaign.rounds import CampaignRun
+from kchaos.engine.etcd.result import FaultLine
+from kchaos.engine.findings.grouping import drop_consequences, findings_from_examples, findings_from_notes, unknowns
+from kchaos.engine.lint.jobs import why_nothing_runs
+from kchaos.engine.lint.manifests import not_modelled
+from kchaos.engine.on_etcd.causes import STORE, Clocks
+from kchaos.engine.on_etcd.options import MASTERS
+from kchaos.engine.on_etcd.session import EtcdSession
+from kchaos.engine.on_etcd.story import story_of
+from kchaos.engine.pipeline import input_hashes, input_notes
+from kchaos.engine.request import Prepared, RunRequest
+from kchaos.engine.results.baseline import decide_verdict
+from kchaos.engine.results.result import CoverageResult, NoteResult, Result
+from kchaos.engine.results.store import StoreResult
+from kchaos.engine.results.summary import assumptions, counts, faults, workloads
+from kchaos.engine.results.user_properties import undecided_in, user_property_results
+from kchaos.engine.simulation.figures import measure
+from kchaos.engine.simulation.session import Outcome
+from kchaos.history.record import Write
+from kchaos.models.faults.etcd import PREFIX, etcd_catalog
+from kchaos.properties import store
+from kchaos.properties.etcd import ETCD
+from kchaos.properties.user.declared import undecided
+
+
+def result_of(
+    request: RunRequest,
+    prepared: Prepared,
+    session: EtcdSession,
+    outcome: Outcome,
+    names: Sequence[str],
+    interrupted: bool,
+) -> Result:
+    """Return the result of a finished session in which the faults ``names`` were enabled."""
+    loaded, system = prepared.loaded, prepared.system
+    done = CampaignRun((_example(outcome, prepared),), (0, 0), (0, 0), interrupted)
+    notes = input_notes(request, prepared, done)
+    manifests, accepts = {one.id: one for one in loaded.manifests}, request.settings.accept
+    properties = [*store.PROPERTIES, *ETCD.values(), *system.properties]
+    shown = [*findings_from_examples(done, manifests, accepts, properties), *findings_from_notes(notes, accepts)]
+    clocks = Clocks(session.etcd_run)
+    findings = sorted(
+        (
+            story_of(finding, outcome.run, session.etcd_run, clocks) if example is not None else finding
+            for finding, example in drop_consequences(shown)
+        ),
+        key=_rank,
+    )
+    part = _store(session, outcome, findings, clocks)
+    effective = {one.name for one in part.steps if one.bit}
+    reasons = [*unknowns(findings), *undecided_in(findings), *_untested(request, part, names, effective)]
+    if not prepared.booted.workloads and (why := why_nothing_runs(loaded, notes, ())):
+        reasons.append(why)
+    verdict = decide_verdict(findings, request.fail_on, bool(reasons))
+    return Result(
+        verdict=verdict.value,
+        exit_code=int(verdict.exit_code),
+        reasons=tuple(dict.fromkeys(reasons)),
+        fail_on=request.fail_on.value,
+        seed=request.seed,
+        digest=outcome.run.digest,
+        kubernetes=request.kubernetes,
+        topology=prepared.cluster_nodes.words,
+        examples=counts(done),
+        objects=len(loaded.manifests) + len(loaded.custom),
+        workloads=workloads(session.booted, done._replace(examples=()), manifests),
+        findings=tuple(findings),
+        faults=faults(done, etcd_catalog()),
+        notes=tuple(msgspec.convert(one, NoteResult, from_attributes=True) for one in notes),
+        not_modelled=tuple(not_modelled(loaded, request.settings.webhooks)),
+        assumptions=assumptions(system, session.booted, request.settings),
+        command=request.command,
+        again=request.again,
+        inputs=input_hashes(request),
+        coverage=CoverageResult(
+            faults=(len(effective.intersection(names)), len(names)),
+            never=tuple(name for name in names if name not in effective),
+        ),
+        properties=user_property_results(system.properties, done.examples),
+        store=part,
+    )
+
+
+def _example(outcome: Outcome, prepared: Prepared) -> Example:
+    # Remarks are about what many faults at once do to an application, which is what every such run does.
+    found = [(prop.id, one) for prop, one in outcome.violations if one.severity is not Severity.INFO or undecided(one)]
+    return Example(
+        0,
+        Case(CaseKind.DRAWN, outcome.scenario, MASTERS),
+        outcome.run.digest,
+        tuple(found),
+        tuple(outcome.steps),
+        measure(outcome.run, prepared.system.settings.get("rates", {})),
+        round(outcome.virtual_s, 3),
+        exercised=outcome.exercised,
+    )
+
+
+def _rank(one: Finding) -> tuple[bool, int, bool, bool, float]:
+    """Lost objects come first; then the earliest, because it may have caused the others."""
+    return bool(one.accepted), one.severity.rank, one.id != store.KEPT, one.id in ETCD, one.t
+
+
+def _untested(request: RunRequest, part: StoreResult, names: Sequence[str], effective: set[str]) -> Iterator[str]:
+    """Yield the reasons why a run without findings proves too little."""
+    if part.etcd.verdict is Verdict.UNKNOWN:
+        yield from part.etcd.reasons
+    elif part.properties[store.KEPT] == "not exercised":
+        yield "no member's content could be compared with the history"
+    named = [name.strip() for name in (request.faults or "").split(",")]
+    idle = [name for name in names if name not in effective and {name, name.removeprefix(PREFIX)} & set(named)]
+    if idle:
+        yield f"{', '.join(idle)} never had an effect, although --faults names it: try a longer --budget"
+    elif names and not effective.intersection(names):
+        yield "no fault had an effect: try a longer --budget"
+
+
+def _store(session: EtcdSession, outcome: Outcome, findings: Sequence[Finding], clocks: Clocks) -> StoreResult:
+    steps, kinds, options = tuple(_steps(outcome, clocks)), etcd_catalog(), session.etcd.options
+    phases = {mark.data["name"]: mark.t for mark in session.etcd_run.marks("phase")}
+    chaos_s = phases.get("heal", session.etcd_result.seconds) - phases["chaos"]
+    violated, ready_s = {one.id for one in findings}, list(session.ready_s.values())
+    return StoreResult(
+        etcd=session.etcd_result,
+        speed=options.speed,
+        actual_speed=min(options.speed, round(session.t / max(chaos_s, 0.001), 1)),
+        links=options.links(),
+        steps=steps,
+        faults_bit=sum(one.bit and not kinds.get(one.name).operation for one in steps),
+        writes=sum(isinstance(entry, Write) for entry in outcome.run.entries),
+        properties={
+            ident: "violated" if ident in violated else "held" if ident in outcome.exercised else "not exercised"
+            for ident in sorted(STORE)
+        },
+        first_ready_s=round(ready_s[0], 2) if ready_s else None,
+        pods_per_s=round(len(ready_s) / (ready_s[-1] - session.applied_s), 1) if ready_s else None,
+    )
+
+
+def _steps(outcome: Outcome, clocks: Clocks) -> Iterator[FaultLine]:
+    times = {(mark.data["step"], mark.data["action"]): clocks.real(mark.t) for mark in outcome.run.marks("fault")}
+    for line in outcome.steps:
+        began, healed = times.get((line["step"], "injected")), times.get((line["step"], "healed"))
+        yield FaultLine(
+            name=line["name"],
+            at_s=round(began if began is not None else times.get((line["step"], "unresolved"), 0.0), 2),
+            until_s=round(healed, 2) if healed is not None else None,
+            targets=tuple(line.get("targets", [line["args"]["target"]])),
+            args={name: value for name, value in line["args"].items() if name != "target"},
+            bit=line["status"] == "bit",
+            evidence=line["evidence"],
+            why=line.get("why", ""),
+        )

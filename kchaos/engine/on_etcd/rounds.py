@@ -1,0 +1,131 @@
+"""Chooses and drives the steps of `kchaos run --store etcd`.
+
+In each round a user does something, a fault hits etcd, and often a process of the control plane dies too. The next
+round begins when all has recovered. Kinds are dealt like cards, so that a short run covers as many as possible.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from kchaos.engine.campaign.sweep import parse_faults
+from kchaos.engine.etcd.schedule import MIN_MEMBERS, draw_value
+from kchaos.engine.on_etcd.causes import CRASHES
+from kchaos.engine.on_etcd.etcd import SETTLE_S
+from kchaos.engine.on_etcd.options import MASTERS, EtcdOptions
+from kchaos.engine.on_etcd.session import EtcdSession
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.targets import targets_of
+from kchaos.errors import InvalidScenario
+from kchaos.models.faults.etcd import KLASS, PREFIX, etcd_catalog
+from kchaos.nemesis.etcd.catalog import catalog_with_clients
+from kchaos.nemesis.etcd.target import SYMBOLS
+from kchaos.scenario import Step
+
+OPERATIONS = ("rollout", "drain", "scale-up", "scale-down", "redeploy")
+CLIENTS, BURST = "api-clients", "write-burst"
+UNDER_LOAD = ("etcd-kill-loop", "etcd-kill-all")
+"""Kills test the recovery of the WAL only if writes are under way."""
+LASTS_S = (1.0, 3.0)
+"""Real seconds: shorter and longer than an election."""
+ALSO_CRASH = 0.5
+POLL_S = 0.05
+
+
+class Round(NamedTuple):
+    """Steps, each with the real seconds to wait after it. They are undone together."""
+
+    steps: Sequence[tuple[Step, float]]
+
+
+def fewest_members(name: str) -> int:
+    """Return how many members a fault needs."""
+    if not name.startswith(PREFIX):
+        return 1
+    kind = catalog_with_clients().get(name.removeprefix(PREFIX))
+    between_members = kind.name == "replace" or (kind.klass == "network" and kind.target != "client")
+    return MIN_MEMBERS.get(kind.name, 3 if between_members else 1)
+
+
+def choose_faults(names: str | None, options: EtcdOptions) -> list[str]:
+    """Parse ``--faults``. Unless it names operations, users do the usual ones. Raises InvalidScenario."""
+    kinds = etcd_catalog()
+    given = [name.strip() for name in (names if names is not None else ",".join((KLASS, *CRASHES))).split(",")]
+    given = [PREFIX + name if name not in kinds and PREFIX + name in kinds else name for name in given]
+    chosen = parse_faults(",".join(given), kinds)
+    for name in chosen:
+        if name in given and (needed := fewest_members(name)) > options.members:
+            raise InvalidScenario(f"{name} needs {needed} members", hint=f"use --members {needed}, or leave it out")
+    chosen = [name for name in chosen if fewest_members(name) <= options.members]
+    return chosen if not chosen or any(kinds.get(name).operation for name in chosen) else [*chosen, *OPERATIONS]
+
+
+def targets_on_etcd(name: str, system: System, booted: Boot, options: EtcdOptions) -> list[str]:
+    """Return the targets on which a fault is worth trying."""
+    kinds = etcd_catalog()
+    if fewest_members(name) > options.members:
+        return []
+    if kinds.get(name).target == "member":
+        return [*(SYMBOLS if options.members > 1 else ()), *options.member_names]
+    topology = msgspec.structs.replace(system.topology, masters=MASTERS)
+    return list(targets_of(name, system._replace(topology=topology), booted, kinds))
+
+
+def plan(seed: int, names: Sequence[str], system: System, booted: Boot, options: EtcdOptions) -> Iterator[Round]:
+    """Yield rounds without end."""
+    rng, kinds = random.Random(f"{seed}/rounds"), etcd_catalog()
+    targets = {name: found for name in names if (found := targets_on_etcd(name, system, booted, options))}
+
+    def deal(deck: list[str]) -> Iterator[Step]:
+        while deck:
+            for name in rng.sample(deck, len(deck)):
+                args = {one.name: draw_value(rng, one) for one in kinds.get(name).arguments if not one.target}
+                if name == "etcd-kill-loop":  # API servers need time to connect and write between two kills
+                    args = {"times": rng.randint(3, 6), "serving_ms": rng.randint(300, 700)}
+                yield Step(do=name, args={"target": rng.choice(targets[name]), **args})
+
+    operations = deal([name for name in targets if kinds.get(name).operation])
+    of_etcd = deal([name for name in targets if kinds.get(name).klass == KLASS])
+    others = deal([name for name in targets if kinds.get(name).klass != KLASS and not kinds.get(name).operation])
+    while True:
+        fault = next(of_etcd, None)
+        other = next(others, None) if fault is None or rng.random() < ALSO_CRASH else None
+        steps = [one for one in (next(operations, None), fault, other) if one is not None]
+        rng.shuffle(steps)
+        waits = [*(rng.choice((0.0, 0.02, 0.3)) for _ in steps[1:]), rng.uniform(*LASTS_S)]
+        burst = [(Step(do=BURST, args={"target": "cluster"}), 0.3)] if fault and fault.do in UNDER_LOAD else []
+        yield Round([*burst, *zip(steps, waits, strict=False)])
+
+
+def drive(session: EtcdSession, rounds: Iterator[Round], seconds: float, each_poll: Callable[[], None]) -> None:
+    """Run rounds for this many real seconds, or until etcd has lost data or does not recover."""
+    etcd, now = session.etcd, session.etcd.bridge.now
+
+    def wait(at_most_s: float, done: Callable[[], bool] = lambda: False) -> bool:
+        until_s = now() + at_most_s
+        while now() < until_s and not done() and not session.forked:
+            session.advance(round(session.t + min(POLL_S, at_most_s) * etcd.options.speed, 3))
+            each_poll()
+        return done()
+
+    end_s = now() + seconds
+    session.inject(Step(do=CLIENTS, args={"target": "cluster"}))
+    while now() < end_s and not session.forked:
+        injected = []
+        for step, wait_s in next(rounds).steps:
+            injected.append(session.inject(step))
+            wait(wait_s)
+        wait(4 * SETTLE_S, lambda: not etcd.faults.busy)
+        operations = [index for index in injected if session.scenario.steps[index].do in OPERATIONS]
+        for index in reversed(injected):
+            if index not in operations:
+                session.undo(index)
+        etcd.faults.await_calm()
+        wait(POLL_S)
+        wait(end_s - now(), lambda: not etcd.faults.busy and not session.recovery.pending)
+        for index in operations:  # only now, or an outage could swallow a drain or a scaling whole
+            session.undo(index)
