@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,17 +19,40 @@ from kchaos.models.api.resources import RESOURCES, by_kind
 from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Store
+from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import job_of
 from kchaos.models.faults.objects import as_target, parse_object_target
 from kchaos.models.faults.symbolic_targets import OWNERS, Scope, check
 from kchaos.models.topology import NodeSpec
+from kchaos.nemesis.fault import Kind
 from kchaos.scenario import Nth, Scenario, Step, load, wrong
 from kchaos.sim.noise import Noise
 
 PLURALS = tuple(one.plural for kind in (*OWNERS, *WEBHOOK_KINDS) if (one := by_kind(None, kind)) is not None)
 """Resources that steps can target."""
 EVENT = ("on", "verb", "resource", "subresource", "name", "namespace", "actor", "type", "key", "phase")
+KindOf = Callable[[str], Kind[Cluster]]
+"""Returns the fault of a name. Raises InvalidScenario if the store has none."""
+
+
+def refuse_etcd_fault(name: str) -> None:
+    """Raise InvalidScenario if a fault or a group of faults exists only on etcd."""
+    if name in catalog():
+        return
+    from kchaos.models.faults.etcd import KLASS, own_kinds
+
+    if name in (KLASS, *(kind.name for kind in own_kinds())):
+        raise InvalidScenario(
+            f"{name} needs a real etcd, but the store is memory",
+            hint='choose store="etcd" in a test, or --store etcd on the command line',
+        )
+
+
+def kind_in_memory(name: str) -> Kind[Cluster]:
+    """Return a fault of the simulation. Raises InvalidScenario."""
+    refuse_etcd_fault(name)
+    return catalog().get(name)
 
 
 def load_system(path: Path) -> tuple[Scenario, System]:
@@ -56,24 +79,28 @@ def validated_system(scenario: Scenario) -> System:
     return system
 
 
-def check_steps(steps: Sequence[Step], system: System) -> None:
-    """Raise InvalidScenario if a step has an unknown fault, argument or target."""
-    scope = scope_of(system)
+def check_steps(
+    steps: Sequence[Step], system: System, kind_of: KindOf = kind_in_memory, members: Sequence[str] = ()
+) -> None:
+    """Raise InvalidScenario if a step has an unknown fault, argument or target. ``members`` are etcd's targets."""
+    scope: Scope = {**scope_of(system), "member": members}
     for index, step in enumerate(steps):
-        _check_step(f"steps[{index}]", step, scope)
+        _check_step(f"steps[{index}]", step, kind_of(step.do), scope)
         if step.do == "apply":  # later steps may target the applied object
             created = object_id(_applied(f"steps[{index}]", step), "default")
             scope = {**scope, "workload": [*scope["workload"], created]}
 
 
-def check_now(step: Step, system: System, store: Store) -> None:
+def check_now(
+    step: Step, system: System, store: Store, kind_of: KindOf = kind_in_memory, members: Sequence[str] = ()
+) -> None:
     """Validate a step in a running cluster, where it may also target objects created since the boot."""
     try:
-        check_steps((step,), system)
+        check_steps((step,), system, kind_of, members)
     except InvalidScenario:
         created = [obj for plural in PLURALS for _, obj in sorted(store.table(plural).items())]
         try:
-            check_steps((step,), system._replace(objects=[*system.objects, *created]))
+            check_steps((step,), system._replace(objects=[*system.objects, *created]), kind_of, members)
         except InvalidScenario as error:
             raise InvalidScenario(error.message.removeprefix("steps[0]: "), hint=error.hint) from None
 
@@ -104,8 +131,7 @@ def _check_topology(topology: dict[str, Any]) -> None:
             raise InvalidScenario(f"topology.{name} is not known", hint="known: nodes, masters")
 
 
-def _check_step(where: str, step: Step, scope: Scope) -> None:
-    kind = catalog().get(step.do)
+def _check_step(where: str, step: Step, kind: Kind[Cluster], scope: Scope) -> None:
     target = step.args.get("target")
     if not isinstance(target, str) or not target:
         what = {"workload": "Deployment/default/web"}.get(kind.target, f"the name of a {kind.target}")
@@ -118,6 +144,9 @@ def _check_step(where: str, step: Step, scope: Scope) -> None:
         args = kind.complete(step.args)
         if kind.target == "object":
             parse_object_target(target)
+        elif kind.target == "member":
+            if target not in scope["member"]:
+                raise InvalidScenario(f"no member {target} in this etcd", hint=f"write {', '.join(scope['member'])}")
         else:
             check(kind, kind.target, target, scope)
         for one in kind.arguments:
