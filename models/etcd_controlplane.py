@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, Protocol, TypeVar
 
 from kchaos.errors import HarnessError
@@ -13,15 +13,17 @@ from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.server import ApiServer
 from kchaos.models.client.client import Client, Session
+from kchaos.models.client.informer import Informers
 from kchaos.models.client.recorder import Correlator
 from kchaos.models.controllers.base import EventSink
 from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
 from kchaos.models.security.request_stages import make_bootstrap
 from kchaos.models.storage.connection import Connection, Transaction, Unavailable
+from kchaos.models.storage.freshness import Freshness
 from kchaos.models.storage.journal import Journal, Proposal
 from kchaos.models.storage.layout import Codec, path_of
 from kchaos.models.storage.server import EtcdApiServer
-from kchaos.models.storage.users import TeamClient, roles
+from kchaos.models.storage.users import Responses, TeamClient, roles
 from kchaos.nemesis.fault import Active
 from kchaos.nemesis.targets import Resolved
 from kchaos.runtime import Runtime
@@ -29,6 +31,7 @@ from kchaos.sim.world import World
 
 T = TypeVar("T")
 POLL_S = 0.02
+MEASURE_S = 0.5
 READY_WITHIN_S = 600.0
 BATCH = 100
 """Writes in one transaction; etcd allows 128."""
@@ -67,7 +70,7 @@ class EtcdControlPlane(ControlPlane):
     ) -> None:
         self.etcd = etcd
         self._codec = codec
-        self.journal = Journal(codec, mark)
+        self.journal = Journal(codec, mark, Freshness(world.loop.time, mark, self._leaders))
         self._connections: dict[str, Connection] = {}
         self._record_event = events
         self._correlator = Correlator()
@@ -76,11 +79,28 @@ class EtcdControlPlane(ControlPlane):
         super().__init__(world, masters, store=self.journal.store, constants=constants, events=self._event)
         world.add_host("setup-host")
         self._rt = world.start("setup-host", "setup")
-        self._setup = TeamClient(self._rt, self.servers)
+        self._responses = Responses(self._rt, mark)
+        self._setup = TeamClient(self._rt, self.servers, self._responses)
         self._event_client = Client(world.start("setup-host", "events"), self.servers)
+        self._measure()
         self._wait_for(self._write_default_roles())
         for one in roles():
             self.create(one)
+
+    def _leaders(self) -> Iterator[tuple[Client, Informers]]:
+        for host, manager in self.managers.items():
+            if manager.leading and self._runs(host, MANAGER):
+                yield manager.client, manager.context.informers
+        for host, scheduler in self.schedulers.items():
+            if scheduler.leading and self._runs(host, SCHEDULER):
+                yield scheduler.client, scheduler.informers
+
+    def _runs(self, host: str, process: str) -> bool:
+        return not self.world.processes[f"{host}/{process}"].owner.crashed
+
+    def _measure(self) -> None:
+        self.journal.freshness.measure()
+        self._rt.call_later(MEASURE_S, self._measure, background=True)
 
     def _bootstrap(self) -> None:
         """Do nothing yet: the default roles need a connection to etcd."""
@@ -109,15 +129,13 @@ class EtcdControlPlane(ControlPlane):
     def working(self) -> bool:
         """Return whether all API servers follow etcd, and a controller manager and a scheduler lead."""
         return all(
-            isinstance(api, EtcdApiServer)
-            and api.ready
-            and not self.world.processes[f"{host}/{APISERVER}"].owner.crashed
+            isinstance(api, EtcdApiServer) and api.ready and self._runs(host, APISERVER)
             for host, api in self.apis.items()
         ) and all(self.leader(process) for process in (MANAGER, SCHEDULER))
 
     def client(self, name: str, identity: Identity) -> Session:
         """Return an API session in which people with limited roles do the administrator's work."""
-        return TeamClient(self._user_process(name), self.servers).as_(identity)
+        return TeamClient(self._user_process(name), self.servers, self._responses).as_(identity)
 
     def execute(self, request: Request) -> Obj:
         """Send a request, and let time pass until it is answered. Raises ApiError.

@@ -36,6 +36,8 @@ def _garbage(context: Context, entry: Write) -> Iterable[Violation]:
 class _Collected(FreshViewMonitor):
     """Checks at the end that no object outlives all its owners or waits for dependents that are gone."""
 
+    judges_decisions = True
+
     def finish(self, t: float) -> Iterable[Violation]:
         if not self.views_fresh:
             return
@@ -158,6 +160,8 @@ class _QuotaUsage(FreshViewMonitor):
 
 class _EndpointConditions(FreshViewMonitor):
     """Checks that no EndpointSlice marks a pod ready that its controller knew was unready or terminating."""
+
+    judges_decisions = True
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)

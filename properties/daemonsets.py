@@ -64,6 +64,8 @@ class _Daemons(BaseMonitor):
 class _RollingUpdate(FreshViewMonitor):
     """Checks that an update respects maxUnavailable and that new pods tolerate the taints for node conditions."""
 
+    judges_decisions = True
+
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._deleted: dict[str, None] = {}

@@ -68,7 +68,7 @@ class UnderFaults(BaseMonitor):
             return ()
         step = mark.data.get("step", -1)
         if mark.data["action"] == "injected":
-            self._overlapped |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER) or any(
+            self._overlapped |= mark.data["name"] in faults_with(Trait.SPLITS_CLUSTER | Trait.INTENDED_OUTAGE) or any(
                 until > mark.t for until in self._effect_ends.values()
             )
             self.faults.append(mark.data)

@@ -102,6 +102,8 @@ class _Budgets(BaseMonitor):
 class _Counted(FreshViewMonitor):
     """Checks that a PDB's status counts no more healthy pods than the controller could see as ready."""
 
+    judges_decisions = True
+
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._just_stopped: list[tuple[float, Obj]] = []
@@ -135,10 +137,10 @@ class _Counted(FreshViewMonitor):
         most = len(
             {uid(pod): None for pod in (*stopped, *(pod for pod in selected if self._seems_healthy(pod, entry.t)))}
         )
-        if healthy > most:
+        failed = (condition(entry.obj, "DisruptionAllowed") or {}).get("reason") == "SyncFailed"
+        if healthy > most and not failed:  # a failed sync keeps the old counts, and allows nothing
             text = f"counts {healthy} healthy pods, but {most} are ready"
             yield Violation(t=entry.t, object=short_id(entry.obj), summary=text, root="healthy")
-        failed = (condition(entry.obj, "DisruptionAllowed") or {}).get("reason") == "SyncFailed"
         expected = 0 if failed or not status.get("expectedPods", 0) else max(0, healthy - desired)
         if status.get("disruptionsAllowed", 0) != expected:
             text = (

@@ -102,6 +102,8 @@ def _bound(entry: Write) -> bool:
 class _Rules(FreshViewMonitor):
     """Checks a pod's scheduling constraints when it is bound, against what the scheduler could see."""
 
+    judges_decisions = True
+
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._cordoned = {
@@ -247,6 +249,8 @@ def _gates(context: Context, entry: Write) -> Iterable[Violation]:
 
 class _Preemption(FreshViewMonitor):
     """Checks that a pod is preempted only for a higher-priority pod that is pending, or was a moment ago."""
+
+    judges_decisions = True
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)

@@ -69,6 +69,8 @@ def _siblings(context: Context, owner: Obj) -> dict[int, Obj]:
 class _AsSeen(FreshViewMonitor, ABC):
     """Base class that checks the controller's pod writes against the current state or that of a moment ago."""
 
+    judges_decisions = True
+
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._served: dict[str, float] = {}

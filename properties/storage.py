@@ -95,7 +95,7 @@ def _in_use(context: Context, entry: Write) -> Iterable[Violation]:
 
 def _retained(context: Context, entry: Write) -> Iterable[Violation]:
     policy = get(entry.prev, "spec", "persistentVolumeReclaimPolicy") if entry.prev is not None else None
-    if policy == "Retain" and begins_deletion(entry) and entry.actor != "user":
+    if policy == "Retain" and begins_deletion(entry) and entry.actor not in ("user", "admin"):
         yield Violation(
             t=entry.t,
             object=short_id(entry.obj),

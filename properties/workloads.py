@@ -59,6 +59,8 @@ def _replicasets_converge(context: Context, t: float) -> Iterable[Violation]:
 class _Surplus(FreshViewMonitor):
     """Checks that the controller creates no surplus pod. Its expectations cover a stale cache for five minutes."""
 
+    judges_decisions = True
+
     tolerated_faults = ("events-held", "watch-closed")
 
     def __init__(self, context: Context) -> None:
@@ -141,6 +143,15 @@ class _Victims(BaseMonitor):
         """Since when each pod has not been ready."""
         self._suspects: list[tuple[Write, str]] = []
         """Deletions of ready pods, each with the key of a pod that was not ready."""
+        self._fresh = True
+
+    def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
+        return {"views": self._views}
+
+    def _views(self, mark: Mark) -> Iterable[Violation]:
+        self._fresh = mark.data["fresh"]
+        self._suspects.clear()  # the other deletions of the same decision may have failed
+        return ()
 
     def writes(self) -> Mapping[str, Callable[[Write], Iterable[Violation]]]:
         return {"pods": self._pod}
@@ -153,7 +164,7 @@ class _Victims(BaseMonitor):
             self._unready.pop(entry.key, None)
         else:
             self._unready.setdefault(entry.key, entry.t)
-        if entry.actor not in CONTROLLERS or not begins_deletion(entry):
+        if entry.actor not in CONTROLLERS or not begins_deletion(entry) or not self._fresh:
             return
         assert entry.prev is not None
         ref = controller_of(entry.prev)
@@ -206,9 +217,14 @@ class _RolloutBounds(BaseMonitor):
         """Step -> until when its fault may hide ReplicaSet changes from the controller."""
         self._resized: dict[str, float] = {}
         """ReplicaSet uid -> when its spec.replicas last changed."""
+        self._fresh = True
 
     def marks(self) -> Mapping[str, Callable[[Mark], Iterable[Violation]]]:
-        return {"fault": self._fault}
+        return {"fault": self._fault, "views": self._views}
+
+    def _views(self, mark: Mark) -> Iterable[Violation]:
+        self._fresh = mark.data["fresh"]
+        return ()
 
     def _fault(self, mark: Mark) -> Iterable[Violation]:
         step, name = mark.data.get("step", -1), mark.data["name"]
@@ -247,6 +263,7 @@ class _RolloutBounds(BaseMonitor):
         deployment = _deployment_of(self.context, entry.obj)
         if (
             entry.actor != "deployment-controller"
+            or not self._fresh
             or deployment is None
             or get(deployment, "spec", "strategy", "type") == "Recreate"
         ):

@@ -96,6 +96,8 @@ class Trait(Flag):
     """It is not a fault itself, and only sets up the work that a fault then hits."""
     KEEPS_VIEWS_FRESH = auto()
     """It affects no request, watch or process of the controllers, so it never makes them act on stale data."""
+    INTENDED_OUTAGE = auto()
+    """A user takes a workload down for a while, so it need not be available. It must come back."""
 
 
 class Needs(msgspec.Struct, frozen=True, kw_only=True):

@@ -6,6 +6,7 @@ As in client-go, writes are never retried. A lost response leaves the outcome un
 from __future__ import annotations
 
 import itertools
+import math
 from collections import deque
 from collections.abc import Callable
 from typing import Any
@@ -73,6 +74,7 @@ class Client:
         self._waiting: dict[int, _PendingRequest] = {}
         self._watches: dict[int, WatchStream] = {}
         self._sweeping = False
+        self._unanswered_s = -math.inf
         self._queue: deque[tuple[Request, ResponseCallback]] = deque()
         rt.listen(self._receive)
 
@@ -80,6 +82,12 @@ class Client:
     def server(self) -> str:
         """Return the address of the API server that requests go to now."""
         return self._servers[self._server_index]
+
+    def troubled(self, within_s: float) -> bool:
+        """Return whether a request has waited longer than this, or one has just ended with an unknown outcome."""
+        since_s = self._rt.now() - within_s
+        oldest = next(iter(self._waiting.values()), None)
+        return self._unanswered_s > since_s or (oldest is not None and oldest.deadline - self._timeout_s < since_s)
 
     # -- requests ----------------------------------------------------------------------------------------------------
 
@@ -146,6 +154,7 @@ class Client:
         for key in overdue:
             waiting = self._waiting.pop(key)
             self._next_server(waiting.server)
+            self._unanswered_s = now
             waiting.callback(None, ApiError("Timeout", "context deadline exceeded"))
         if self._waiting:
             first = next(iter(self._waiting.values()))
@@ -169,6 +178,8 @@ class Client:
             waiting = self._waiting.pop(key, None)
             if waiting is not None:
                 status = payload[3]
+                if status is not None and status["code"] >= 500:
+                    self._unanswered_s = self._rt.now()
                 waiting.callback(payload[2], ApiError.from_status(status) if status is not None else None)
         elif kind == "events":
             stream = self._watches.get(key)
@@ -196,6 +207,7 @@ class Client:
             if server.startswith(prefix):
                 self._next_server(server)
         for key in [k for k, w in self._waiting.items() if w.server.startswith(prefix)]:
+            self._unanswered_s = self._rt.now()
             self._waiting.pop(key).callback(None, ApiError("ConnectionLost", "http2: client connection lost", code=0))
         for key in [k for k, s in self._watches.items() if s.server.startswith(prefix)]:
             self._watches.pop(key).ended(None)

@@ -6,7 +6,7 @@ ended watch resumes from the last version seen. After a 410, the informer lists 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from kchaos.models.api.errors import ApiError
@@ -204,6 +204,10 @@ class Informers:
         if found is None:
             found = self._by_resource[resource] = Informer(self._rt, self._client, resource, self._identity)
         return found
+
+    def behind(self, revisions: Mapping[str, int]) -> bool:
+        """Return whether an informer that has synced is before the given revision of its resource."""
+        return any(one.synced and one._rv < revisions.get(name, 0) for name, one in self._by_resource.items())
 
     def start(self, ready: Callable[[], None]) -> None:
         """Start all informers, and call ``ready`` once they have all synced."""

@@ -16,7 +16,7 @@ from kchaos.models.apiserver.watchcache import Change
 from kchaos.models.client.client import Client, Session
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.targets import parse_workload_target, plural_of
-from kchaos.models.storage.users import ADMIN, DEVELOPER, binding, role_of
+from kchaos.models.storage.users import ADMIN, DEVELOPER, Responses, binding, role_of
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind, Needs, Trait
 from kchaos.runtime import Runtime
@@ -27,6 +27,8 @@ CONTRACTOR = Identity("contractor", ("system:authenticated",), "contractor")
 TESTER = Identity(DEVELOPER.user, DEVELOPER.groups, "api-client")
 TURN_S = 4.0
 """The clients act at the same moments, this far apart, so that they compete."""
+LONG_PAUSE_S = 20.0
+"""Longer than the restart of an API server."""
 ROLE_S = 10.0
 NAMES = 4
 
@@ -38,6 +40,7 @@ class _Clients:
         self._cluster = cluster
         self._space = space
         self._answered = 0
+        self._responses = Responses(cluster.user.client._rt, cluster.recorder.mark)
         self._addresses: list[str] = []
         self._numbers = cluster.holds.shared("api clients", itertools.count)
 
@@ -57,8 +60,10 @@ class _Clients:
         """Return the response, or None. Errors are expected here, and properties judge what the servers said."""
         try:
             response = await request
-        except ApiError:
+        except ApiError as error:
+            self._responses.count(error)
             return None
+        self._responses.count(None)
         self._answered += 1
         return response
 
@@ -74,8 +79,10 @@ class _Racing(_Clients):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster, NAMESPACE)
         self._readers: list[Session] = []
-        self._seen = 0
-        for work in (*[self._compete] * len(cluster.control.servers), self._watch, self._revoke, self._contract):
+        for each in (self._compete, self._report, partial(self._watch, LONG_PAUSE_S)):
+            for _ in cluster.control.servers:
+                self._start(each)
+        for work in (partial(self._watch, TURN_S), self._revoke, self._contract):
             self._start(work)
 
     async def _compete(self, rt: Runtime, client: Client) -> None:
@@ -99,20 +106,31 @@ class _Racing(_Clients):
             else:
                 await self._try(reader.list("configmaps", NAMESPACE, cached=rng.random() < 0.3))
 
-    async def _watch(self, rt: Runtime, client: Client) -> None:
-        """Watch with breaks, and resume where the last watch ended."""
+    async def _report(self, rt: Runtime, client: Client) -> None:
+        """Write without reading first, so that a fault finds writes on their way."""
+        api, name = client.as_(ADMIN), rt.address.partition("/")[2]
         while True:
-            close = client.watch("configmaps", self._seen, self._watched, self._watch_ended, NAMESPACE, identity=TESTER)
+            await rt.sleep(rt.random("pause").uniform(0.0, TURN_S))
+            if not await self._try(api.patch("configmaps", NAMESPACE, name, {"data": {"at": str(rt.now())}})):
+                await self._try(api.create("configmaps", NAMESPACE, {"metadata": {"name": name}}))
+
+    async def _watch(self, pause_s: float, rt: Runtime, client: Client) -> None:
+        """Watch with pauses, and resume where the last watch ended."""
+        seen = 0
+
+        def watched(batch: list[Change]) -> None:
+            nonlocal seen
+            seen = max(seen, *(int(obj["metadata"]["resourceVersion"]) for _, obj in batch))
+
+        def ended(status: Obj | None) -> None:
+            nonlocal seen
+            seen = seen if status is None else 0
+
+        while True:
+            close = client.watch("configmaps", seen, watched, ended, NAMESPACE, identity=TESTER)
             await rt.sleep(TURN_S)
             close()
-            await rt.sleep(TURN_S)
-
-    def _watched(self, batch: list[Change]) -> None:
-        self._seen = max(self._seen, *(int(obj["metadata"]["resourceVersion"]) for _, obj in batch))
-
-    def _watch_ended(self, status: Obj | None) -> None:
-        if status is not None:
-            self._seen = 0
+            await rt.sleep(pause_s)
 
     async def _revoke(self, rt: Runtime, client: Client) -> None:
         admin, name = client.as_(ADMIN), CONTRACTOR.user
@@ -204,7 +222,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         target="workload",
         evidence="workloads replaced",
         arguments=(Argument("after_s", 5.0, usual=(0.0, 15.0)),),
-        traits=Trait.AT_ONCE | Trait.RESIZES,
+        traits=Trait.AT_ONCE | Trait.INTENDED_OUTAGE,
         needs=Needs(kinds=ROLLED),
         inject=_redeploy,
     ),

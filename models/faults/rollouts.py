@@ -29,6 +29,7 @@ class _Restart:
         self._key = f"{space}/{owner}"
         self._resource = plural_of(target)
         self._before = self._generation()
+        self._at_undo = 0
         cluster.recorder.mark("operation", what="rollout", target=target, state="begun")
         restart(cluster, target, "rollout")
 
@@ -37,10 +38,11 @@ class _Restart:
         return int(found["metadata"].get("generation", 0)) if found is not None else 0
 
     def undo(self) -> None:
-        """Do nothing: a rollout is not undone."""
+        """Leave the rollout. Keep its evidence, because a workload that is deployed anew counts from 1 again."""
+        self._at_undo = self._generation()
 
     def evidence(self) -> Evidence:
-        return {"templates_changed": self._generation() - self._before}
+        return {"templates_changed": max(self._at_undo, self._generation()) - self._before}
 
 
 class _BadRollout:

@@ -15,6 +15,7 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.storage.connection import Change, Snapshot, Transaction
 from kchaos.models.storage.draft import PlannedWrite
+from kchaos.models.storage.freshness import LAG_S, Freshness
 from kchaos.models.storage.layout import Codec, object_at, path_of
 from kchaos.models.storage.replica import Replica
 
@@ -29,6 +30,8 @@ class Proposal(NamedTuple):
     transaction: Transaction
     writes: Mapping[str, PlannedWrite] = {}
     audit: Callable[[], None] | None = None
+    age_s: Callable[[], float] = float
+    """Returns how long ago a controller asked for it."""
 
 
 def _identity(writes: Mapping[str, bytes | None]) -> int:
@@ -38,8 +41,10 @@ def _identity(writes: Mapping[str, bytes | None]) -> int:
 class Journal:
     """Follows all members. ``store`` gets each revision from the member that reports it first."""
 
-    def __init__(self, codec: Codec, mark: Callable[..., None]) -> None:
+    def __init__(self, codec: Codec, mark: Callable[..., None], freshness: Freshness) -> None:
         self.store = Replica(codec)
+        self.freshness = freshness
+        self.store.subscribe(freshness.committed)
         self.mark = mark
         self.forked = False
         """Whether a member has contradicted the history, which then cannot go on."""
@@ -86,6 +91,7 @@ class Journal:
                 "stop that program, and run again (reading with etcdctl does no harm)",
             )
         self._seen[revision] = (identity, tuple(writes))
+        self.freshness.measure(late=proposal is not None and proposal.age_s() > LAG_S)
         self.store.revision = revision
         for path, value in writes.items():
             planned = proposal.writes.get(path) if proposal is not None else None

@@ -34,6 +34,7 @@ from kchaos.runtime import Refused, Runtime
 
 RECONNECT_S = 0.5
 READS = ("get", "list")
+CONTROLLERS = ("system:serviceaccount:kube-system:", "system:kube-scheduler")
 
 
 @dataclass(slots=True)
@@ -227,12 +228,17 @@ class EtcdApiServer(ApiServer):
         if events := [path for path, one in draft.writes.items() if one.resource == "events"]:
             transaction = transaction._replace(leases=dict.fromkeys(events, await self._leases.current()))
         proposal = Proposal(transaction, draft.writes, partial(self._audit, exchange))
-        self._journal.proposed(proposal)
+        if exchange.request.identity.user.startswith(CONTROLLERS):
+            proposal = proposal._replace(age_s=lambda: self._rt.now() - exchange.received_s)
         member = self._etcd.member
-        revision = await self._etcd.commit(transaction)
-        self._journal.withdraw(proposal)
-        if revision:
+        if revision := await self._transact(proposal):
             self._journal.acknowledged(self._rt.host, member, draft.writes, revision)
+        return revision
+
+    async def _transact(self, proposal: Proposal) -> int:
+        self._journal.proposed(proposal)
+        revision = await self._etcd.commit(proposal.transaction)
+        self._journal.withdraw(proposal)  # not after an error: it may still be committed
         return revision
 
     async def _delete_each(self, exchange: _Exchange) -> Obj:

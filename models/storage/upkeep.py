@@ -23,14 +23,16 @@ LEASE_REUSE_S = 60.0
 async def compact_periodically(rt: Runtime, etcd: Connection, journal: Journal, replica: Callable[[], Replica]) -> None:
     """Every five minutes, drop the history from before those minutes, unless another server has done so."""
     while True:
-        revision, turn = replica().revision, replica().revisions.get(COMPACTION, 0)
-        await rt.sleep(COMPACT_S, background=True)
-        proposal = Proposal(Transaction({COMPACTION: turn}, {COMPACTION: str(revision).encode()}))
+        # By the clock and not by its own age, or servers that are crashed often would never compact.
+        await rt.sleep(COMPACT_S - rt.wall() % COMPACT_S, background=True)
+        revision = replica().revisions.get(COMPACTION, 0)  # that of the last turn
+        proposal = Proposal(Transaction({COMPACTION: revision}, {COMPACTION: str(revision).encode()}))
         journal.proposed(proposal)
         with suppress(Unavailable):  # the next turn makes up for it
-            if await etcd.commit(proposal.transaction):
+            if await etcd.commit(proposal.transaction) and revision:
                 await etcd.compact(revision)
             journal.withdraw(proposal)
+        await rt.sleep(1.0, background=True)
 
 
 class EventLeases:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
+from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import USER, Identity, Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.client.client import ResponseCallback, RetryingClient
+from kchaos.runtime import Runtime
 
 RBAC = "rbac.authorization.k8s.io"
 DEVELOPER = Identity("developer", ("system:authenticated",), USER.actor)
@@ -62,9 +64,38 @@ def least_privileged(request: Request) -> Request:
     return replace(request, identity=person)
 
 
+class Responses:
+    """Counts what users' requests met, and records it once a second. *Failed* means no answer or a server error."""
+
+    def __init__(self, rt: Runtime, mark: Callable[..., None]) -> None:
+        self._rt = rt
+        self._mark = mark
+        self._counts: dict[str, int] = {}
+
+    def count(self, error: ApiError | None) -> None:
+        """Count one response."""
+        if not self._counts:
+            self._counts = {"served": 0, "refused": 0, "failed": 0}
+            self._rt.call_later(1.0, self._record, background=True)
+        self._counts["served" if error is None else "refused" if 400 <= error.code < 500 else "failed"] += 1
+
+    def _record(self) -> None:
+        self._mark("api-responses", **self._counts)
+        self._counts = {}
+
+
 class TeamClient(RetryingClient):
     """Sends each request as the person whose job it is."""
 
+    def __init__(self, rt: Runtime, servers: tuple[str, ...], responses: Responses) -> None:
+        super().__init__(rt, servers)
+        self._responses = responses
+
     def call(self, request: Request, callback: ResponseCallback) -> None:
         """Send a request."""
-        super().call(least_privileged(request), callback)
+
+        def answered(response: Obj | None, error: ApiError | None) -> None:
+            self._responses.count(error)
+            callback(response, error)
+
+        super().call(least_privileged(request), answered)

@@ -14,7 +14,7 @@ import msgspec
 
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.etcd.schedule import MIN_MEMBERS, draw_value
-from kchaos.engine.on_etcd.causes import CRASHES
+from kchaos.engine.on_etcd.causes import CRASHES, STORE
 from kchaos.engine.on_etcd.etcd import SETTLE_S
 from kchaos.engine.on_etcd.options import MASTERS, EtcdOptions
 from kchaos.engine.on_etcd.session import EtcdSession
@@ -24,6 +24,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.faults.etcd import KLASS, PREFIX, etcd_catalog
 from kchaos.nemesis.etcd.catalog import catalog_with_clients
 from kchaos.nemesis.etcd.target import SYMBOLS
+from kchaos.properties.model_checks import is_model_violation
 from kchaos.scenario import Step
 
 OPERATIONS = ("rollout", "drain", "scale-up", "scale-down", "redeploy")
@@ -101,8 +102,13 @@ def plan(seed: int, names: Sequence[str], system: System, booted: Boot, options:
         yield Round([*burst, *zip(steps, waits, strict=False)])
 
 
+def _broken(session: EtcdSession) -> bool:
+    """Return whether going on would only bury a violation under its consequences."""
+    return any(prop.id in STORE or is_model_violation(prop, one) for prop, one in session.violations)
+
+
 def drive(session: EtcdSession, rounds: Iterator[Round], seconds: float, each_poll: Callable[[], None]) -> None:
-    """Run rounds for this many real seconds, or until etcd has lost data or does not recover."""
+    """Run rounds for this many real seconds, or until the control plane or etcd has broken a promise."""
     etcd, now = session.etcd, session.etcd.bridge.now
 
     def wait(at_most_s: float, done: Callable[[], bool] = lambda: False) -> bool:
@@ -114,7 +120,7 @@ def drive(session: EtcdSession, rounds: Iterator[Round], seconds: float, each_po
 
     end_s = now() + seconds
     session.inject(Step(do=CLIENTS, args={"target": "cluster"}))
-    while now() < end_s and not session.forked:
+    while now() < end_s and not session.forked and not _broken(session):
         injected = []
         for step, wait_s in next(rounds).steps:
             injected.append(session.inject(step))

@@ -111,6 +111,7 @@ class EtcdSession(Session):
 
     def _begin(self) -> None:
         self.cluster.recorder.mark("store-began", revision=self._facts["first_revision"])
+        self.control.journal.freshness.repeat()
         super()._begin()
         self._paced.speed, self._paced.slack_s = self.etcd.options.speed, SLACK_S
         self.etcd.recorder.mark("phase", name="chaos")
