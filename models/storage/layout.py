@@ -1,5 +1,8 @@
 """Keys and values in etcd, as kube-apiserver writes them with ``--storage-media-type=application/json``.
 
+Each kind is stored in the version that it is served in. The real 1.34 reads that, although it still writes a beta
+version of CustomResourceDefinitions, VolumeAttributesClasses and the kinds of resource.k8s.io.
+
 Sources: pkg/kubeapiserver/default_storage_factory_builder.go, staging/src/k8s.io/apiserver/pkg/storage/etcd3/store.go.
 """
 
@@ -11,7 +14,7 @@ from typing import Protocol
 import msgspec
 
 from kchaos.models.api.resources import BY_PLURAL
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.store import Key
 
 PREFIX = "/registry/"
@@ -30,6 +33,17 @@ _FOLDERS = {
     "apiservices": "apiregistration.k8s.io/apiservices",
 }
 _RESOURCES = {folder: plural for plural, folder in _FOLDERS.items()}
+_DEFAULT_CPU_PERCENT = 80
+_EVENT_FIELDS = {
+    "regarding": "involvedObject",
+    "note": "message",
+    "reportingController": "reportingComponent",
+    "deprecatedSource": "source",
+    "deprecatedFirstTimestamp": "firstTimestamp",
+    "deprecatedLastTimestamp": "lastTimestamp",
+    "deprecatedCount": "count",
+}
+"""Events of events.k8s.io are stored as those of the core group (pkg/apis/events/v1/conversion.go)."""
 
 
 def path_of(resource: str, key: Key) -> str:
@@ -38,14 +52,14 @@ def path_of(resource: str, key: Key) -> str:
 
 
 def object_at(path: str) -> tuple[str, Key] | None:
-    """Return the resource and key of the object under an etcd key; None for keys that hold no object."""
+    """Return the resource and key of the object under an etcd key; None if it holds none of a modelled kind."""
     if not path.startswith(PREFIX):
         return None
     folder, _, key = path.removeprefix(PREFIX).partition("/")
     if folder not in _RESOURCES:
         below, _, key = key.partition("/")
         folder = f"{folder}/{below}"
-    return (_RESOURCES[folder], key) if folder in _RESOURCES else None
+    return (_RESOURCES[folder], key) if key and folder in _RESOURCES else None
 
 
 class Transformer(Protocol):
@@ -68,6 +82,7 @@ class Codec:
 
     def encode(self, path: str, obj: Obj) -> bytes:
         """Return the value of an object."""
+        obj = _as_stored(obj)
         meta = {name: value for name, value in obj["metadata"].items() if name != "resourceVersion"}
         data = msgspec.json.encode({"kind": obj["kind"], "apiVersion": obj["apiVersion"], **obj, "metadata": meta})
         data += b"\n"
@@ -77,4 +92,32 @@ class Codec:
         data = value if self._transformer is None else self._transformer.from_storage(path, value)
         obj: Obj = msgspec.json.decode(data)
         obj["metadata"]["resourceVersion"] = str(revision)
-        return obj
+        return _as_modelled(obj)
+
+
+def _as_stored(obj: Obj) -> Obj:
+    """Convert the fields of another API version, which the models keep as they came and a real server would drop."""
+    if obj["kind"] == "Event":
+        kept = {name: value for name, value in obj.items() if name not in _EVENT_FIELDS}
+        return kept | {core: obj[name] for name, core in _EVENT_FIELDS.items() if name in obj}
+    if percent := _v1_cpu_percent(obj):
+        return _change_cpu_target(obj, _DEFAULT_CPU_PERCENT, percent)
+    return obj
+
+
+def _as_modelled(obj: Obj) -> Obj:
+    """Give an autoscaler back as it was written. Otherwise, applying it again would count as a change."""
+    percent = _v1_cpu_percent(obj)
+    return _change_cpu_target(obj, percent, _DEFAULT_CPU_PERCENT) if percent else obj
+
+
+def _v1_cpu_percent(obj: Obj) -> int | None:
+    return get(obj, "spec", "targetCPUUtilizationPercentage") if obj["kind"] == "HorizontalPodAutoscaler" else None
+
+
+def _change_cpu_target(autoscaler: Obj, old_percent: int, new_percent: int) -> Obj:
+    old, new = (
+        [{"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": at}}}]
+        for at in (old_percent, new_percent)
+    )
+    return put(autoscaler, new, "spec", "metrics") if get(autoscaler, "spec", "metrics") == old else autoscaler
