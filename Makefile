@@ -30,6 +30,7 @@ help:
 	@echo "make mutants     run all mutation tests, and write docs/mutants.md"
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
 	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian)"
+	@echo "                 with ALSO=kube-apiserver build that too, for make soak"
 
 venv: $(STAMP)
 
@@ -96,6 +97,7 @@ screenshots: venv
 
 tools: venv
 	bash tools/install.sh
+	$(if $(ALSO),bash tools/servers.sh "$(ALSO)")
 
 clean:
 	rm -rf .venv build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .import_linter_cache

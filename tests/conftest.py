@@ -36,6 +36,8 @@ SETUPTOOLS = 77
 SLOW_TOOLS = ("browser", "docker", "etcd", "images", "toxiproxy")
 """Tests that need these wait in real time, so all of them count as slow."""
 PREFIX = "not run: needs "
+ON_REQUEST = ("kube-apiserver",)
+"""These take too long to build for a plain `make tools`, so only soak tests may need them."""
 
 # Property tests are seeded, so that a correct change always passes. `make soak` searches freely.
 hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None, max_examples=100)
@@ -68,6 +70,12 @@ def tool(name: str) -> str | None:
         name = "toxiproxy-server"
     own = TOOLS / name
     return str(own) if own.exists() else shutil.which(name)
+
+
+def _missing(mark: pytest.Mark) -> list[str]:
+    """Return the tools of a ``needs`` mark that are not installed."""
+    names = [name for name in mark.args if tool(name) is None]
+    return [f"{name} (make tools ALSO={name})" if name in ON_REQUEST else name for name in names]
 
 
 @cache
@@ -124,17 +132,21 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         for mark in list(item.iter_markers("needs")):
             if any(name.startswith(SLOW_TOOLS) for name in mark.args):
                 item.add_marker("slow")
-            missing = [name for name in mark.args if tool(name) is None]
+            missing = _missing(mark)
             if missing and os.environ.get("KCHAOS_REQUIRE") != "all":
                 item.add_marker(pytest.mark.skip(reason=PREFIX + ", ".join(missing)))
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Fail for a missing tool before any fixture tries to use it."""
+    for mark in item.iter_markers("needs"):
+        if missing := _missing(mark):
+            pytest.fail(PREFIX + ", ".join(missing) + " (KCHAOS_REQUIRE=all)")
+
+
 @pytest.fixture(autouse=True)
 def _needed(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    for mark in request.node.iter_markers("needs"):
-        missing = [name for name in mark.args if tool(name) is None]
-        if missing:
-            pytest.fail(PREFIX + ", ".join(missing) + " (KCHAOS_REQUIRE=all)")
+    if request.node.get_closest_marker("needs"):
         monkeypatch.setenv("PATH", f"{TOOLS}{os.pathsep}{os.environ['PATH']}")
 
 

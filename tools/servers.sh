@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.5.1|etcd-3.6|toxiproxy`. Says what it lacks, and
-# exits 1, where it can't. Several versions of etcd lie side by side as etcd-3.4, etcd-3.5.1, etcd-3.6; plain etcd is
-# the newest.
+# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.5.1|etcd-3.6|toxiproxy|kube-apiserver`. Says what it
+# lacks, and exits 1, where it can't. Several versions of etcd lie side by side as etcd-3.4, etcd-3.5.1, etcd-3.6; plain
+# etcd is the newest.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bin="$PWD/.tools/bin"
@@ -51,6 +51,17 @@ case "$1" in
     GOBIN="$work" CGO_ENABLED=0 go install -trimpath -ldflags="-s -w -X github.com/Shopify/toxiproxy/v2.Version=$version" \
       "github.com/Shopify/toxiproxy/v2/cmd/server@v$version" || lacks "toxiproxy $version (the Go build failed)"
     put "$work/server" toxiproxy-server
+    ;;
+  kube-apiserver) # a module of its own, because Kubernetes and etcd need different versions of the same libraries
+    needs="needs Go $(sed -n 's/^go //p' tools/apiserver/go.mod) or newer"
+    command -v go >/dev/null || lacks "kube-apiserver ($needs)"
+    version="$(awk '$1 == "k8s.io/kubernetes" { print $2 }' tools/apiserver/go.mod)"
+    echo "building kube-apiserver $version; this takes many minutes"
+    # The tests ask little of it, so a quick build counts for more than optimised code.
+    CGO_ENABLED=0 go build -C tools/apiserver -mod=readonly -trimpath -gcflags="all=-N -l -dwarf=false" \
+      -ldflags="-s -w -X k8s.io/component-base/version.gitVersion=$version" -o "$work/server" k8s.io/kubernetes/cmd/kube-apiserver \
+      || lacks "kube-apiserver (the Go build failed; $needs)"
+    put "$work/server" kube-apiserver
     ;;
   *)
     echo "servers.sh: no server is called $1" >&2
