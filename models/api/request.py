@@ -46,9 +46,9 @@ USER = Identity("kubernetes-admin", ("system:masters", "system:authenticated"), 
 AS_CONNECTED: Any = "as connected"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # not frozen: that makes it several times as slow to create, and every heartbeat needs one
 class Request:
-    """One API request. Watches are opened separately.
+    """One API request, shared by client and server: never change one. Watches are opened separately.
 
     ``verb`` is get, list, create, update, patch, delete or deletecollection.
 

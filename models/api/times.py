@@ -16,6 +16,7 @@ def stamp(epoch_s: float) -> str:
     return _whole(int(epoch_s))
 
 
+@lru_cache(maxsize=16384)  # runs from one image renew their leases at the same instants
 def micro(epoch_s: float) -> str:
     """Return ``2026-01-01T00:00:00.000000Z``."""
     whole = int(epoch_s)

@@ -79,7 +79,8 @@ def _handler(kind: str) -> Handler | None:
         item = _handler(kind[kind.index("]") + 1 :])
         return None if item is None else _mapping(item)
     if kind.endswith("{}") and kind not in _TIMES and not kind.endswith((*_OPAQUE, "IntOrString{}")):
-        return lambda value: _struct(kind[:-2])(value)  # noqa: PLW0108 (structs may hold themselves: look up late)
+        struct = kind[:-2]
+        return lambda value: _struct(struct)(value)  # noqa: PLW0108 (structs may hold themselves: look up late)
     return None
 
 
@@ -159,12 +160,15 @@ def _struct(struct: str) -> Handler:
         return zeros.get(name)
 
     names = tuple(name for name, _ in needed)
+    simple = frozenset(name for name, (handler, _) in table.items() if handler is None)
 
     def rewrite(value: Any) -> Any:
         if not isinstance(value, dict):
             return value
         out: Obj | None = None
         for key, member in value.items():
+            if member and key in simple:
+                continue
             entry = table.get(key)
             if entry is None:
                 continue

@@ -50,22 +50,20 @@ class LeaderElector:
         self._acquire_or_renew()
 
     def _acquire_or_renew(self) -> None:
-        request = Request("get", "leases", "kube-system", self._name, identity=self._identity)
         if self.leading and self._seen is not None:
             self._renew(self._seen)  # fast path: update what we hold, without a read
         else:
-            self._client.call(request, self._on_read)
+            self._read()
 
     def _spec(self, old: Obj | None) -> Obj:
         now = micro(self._rt.wall())
-        transitions = (old or {}).get("leaseTransitions", 0)
         if old is None or old.get("holderIdentity") != self._id:
             return {
                 "holderIdentity": self._id,
                 "leaseDurationSeconds": int(LEASE_S),
                 "acquireTime": now,
                 "renewTime": now,
-                "leaseTransitions": transitions + (1 if old is not None else 0),
+                "leaseTransitions": old.get("leaseTransitions", 0) + 1 if old is not None else 0,
             }
         return {**old, "renewTime": now}
 
@@ -119,10 +117,10 @@ class LeaderElector:
                 self.leading = False
                 self._stopped()
                 return
-            self._rt.call_later(RETRY_S, self._retry_as_leader, background=True)
+            self._rt.call_later(RETRY_S, self._read, background=True)
             return
         jitter = 1 + 1.2 * self._rt.random("leader-election").random()
         self._rt.call_later(RETRY_S * jitter, self._acquire_or_renew, background=True)
 
-    def _retry_as_leader(self) -> None:
+    def _read(self) -> None:
         self._client.call(Request("get", "leases", "kube-system", self._name, identity=self._identity), self._on_read)

@@ -52,6 +52,8 @@ class DeploymentController(Controller):
         self._pods = ctx.owned("pods")
         self._queue = ctx.queue(self.name, self._sync)
         self._hashes: dict[int, tuple[Obj, int | None, str]] = {}
+        self._idle: dict[str, tuple[Obj, list[Obj]]] = {}
+        """What the last sync saw, if it had nothing to do. A Deployment that lacks pods is synced every second."""
 
     def start(self) -> None:
         """Watch Deployments, their ReplicaSets, and (for Recreate) deleted pods."""
@@ -91,9 +93,16 @@ class DeploymentController(Controller):
 
     async def _sync(self, key: str) -> None:
         deployment = self._deployments.get(key)
+        idle = self._idle.pop(key, None)
         if deployment is None:
             return
-        sets = await self._claim(deployment)
+        candidates = [*self._sets.by("controller", uid(deployment)), *self._sets.by("orphan", namespace(deployment))]
+        if idle == (deployment, candidates):
+            self._idle[key] = (deployment, candidates)
+            self._check_deadline_later(deployment, deployment["status"])
+            return
+        began_s = self.rt.now()
+        sets = await self._claim(deployment, candidates)
         if terminating(deployment):
             await self._plain_status(deployment, sets)
             return
@@ -110,11 +119,12 @@ class DeploymentController(Controller):
             await self._plain_status(deployment, sets)
         elif rolling.is_rolling(deployment):
             await self._roll(deployment, sets)
+            if self.rt.now() == began_s and progress.rolled_out(deployment):  # any request would have taken time
+                self._idle[key] = (deployment, candidates)
         else:
             await self._recreate(deployment, sets)
 
-    async def _claim(self, deployment: Obj) -> list[Obj]:
-        candidates = [*self._sets.by("controller", uid(deployment)), *self._sets.by("orphan", namespace(deployment))]
+    async def _claim(self, deployment: Obj, candidates: list[Obj]) -> list[Obj]:
         fits = compile_selector(deployment["spec"].get("selector"))
         return rolling.by_age(await claim(self.api, "deployments", deployment, "replicasets", candidates, fits))
 
@@ -352,13 +362,16 @@ class DeploymentController(Controller):
     async def _rollout_status(self, deployment: Obj, new_uid: str, sets: list[Obj]) -> None:
         new = next((rs for rs in sets if uid(rs) == new_uid), None)
         status = progress.rollout_status(deployment, new, sets, self.ctx.now(), self.rt.wall())
+        self._check_deadline_later(deployment, status)
+        if status != (deployment.get("status") or {}):
+            await self.api.update("deployments", {**deployment, "status": status}, "status")
+
+    def _check_deadline_later(self, deployment: Obj, status: Obj) -> None:
         wait = progress.deadline_check_delay_s(deployment, status, self.rt.wall())
         if wait is not None:
             self._queue.add_after(key_of(deployment), wait)
         elif self.ctx.constants.cancel_met_deadlines:
             self._queue.cancel_delayed(key_of(deployment))
-        if status != (deployment.get("status") or {}):
-            await self.api.update("deployments", {**deployment, "status": status}, "status")
 
 
 def _size_annotations(deployment: Obj) -> dict[str, str]:

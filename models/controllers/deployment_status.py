@@ -75,6 +75,12 @@ def _progressing(old: Obj, new: Obj) -> bool:
     )
 
 
+def rolled_out(deployment: Obj) -> bool:
+    """Return whether the last rollout has ended. The status then no longer depends on the time."""
+    found = find(list(get(deployment, "status", "conditions", default=())), "Progressing")
+    return found is not None and found["reason"] == NEW_AVAILABLE
+
+
 def timed_out(deployment: Obj, conditions: list[Obj], wall_s: float) -> bool:
     """Return whether there was no progress for progressDeadlineSeconds (DeploymentTimedOut)."""
     found = find(conditions, "Progressing")

@@ -114,7 +114,7 @@ class Kubelet:
             self._gone(state)  # deleted before its end was reported
         elif terminating(new) and (not state.stopping or grace_s(new) < state.grace_s):
             self.runtime.stop(state)
-        elif key in self._dirty or not self._status_is_current(state):
+        elif key in self._dirty or self._unreported_status(state) is not None:
             self._changed(state)
 
     def _add_pod(self, pod: Obj) -> None:
@@ -311,19 +311,19 @@ class Kubelet:
 
     def _send(self, state: PodState) -> None:
         """Write the status without a task of its own: this is the hot path of a large rollout."""
-        if self._status_is_current(state):
+        status = self._unreported_status(state)
+        if status is None:
             self._writing.pop(state.uid, None)
             return
-        self.client.call(self._status_request(state), lambda obj, error: self._sent(state, obj, error))
+        self.client.call(self._status_request(state, status), lambda obj, error: self._sent(state, obj, error))
 
-    def _status_request(self, state: PodState) -> Request:
+    def _status_request(self, state: PodState, status: Obj | None = None) -> Request:
         pod = self._pods.get(state.key)
         current = pod if pod is not None and uid(pod) == state.uid else state.pod
-        status = self._merged(state, current)
         body = {
             **current,
             "metadata": {k: v for k, v in current["metadata"].items() if k != "resourceVersion"},
-            "status": status,
+            "status": status or self._merged(state, current),
         }
         body["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"]
         return Request("update", "pods", namespace(current), name(current), "status", body, identity=self.identity)
@@ -340,13 +340,16 @@ class Kubelet:
             conditions = set_condition(conditions, {"lastProbeTime": None, **one}, now)
         return {**old, **ours, "conditions": conditions}
 
-    def _status_is_current(self, state: PodState) -> bool:
+    def _unreported_status(self, state: PodState) -> Obj | None:
+        """Return the status to write, or None if the pod's is up to date."""
         pod = self._pods.get(state.key)
         if pod is None or uid(pod) != state.uid:
-            return True
+            return None
         if not state.admitted and not state.stopping and not state.found_dead:
-            return not state.waiting or get(pod, "status", "containerStatuses") is not None
-        return bool(self._merged(state, pod) == pod.get("status"))
+            reported = not state.waiting or get(pod, "status", "containerStatuses") is not None
+            return None if reported else self._merged(state, pod)
+        status = self._merged(state, pod)
+        return None if status == pod.get("status") else status
 
     def _sent(self, state: PodState, obj: Obj | None, error: ApiError | None) -> None:
         self._writing.pop(state.uid, None)

@@ -86,6 +86,8 @@ def _significant(new: Obj, old: Obj) -> bool:
 
 def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespace: str) -> list[str]:
     """Return the warnings for a pod or workload. Raises 403 if a pod violates the enforced level."""
+    if resource.plural != "pods" and resource.plural not in _TEMPLATES:
+        return []
     space = tables("namespaces").get(namespace)
     labels = (space["metadata"].get("labels") or {}) if space is not None else {}
     if not any(key.startswith(PREFIX) for key in labels):
@@ -101,8 +103,7 @@ def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespa
             )
         warn = level_of(labels, "warn")
     else:
-        path = _TEMPLATES.get(resource.plural)
-        template = get(obj, *path) if path is not None else None
+        template = get(obj, *_TEMPLATES[resource.plural])
         if not template or not template.get("spec"):
             return []
         pod = {"metadata": template.get("metadata") or {}, "spec": template["spec"]}

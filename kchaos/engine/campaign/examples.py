@@ -1,4 +1,7 @@
-"""Defines, labels and runs a single example of a campaign."""
+"""Defines, labels and runs a single example of a campaign.
+
+Every worker loads this module, so it must not import Hypothesis, which is slow to load.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,6 @@ import msgspec
 from kchaos.canonical import encode
 from kchaos.check.property import Violation
 from kchaos.engine.campaign.coverage import transitions
-from kchaos.engine.campaign.random_scenarios import RandomScenario, Variant
 from kchaos.engine.campaign.trigger_sweep import EventPattern, event_patterns
 from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.figures import Figures, measure
@@ -20,6 +22,20 @@ from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.simulation.system import build
 from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.scenario import At, Scenario, Step
+
+
+class Variant(NamedTuple):
+    """The boot seed and number of masters that a scenario runs with."""
+
+    seed: int
+    masters: int
+
+
+class RandomScenario(NamedTuple):
+    """A random scenario without inputs, and the number of masters to run it on."""
+
+    scenario: Scenario
+    masters: int
 
 
 class CaseKind(StrEnum):

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import msgspec
 from hypothesis import strategies as st
 
+from kchaos.engine.campaign.examples import RandomScenario, Variant
 from kchaos.engine.campaign.trigger_sweep import EventPattern, faults_at
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.strategies import draw
@@ -28,20 +29,6 @@ DURATIONS_S = (2.0, 10.0, 45.0, 120.0, 400.0)
 NOISE = (0.01, 0.05)
 RARE, NEVER = 2, 5
 """Weights of kinds that had an effect fewer than three times, or never."""
-
-
-class Variant(NamedTuple):
-    """The boot seed and number of masters that a scenario runs with."""
-
-    seed: int
-    masters: int
-
-
-class RandomScenario(NamedTuple):
-    """A random scenario without inputs, and the number of masters to run it on."""
-
-    scenario: Scenario
-    masters: int
 
 
 class SearchSpace(NamedTuple):

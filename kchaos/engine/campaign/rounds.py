@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from kchaos.canonical import digest
 from kchaos.engine.campaign.coverage import Coverage, Summary
-from kchaos.engine.campaign.examples import Case, CaseKind, Example
-from kchaos.engine.campaign.random_scenarios import RandomScenario, SearchSpace, draw_scenarios
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, RandomScenario
+from kchaos.engine.campaign.random_scenarios import SearchSpace, draw_scenarios
 from kchaos.engine.campaign.runners import Runner, runner
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.campaign.sweep import Sweep
@@ -101,7 +101,7 @@ class CampaignRun(NamedTuple):
 
 
 class _Planner:
-    """Plans each round once all earlier rounds have run."""
+    """Plans each round as soon as the examples that it depends on have run."""
 
     def __init__(
         self,
@@ -131,26 +131,32 @@ class _Planner:
         self.level1, self.pairs, self.drawn = _planned(plan, budget, space, shard)
 
     def rounds(self) -> Iterator[list[Case]]:
-        """Yield the cases of each round. Pass every finished example to :meth:`learn` before the next round."""
-        if self.corpus:
-            yield list(self.corpus)
-        yield [self._case(CaseKind.LEVEL1, steps) for steps in self.level1]
+        """Yield the cases in batches. Pass every finished example to :meth:`learn` before the next batch.
+
+        Workers stand idle at the end of a batch, so pairs, which need no results, join the round before them.
+        """
+        batch = [*self.corpus, *(self._case(CaseKind.LEVEL1, steps) for steps in self.level1)]
         if self._sweep.triggers:
+            yield batch
+            batch = []
             yield from self._triggered()
         pairs = drawn = 0
         while pairs < len(self.pairs) or drawn < self.drawn:
             ahead = min(ROUND, len(self.pairs) - pairs)
             if ahead > 0:
-                yield [self._case(CaseKind.PAIR, self._sweep.pair(i)) for i in self.pairs[pairs : pairs + ahead]]
+                batch += [self._case(CaseKind.PAIR, self._sweep.pair(i)) for i in self.pairs[pairs : pairs + ahead]]
                 pairs += ahead
             ahead = min(ROUND, self.drawn - drawn)
+            yield batch
+            batch = []
             if ahead > 0:
                 found = self._draw(ahead, drawn // ROUND)
                 if not found:
                     self.drawn = drawn
                     continue
-                yield [Case(CaseKind.DRAWN, one.scenario, one.masters) for one in found]
+                batch = [Case(CaseKind.DRAWN, one.scenario, one.masters) for one in found]
                 drawn += ahead
+        yield batch
 
     def _triggered(self) -> Iterator[list[Case]]:
         found = trigger_sweep(self._level1_events, self._sweep.at_events)

@@ -23,6 +23,8 @@ MIN_PARALLEL_WORK_S = 4.0
 """Seconds of remaining work that justify workers. Each needs one or two seconds to load and boot the cluster."""
 SAMPLE_SIZE = 5
 """Examples to time before estimating the remaining work."""
+SAMPLE_S = 0.3
+"""Two examples are enough if they take this long. One is not: the first also fills caches."""
 MIN_EXAMPLES_PER_WORKER = 10
 """Minimum number of examples per process."""
 
@@ -122,7 +124,7 @@ class AdaptiveRunner:
 
     def _useful_workers(self) -> int:
         """Return how many processes the remaining work justifies."""
-        if self._max_workers <= 1 or self._ran < SAMPLE_SIZE:
+        if self._max_workers <= 1 or self._ran < (SAMPLE_SIZE if self._took_s < SAMPLE_S else 2):
             return 1
         examples, seconds = self._left()  # either may be infinite
         return (

@@ -40,8 +40,9 @@ def deciding(
 
 def _from_finding(finding: Finding, example: Example, stories: Stories, variants: Variants) -> DecidingScenario:
     label = f"{finding.id} {finding.object}: {finding.fault}"
+    replay = stories.replays[finding.fingerprint]
     return DecidingScenario(
-        label, stories.replays[finding.fingerprint].scenario, *variants.of(example.case), (finding.id, finding.object)
+        label, replay.scenario, *variants.of(example.case), (finding.id, finding.object), replay.violations
     )
 
 

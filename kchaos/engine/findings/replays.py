@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from kchaos.check.property import Severity
+from kchaos.check.property import Property, Severity, Violation
 from kchaos.check.verdict import Finding, fingerprint
 from kchaos.engine.campaign.examples import Example, Variants, example, label_of
 from kchaos.engine.findings.grouping import FindingWithExample
@@ -29,6 +29,8 @@ MAX_CORPUS_ENTRIES = 3
 """Most failures that one run adds to the corpus. Shrinking each costs tries."""
 SYSTEM_TRIES = 30
 """Most tries for shrinking the system of a corpus entry."""
+SYSTEM_VIRTUAL_S = 3000.0
+"""Virtual seconds after which those tries end. One that never settles costs as much as thirty short ones."""
 SUFFIX = ".scenario.json"
 PATIENCE_S = 2.0
 """How long to keep building stories after an interruption."""
@@ -42,6 +44,8 @@ class Replay(NamedTuple):
     run: Run
     sentences: Sequence[Sentence] = ()
     """The story of the run."""
+    violations: Sequence[tuple[Property, Violation]] = ()
+    """All that the run violated."""
 
 
 class Stories(NamedTuple):
@@ -80,8 +84,9 @@ class _Explainer:
 
     def replay(self, finding: Finding, one: Example) -> tuple[Finding, Replay]:
         """Shrink a finding's scenario. Return the finding with its story, and the replay."""
-        finding, scenario, its_run = self._smallest(finding, one)
-        found = Replay(name_of(finding), named(scenario, finding), its_run, sentences(its_run, finding.object))
+        finding, scenario, outcome = self._smallest(finding, one)
+        story = sentences(outcome.run, finding.object)
+        found = Replay(name_of(finding), named(scenario, finding), outcome.run, story, outcome.violations)
         return msgspec.structs.replace(finding, story=tuple(numbered(found.sentences))), found
 
     def outcome(self, one: Example) -> Outcome:
@@ -90,14 +95,14 @@ class _Explainer:
             self._runs[one.number] = example(self._variants, one.number, one.case)[1]
         return self._runs[one.number]
 
-    def _smallest(self, finding: Finding, one: Example) -> tuple[Finding, Scenario, Run]:
-        """Return the finding, scenario and run after shrinking; unchanged if nothing smaller reproduces it."""
+    def _smallest(self, finding: Finding, one: Example) -> tuple[Finding, Scenario, Outcome]:
+        """Return the finding, scenario and outcome after shrinking; unchanged if nothing smaller reproduces it."""
         scenario, outcome = self._variants.whole(one.case), self.outcome(one)
         wanted = self._wanted(finding, outcome)
         if wanted is not None:
-            self._shown[finding.fingerprint] = wanted
+            self._shown[finding.fingerprint] = wanted.with_reason(outcome.violations)
         if wanted is None or len(one.steps) <= 1 or self._left <= 0 or self._until():
-            return finding, scenario, outcome.run
+            return finding, scenario, outcome
         system, booted = self._variants.of(one.case)
         systems = SystemCache()
         systems.add(scenario, system, booted)
@@ -105,10 +110,11 @@ class _Explainer:
         self._left -= found.tried
         self.stopped = found.stopped
         if found.scenario == scenario:
-            return finding, scenario, outcome.run
+            return finding, scenario, outcome
         again = run(system, booted, found.scenario)
         violation = wanted.best(again.violations)
         assert violation is not None, "the shrinker returned a scenario that does not fail"
+        self._shown[finding.fingerprint] = wanted.with_reason(again.violations)
         figures = {
             **violation.figures,
             "shrunk_from": len(one.steps),
@@ -124,7 +130,7 @@ class _Explainer:
             advice=violation.advice,
             object=violation.object,
         )
-        return shrunk, found.scenario, again.run
+        return shrunk, found.scenario, again
 
     @staticmethod
     def _wanted(finding: Finding, outcome: Outcome) -> ShrinkGoal | None:
@@ -148,7 +154,12 @@ class _Explainer:
             return scenario
         try:
             found = shrink_scenario(
-                scenario, wanted, tries=min(SYSTEM_TRIES, self._left), steps=False, stop=self._until
+                scenario,
+                wanted,
+                tries=min(SYSTEM_TRIES, self._left),
+                virtual_s=SYSTEM_VIRTUAL_S,
+                steps=False,
+                stop=self._until,
             )
         except KeyboardInterrupt as stop:
             self.stopped = stop

@@ -97,6 +97,8 @@ class DecidingScenario(NamedTuple):
     system: System
     booted: Boot
     finding: tuple[str, str] | None = None
+    violations: Sequence[tuple[Property, Violation]] | None = None
+    """What it violates with nothing changed, if that is known already."""
 
 
 class Change(NamedTuple):
@@ -149,7 +151,9 @@ def _violations(one: DecidingScenario, change: Change | None) -> _Found:
     if change is not None:
         system = build(msgspec.to_builtins(system.topology), {**system.inputs, "assumptions": change.assumptions})
     found: dict[tuple[str, str], Violation] = {}
-    pairs: list[tuple[Property, Violation]] = run(system, one.booted, one.scenario).violations
+    pairs = one.violations
+    if pairs is None or change is not None:
+        pairs = run(system, one.booted, one.scenario).violations
     for prop, violation in pairs:
         key = (prop.id, violation.root or violation.object)
         if key not in found or violation.severity.rank < found[key].severity.rank:

@@ -5,6 +5,7 @@ Each smaller system needs its own boot, so these passes come after those over th
 
 from __future__ import annotations
 
+import math
 import re
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
@@ -20,6 +21,7 @@ from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.scenario_checks import validated_system
 from kchaos.engine.simulation.session import ClusterCheck, run
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.ids import object_id
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.workloads import SCALED
 from kchaos.scenario import Scenario
@@ -93,6 +95,11 @@ class ShrinkGoal(NamedTuple):
         ]
         return min(found, key=lambda one: one.severity.rank, default=None)
 
+    def with_reason(self, violations: Sequence[tuple[Property, Violation]]) -> ShrinkGoal:
+        """Narrow the goal to the reason of the worst matching violation."""
+        found = self.best(violations)
+        return self._replace(reason=_reason(found)) if found is not None else self
+
 
 def _reason(violation: Violation) -> str:
     return _NUMBER.sub("#", violation.advice)
@@ -104,16 +111,29 @@ def _same(one: str, other: str) -> bool:
     )
 
 
-def trial(
-    wanted: ShrinkGoal, systems: SystemCache, candidate: Scenario, look: ClusterCheck | None = None
-) -> TrialResult:
-    """Run a candidate. An invalid one, such as one whose target was removed, counts as not failing."""
-    try:
-        system, booted = systems.of(candidate)
-        outcome = run(system, booted, candidate, look=look)
-    except InvalidScenario:
-        return TrialResult(False)
-    return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations)
+class _Trials:
+    """Runs candidates, and adds up the virtual time that they take."""
+
+    def __init__(self, systems: SystemCache, look: ClusterCheck | None) -> None:
+        self._systems = systems
+        self._look = look
+        self.virtual_s = 0.0
+
+    def attempt(self, wanted: ShrinkGoal, needed: set[str], candidate: Scenario) -> TrialResult:
+        """Run a candidate. It counts as not failing if it lacks a ``needed`` object or is invalid."""
+        if not needed <= _object_ids(candidate):
+            return TrialResult(False)
+        try:
+            system, booted = self._systems.of(candidate)
+            outcome = run(system, booted, candidate, look=self._look)
+        except InvalidScenario:
+            return TrialResult(False)
+        self.virtual_s += outcome.virtual_s
+        return TrialResult(wanted.best(outcome.violations) is not None, outcome.deviations)
+
+
+def _object_ids(scenario: Scenario) -> set[str]:
+    return {object_id(one) for one in scenario.inputs.get("objects", ())}
 
 
 def shrink_scenario(
@@ -122,6 +142,7 @@ def shrink_scenario(
     systems: SystemCache | None = None,
     *,
     tries: int = TRIES,
+    virtual_s: float = math.inf,
     steps: bool = True,
     whole: bool = True,
     stop: Callable[[], bool] = lambda: False,
@@ -131,25 +152,26 @@ def shrink_scenario(
 
     The resulting steps also fail on the original system. A smaller system must fail for the same reason: with fewer
     replicas, a PDB may block a drain for a different one. Pass ``look`` if that check found the violation.
+    No candidate starts once the earlier ones have taken ``virtual_s`` together.
     """
     known = systems or SystemCache()
+    trials = _Trials(known, look)
+    needed = {wanted.object} & _object_ids(scenario)
     found = Shrunk(scenario, 0, True)
     for passes in ((STEPS,) if steps else ()) + ((SYSTEM,) if whole else ()):
         if found.stopped is not None:
             break
-        if passes is SYSTEM:
-            wanted = _with_reason(wanted, known, found.scenario, look)
-        left = tries - found.tried
-        more = shrink(found.scenario, partial(trial, wanted, known, look=look), passes=passes, tries=left, stop=stop)
+        if passes is SYSTEM and wanted.reason is None:
+            wanted = wanted.with_reason(run(*known.of(found.scenario), found.scenario, look=look).violations)
+        more = shrink(
+            found.scenario,
+            partial(trials.attempt, wanted, needed),
+            passes=passes,
+            tries=tries - found.tried,
+            stop=lambda: trials.virtual_s >= virtual_s or stop(),
+        )
         found = Shrunk(more.scenario, found.tried + more.tried, found.finished and more.finished, more.stopped)
     return found
-
-
-def _with_reason(wanted: ShrinkGoal, systems: SystemCache, scenario: Scenario, look: ClusterCheck | None) -> ShrinkGoal:
-    """Narrow ``wanted`` to the reason for which this scenario fails."""
-    system, booted = systems.of(scenario)
-    found = wanted.best(run(system, booted, scenario, look=look).violations)
-    return wanted._replace(reason=_reason(found)) if found is not None else wanted
 
 
 def _with_inputs(scenario: Scenario, **changed: Any) -> Scenario:

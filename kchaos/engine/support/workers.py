@@ -24,8 +24,8 @@ from kchaos.errors import HarnessError
 
 AHEAD = 2
 """The most requests in flight per worker."""
-BUFFERED = 4
-"""The most responses per worker that can wait for an earlier one."""
+BUFFERED = 16
+"""The most responses per worker that can wait for an earlier one, which may take ten times as long."""
 IGNORED_SIGNALS = tuple(getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name))
 
 

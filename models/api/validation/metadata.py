@@ -162,10 +162,11 @@ def check_metadata_update(errors: Errors, new: Obj, old: Obj) -> None:
                 f"found new finalizers []string{{{listed}}}"
             )
             errors.append(forbidden("metadata.finalizers", text))
-    for key in ("name", "namespace"):
-        unchanged(errors, meta.get(key, ""), before.get(key, ""), f"metadata.{key}")
-    for key in _FROZEN:
-        unchanged(errors, meta.get(key), before.get(key), f"metadata.{key}")
+    if meta != before:
+        for key in ("name", "namespace"):
+            unchanged(errors, meta.get(key, ""), before.get(key, ""), f"metadata.{key}")
+        for key in _FROZEN:
+            unchanged(errors, meta.get(key), before.get(key), f"metadata.{key}")
     _common(errors, meta)
     if finalizers:
         _qualified_finalizers(errors, finalizers, new.get("kind", ""))

@@ -56,8 +56,8 @@ def _same(new: Obj, old: Obj, key: str) -> bool:
 
 
 def _body_changed(new: Obj, old: Obj) -> bool:
-    return any(
-        key not in ("metadata", "status") and new.get(key) is not old.get(key) and new.get(key) != old.get(key)
+    return new.get("spec") != old.get("spec") or any(  # most updates change the spec, so it comes first
+        key not in ("metadata", "spec", "status") and new.get(key) is not old.get(key) and new.get(key) != old.get(key)
         for key in new.keys() | old.keys()  # the order does not matter: any() over equality
     )
 

@@ -115,7 +115,7 @@ def test_work_is_consumed_lazily() -> None:
     workers = Workers(2, double, 0)
     try:
         found = workers.answers(questions())
-        assert next(found) == 0 and len(drawn) <= 9
+        assert next(found) == 0 and len(drawn) <= 33
     finally:
         workers.kill()
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import subprocess
+import sys
 from functools import cache, partial
 from pathlib import Path
 
@@ -74,6 +76,13 @@ def test_workers_start_when_enough_work_is_left(monkeypatch: pytest.MonkeyPatch)
     assert together == alone()
     monkeypatch.setattr(runners, "processors", lambda: 1)
     assert ran(AUTO) == alone() and started == [2]
+
+
+@pytest.mark.slow
+def test_workers_do_not_load_hypothesis() -> None:
+    """It would add a third to the time that they need to start."""
+    code = f"import sys, {runners.__name__}; assert 'hypothesis' not in sys.modules"
+    subprocess.run([sys.executable, "-c", code], check=True)
 
 
 def test_runs_locally_if_workers_cannot_start(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,78 @@
+"""Explaining a finding runs nothing twice, nothing that cannot show it, and only a limited virtual time."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+import pytest
+
+from kchaos.check.property import Severity
+from kchaos.engine.findings import sensitivity, shrink_system
+from kchaos.engine.findings.sensitivity import DecidingScenario, flips
+from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
+from kchaos.engine.simulation.boot import boot
+from kchaos.engine.simulation.session import Outcome, run
+from kchaos.scenario import Scenario, Step
+from tests.support import system_of
+
+WEB = "Deployment/default/web"
+APP = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: "registry.example/web:1"}]}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: unused}
+"""
+
+
+@pytest.fixture(scope="module")
+def failure() -> Outcome:
+    system = system_of(APP, nodes=3, zones=1)
+    booted = boot(system)
+    drain = Step(do="drain", args={"target": next(iter(booted.placed))})
+    scenario = Scenario(steps=(drain,), topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs))
+    return run(system, booted, scenario)
+
+
+@pytest.fixture
+def runs(monkeypatch: pytest.MonkeyPatch) -> list[Outcome]:
+    found: list[Outcome] = []
+
+    def recorded(*args: Any, **options: Any) -> Outcome:
+        found.append(run(*args, **options))
+        return found[-1]
+
+    monkeypatch.setattr(shrink_system, "run", recorded)
+    monkeypatch.setattr(sensitivity, "run", recorded)
+    return found
+
+
+def goal(failure: Outcome) -> ShrinkGoal:
+    wanted = next(ShrinkGoal.of(prop, one) for prop, one in failure.violations if one.object == WEB)
+    return wanted.with_reason(failure.violations)
+
+
+def test_only_smaller_systems_with_the_object_run(failure: Outcome, runs: list[Outcome]) -> None:
+    assert shrink_scenario(failure.scenario, goal(failure), steps=False).finished
+    assert {tuple(obj["kind"] for obj in one.scenario.inputs["objects"]) for one in runs} == {("Deployment",)}
+
+
+def test_shrinking_ends_when_its_virtual_time_is_spent(failure: Outcome, runs: list[Outcome]) -> None:
+    found = shrink_scenario(failure.scenario, goal(failure), steps=False, virtual_s=1.0)
+    assert not found.finished
+    assert [one.scenario for one in runs] == [found.scenario]
+
+
+def test_known_violations_save_a_run(failure: Outcome, runs: list[Outcome]) -> None:
+    one = DecidingScenario("drain", failure.scenario, *SystemCache().of(failure.scenario), (goal(failure).id, WEB))
+    reused = flips([one._replace(violations=failure.violations)], verdict="fail", fail_on=Severity.ERROR, tries=2)
+    assert len(runs) == 1
+    assert reused == flips([one], verdict="fail", fail_on=Severity.ERROR, tries=2)
