@@ -202,12 +202,16 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
     help="Run it on the current version of these files: a file, folder, chart or glob. Repeatable.",
 )
 @_application
+@click.option("--backend", type=BACKENDS, help="For a scenario on etcd: how to run the members. Default: as saved.")
+@_binary
+@_image
 @click.option("--json", "as_json", is_flag=True, help="Print digest and violations as JSON.")
 @click.option("--save", type=PATH, help="Write the run (JSON Lines) to this file.")
 def replay(file: Path, paths: tuple[str, ...], as_json: bool, save: Path | None, **options: Any) -> int:
     """Reproduce a saved scenario with the same digest, or use --with to check whether your current files fix it.
 
     Without --with it runs on the objects, nodes and assumptions saved in FILE; options that set them are rejected.
+    The steps of a run with --store etcd run on a new etcd, and may go differently.
 
     \b
     Exit codes: 0 no error, 1 an error, 2 wrong usage, 3 unknown: no step had an effect on the current files.
@@ -317,7 +321,7 @@ def etcd(context: click.Context, /, **options: Any) -> int:
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
 @click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
 def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
-    """Check a saved run (etcd.run.jsonl) again."""
+    """Check a saved run again: etcd.run.jsonl, or the cluster.run.jsonl of `kchaos run --store etcd`."""
     from kchaos.commands.etcd import check as do
 
     return do(file, out, as_json, quiet)
@@ -328,7 +332,7 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
 @click.option(
     "--of",
     "system",
-    type=click.Choice(["kubernetes", "etcd"]),
+    type=click.Choice(["kubernetes", "etcd", "kubernetes-on-etcd"]),
     default="kubernetes",
     show_default=True,
     help="The system whose faults to list.",

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.replay_command import WITH, read
-from kchaos.engine.results.result import Result
+from kchaos.engine.results.result import PropertyResult, Result
 
 LONG_OUTAGE_S = 60.0
 """An outage of this length or more is named in the headline, and makes a pass look like a warning."""
@@ -124,7 +124,14 @@ def verdict_label(result: Result) -> str:
 def headline(result: Result) -> str:
     """Return one line with the verdict, the number of findings, the application and any long outage."""
     found = f"{_count_findings(result)} in {application_name(result)}"
-    if result.examples.level1 <= 1 and result.examples.run <= 1 and not result.examples.corpus:
+    if result.store is not None:
+        etcd = result.store.etcd
+        found += (
+            f" on etcd {etcd.versions.get('etcd', 'of unknown version')} "
+            f"({plural(etcd.members, 'member')}, {etcd.backend}); "
+            f"{plural(result.store.faults_bit, 'fault')} had an effect"
+        )
+    elif result.examples.level1 <= 1 and result.examples.run <= 1 and not result.examples.corpus:
         found += ", and no fault was tried"
     reason = ""
     if result.verdict == "unknown" and result.reasons:
@@ -146,10 +153,23 @@ def _count_findings(result: Result) -> str:
 
 def what_ran(result: Result) -> str:
     """Return the closing line of a report: the number of examples, the cluster and the seed."""
-    return (
-        f"Ran {plural(result.examples.run, 'example')} ({result.examples.words()}) on {result.topology}; "
-        f"Kubernetes {result.kubernetes}, seed {result.seed}"
-    )
+    if result.store is not None:
+        ran = f"once, for {result.store.etcd.seconds:.0f} s, with {plural(len(result.store.links), 'API server')} and"
+    else:
+        ran = f"{plural(result.examples.run, 'example')} ({result.examples.words()}) on"
+    return f"Ran {ran} {result.topology}; Kubernetes {result.kubernetes}, seed {result.seed}"
+
+
+def replay_label(result: Result) -> str:
+    """Return the words before a replay command. Only a simulation can be reproduced."""
+    return "Reproduce" if result.store is None else "Run the steps again (a real run may go differently)"
+
+
+def standing(result: Result, one: PropertyResult) -> str:
+    """Describe how a user's property fared. A run on etcd has no examples to count."""
+    if result.store is None or not (one.exercised or one.violated):
+        return one.standing
+    return "violated" if one.violated else "held"
 
 
 def inert_faults(result: Result) -> list[str]:
@@ -162,3 +182,13 @@ def untried_faults(result: Result) -> list[str]:
     """Return the faults that have a target but were never tried. ``coverage.never`` also has the inert ones."""
     tried = {one.name for one in result.faults}
     return [name for name in result.coverage.never if name not in tried]
+
+
+def gaps(result: Result, most: int) -> list[str]:
+    """Return lines on what the verdict does not cover, each with at most ``most`` names."""
+    lines = [f"Remark on etcd: {one}" for one in result.store.etcd.coverage.remarks[:most]] if result.store else []
+    if inert := inert_faults(result):
+        lines.append(f"Tried without effect, so these attempts prove nothing: {first_few(inert, most)}")
+    if untried := untried_faults(result):
+        lines.append(f"Never exercised: {first_few(untried, most)} (use --faults NAME or a larger --budget)")
+    return lines

@@ -58,13 +58,14 @@ def html(result: Result) -> str:
     """Return the page, of at most :data:`MAX_PAGE_BYTES` bytes."""
     page = ""
     for share in (1.0, 0.5, 0.2, 0.05, 0.01):
-        page = _page(result, Limits().scaled(share))
+        page = _page(result, share)
         if len(page.encode("utf-8")) <= MAX_PAGE_BYTES:
             break
     return page
 
 
-def _page(result: Result, limits: Limits) -> str:
+def _page(result: Result, share: float) -> str:
+    limits = Limits().scaled(share)
     columns = [fault.name for fault in result.faults if any(worst(one, (fault.name,)) for one in result.workloads)]
     open_ = [f for f in result.findings if not f.accepted and not f.please_report]
     values = {
@@ -80,9 +81,12 @@ def _page(result: Result, limits: Limits) -> str:
         "please_report": PLEASE_REPORT,
         "timelines": dict(list(result.timelines.items())[: limits.diagrams]),
     }
-    return render_page(
-        "report.html.j2", {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}, values
-    )
+    helpers = {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}
+    if result.store is not None:
+        from kchaos.reports.etcd.cluster_page import cluster_page  # a simulation need not load it
+
+        return cluster_page(result, helpers, values, share)
+    return render_page("report.html.j2", helpers, values)
 
 
 def sentence(text: str, moment: Moment) -> str:

@@ -16,6 +16,9 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.properties.catalog import CATALOG
+from kchaos.reports.etcd.cluster_summary import SCOPE, UNSETTLED, violated_in_kubernetes
+from kchaos.reports.headline import replay_label
+from kchaos.reports.rules import ON_ETCD
 
 NAME = 250
 """Maximum characters of a test case's name."""
@@ -28,22 +31,27 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
     suite = ElementTree.Element("testsuite", name="kchaos")
     findings = [one for one in result.findings if not one.please_report]
     unchecked = {one.id for one in result.properties if not one.exercised}
+    if result.store is not None:
+        outcomes = result.store.etcd.coverage.properties | result.store.properties
+        unchecked |= {ident for ident in ON_ETCD if outcomes.get(ident) not in ("held", "violated")}
     names: Counter[str] = Counter()
     for finding in findings:
-        name = _name(finding)
+        name = _name(finding, result)
         names[name] += 1
         _finding(
             _case(suite, name if names[name] == 1 else f"{name} ({names[name]})"),
             finding,
             fail_on,
             finding.id in unchecked,
-            result.again,
+            result,
         )
-    rules = {**{ident: prop.name for ident, prop in CATALOG.items()}, **{one.id: one.name for one in result.properties}}
+    known = CATALOG if result.store is None else ON_ETCD
+    rules = {**{ident: prop.name for ident, prop in known.items()}, **{one.id: one.name for one in result.properties}}
     for ident in sorted(rules.keys() - {one.id for one in findings}):
         case = _case(suite, f"{ident} {rules[ident]}")
         if ident in unchecked:
             ElementTree.SubElement(case, "skipped", message=NEVER_CHECKED)
+    _kubernetes_on_etcd(suite, result)
     if result.verdict == "unknown":
         why = "; ".join(result.reasons)
         ElementTree.SubElement(
@@ -55,17 +63,28 @@ def junit(result: Result, fail_on: Severity = Severity.ERROR) -> bytes:
     return body + b"\n"
 
 
+def _kubernetes_on_etcd(suite: ElementTree.Element, result: Result) -> None:
+    """Add two cases for the simulation's rules. One for each would pass those on availability, which are not judged."""
+    if result.store is None:
+        return
+    if not violated_in_kubernetes(result):
+        case = _case(suite, "properties of Kubernetes")
+        if not result.store.settled:
+            ElementTree.SubElement(case, "skipped", message=UNSETTLED)
+    ElementTree.SubElement(_case(suite, "availability of the application"), "skipped", message=SCOPE)
+
+
 def _case(suite: ElementTree.Element, name: str) -> ElementTree.Element:
     return ElementTree.SubElement(suite, "testcase", classname="kchaos", name=_clean(name), time="0")
 
 
-def _name(finding: Finding) -> str:
-    """Return a name that is stable across runs: the rule, the object and the fault."""
-    under = f" under {finding.fault}" if finding.fault else ""
+def _name(finding: Finding, result: Result) -> str:
+    """Return a name that is stable across runs: the rule, the object and, in a simulation, the fault."""
+    under = f" under {finding.fault}" if finding.fault and result.store is None else ""
     return f"{finding.id} {finding.property}: {finding.object}{under}"[:NAME]
 
 
-def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, unchecked: bool, again: str) -> None:
+def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, unchecked: bool, result: Result) -> None:
     """Add a finding to its case: as a failure, as skipped (known, accepted or never checked), or as plain output."""
     if finding.file:
         case.set("file", _clean(finding.file))
@@ -77,9 +96,9 @@ def _finding(case: ElementTree.Element, finding: Finding, fail_on: Severity, unc
         *([f"→ {finding.advice}"] if finding.advice else []),
         *finding.story,
     ]
-    details = _clean(
-        "\n".join([*lines, *([f"Reproduce: {replay_command(finding.replay, again)}"] if finding.replay else [])])
-    )
+    if finding.replay:
+        lines.append(f"{replay_label(result)}: {replay_command(finding.replay, result.again)}")
+    details = _clean("\n".join(lines))
     if finding.fails(fail_on):
         ElementTree.SubElement(case, "failure", message=title[:500], type=finding.severity.value).text = details
     elif finding.accepted or finding.known:

@@ -15,7 +15,8 @@ from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change
-from kchaos.reports.headline import by_cause, headline, object_label, open_findings, tone, what_ran
+from kchaos.reports.etcd import cluster_summary
+from kchaos.reports.headline import by_cause, gaps, headline, object_label, open_findings, replay_label, tone, what_ran
 
 LIMIT = 60_000
 TABLE = 35_000
@@ -47,6 +48,7 @@ def markdown(result: Result) -> str:
     judged = [f for f in result.findings if not f.please_report]
     findings = open_findings(result)
     parts += _table(findings)
+    parts += _store(result)
     parts += _baseline(result)
     remarks = sum(f.severity.value == "info" and not f.accepted and not f.known for f in judged)
     accepted = sum(bool(f.accepted) for f in judged)
@@ -82,6 +84,19 @@ def change_section(fix: ChangeResult | None, room: int) -> list[str]:
         note = f" ({prose(one.says)})" if one.says else ""
         out += [f"- {prose(change.describe_command(one))}: " + " ".join(code(line) for line in one.commands) + note]
     return [*out, ""]
+
+
+def _store(result: Result) -> list[str]:
+    """Return what happened in a run on etcd, and what held."""
+    if result.store is None:
+        return []
+    rows = [*cluster_summary.figures(result.store), *cluster_summary.levels(result, result.store)]
+    notes = [cluster_summary.SCOPE, *gaps(result, cluster_summary.LISTED)]
+    return [
+        *(f"- **{label}**: {_sentence(text)}" for label, text in rows),
+        "",
+        *(f"{_sentence(one)}\n" for one in notes),
+    ]
 
 
 def _baseline(result: Result) -> list[str]:
@@ -143,7 +158,7 @@ def _story(finding: Finding, result: Result, room: int) -> list[str]:
         out.append(line)
     out += ["", "</details>", ""]
     if finding.replay:
-        out.append(f"Reproduce: {code(replay_command(finding.replay, result.again))}\n")
+        out.append(f"{replay_label(result)}: {code(replay_command(finding.replay, result.again))}\n")
     return out
 
 

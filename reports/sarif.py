@@ -23,7 +23,9 @@ from kchaos.engine.results.result import PropertyResult, Result
 from kchaos.models.manifests.load import replace_controls
 from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.properties.catalog import CATALOG
-from kchaos.reports.headline import headline
+from kchaos.reports.etcd.cluster_summary import LISTED, SCOPE
+from kchaos.reports.headline import gaps, headline, replay_label
+from kchaos.reports.rules import ON_ETCD
 from kchaos.reports.source_locations import RENDERED, STDIN, Locator, SourceLine
 
 SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
@@ -53,6 +55,7 @@ def sarif(result: Result, folder: Path, root: Path) -> bytes:
     used = {finding.id: finding.property for finding in result.findings}
     known: Mapping[str, Property | Rule | PropertyResult] = {
         **CATALOG,
+        **(ON_ETCD if result.store is not None else {}),
         **BY_ID,
         **{one.id: one for one in result.properties},
     }
@@ -108,12 +111,15 @@ def _rule(ident: str, known: Property | Rule | PropertyResult | None, used: dict
 def _invocation(result: Result) -> dict[str, Any]:
     """Describe the invocation. An unknown verdict counts as unsuccessful, because it proves nothing."""
     conclusive = result.verdict != "unknown" and not result.examples.interrupted
+    notes = [("warning", one) for one in result.reasons]
+    if result.store is not None:
+        notes += [("note", one) for one in (SCOPE, *gaps(result, LISTED))]
     return {
         "commandLine": _clean(result.command),
         "exitCode": result.exit_code,
         "exitCodeDescription": _clean(headline(result)),
         "executionSuccessful": conclusive,
-        "toolExecutionNotifications": [{"level": "warning", "message": {"text": _text(one)}} for one in result.reasons],
+        "toolExecutionNotifications": [{"level": level, "message": {"text": _text(one)}} for level, one in notes],
     }
 
 
@@ -161,7 +167,7 @@ def _message(finding: Finding, result: Result) -> str:
         more = len(finding.story) - STORY
         paragraphs.append("\n".join([*finding.story[:STORY], *([f"… {more} more"] if more > 0 else [])]))
     if finding.replay:
-        paragraphs.append(f"Reproduce: {replay_command(finding.replay, result.again)}")
+        paragraphs.append(f"{replay_label(result)}: {replay_command(finding.replay, result.again)}")
     return "\n\n".join(paragraphs)
 
 

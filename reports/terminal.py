@@ -19,6 +19,7 @@ from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change
 from kchaos.reports import headline as summary
+from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.workload_table import COLUMNS, pods, ranked, text, worst
 
 STYLE = {
@@ -59,6 +60,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     if result.change is not None:
         change.show(result.change, diff, console)
     _table(result, console)
+    _store(result, console)
     _user_properties(result, console)
     _story(result, console)
     _remarks(result, console)
@@ -88,6 +90,17 @@ def _notes(result: Result, console: Console) -> None:
         console.print(Text(f"  note: {where}: {note.message}", style="dim"), soft_wrap=True)
     if len(shown) > 8:
         console.print(Text(f"  … {len(shown) - 8} more notes (--json lists them)", style="dim"))
+
+
+def _store(result: Result, console: Console) -> None:
+    """Print what happened in a run on etcd, and what held."""
+    if result.store is None:
+        return
+    for rows in (cluster_summary.figures(result.store), cluster_summary.levels(result, result.store)):
+        console.print()
+        for label, value in rows:
+            console.print(Text.assemble((f"  {label:<14}", "dim"), value), soft_wrap=True)
+    console.print(Text(f"\n{cluster_summary.SCOPE}"), soft_wrap=True)
 
 
 def _table(result: Result, console: Console) -> None:
@@ -206,7 +219,9 @@ def _user_properties(result: Result, console: Console) -> None:
     for one in result.properties[:ROWS]:
         style = STYLE["fail"] if one.violated else STYLE["pass"] if one.exercised else STYLE["unknown"]
         console.print(
-            Text(f" {one.id:{wide}}  ").append(one.standing, style=style).append(f"  {_short(one.claim)}", style="dim"),
+            Text(f" {one.id:{wide}}  ")
+            .append(summary.standing(result, one), style=style)
+            .append(f"  {_short(one.claim)}", style="dim"),
             soft_wrap=True,
         )
     if len(result.properties) > ROWS:
@@ -268,7 +283,8 @@ def _story(result: Result, console: Console) -> None:
     for sentence in first.story:
         console.print(Text(f"  {sentence}"), soft_wrap=True)
     if first.replay:
-        console.print(Text(f"  reproduce: {replay_command(first.replay, result.again)}", style="dim"), soft_wrap=True)
+        command = replay_command(first.replay, result.again)
+        console.print(Text(f"  {summary.replay_label(result).lower()}: {command}", style="dim"), soft_wrap=True)
 
 
 def _please_report(result: Result, console: Console) -> None:
@@ -290,12 +306,9 @@ def _please_report(result: Result, console: Console) -> None:
 
 def _coverage(result: Result, console: Console) -> None:
     """Print the faults that had no effect, those that were never tried, and how many examples ran."""
-    lines = [""]
-    if inert := summary.inert_faults(result):
-        lines.append(f"Tried without effect, so these attempts prove nothing: {summary.first_few(inert, LISTED)}")
-    if untried := summary.untried_faults(result):
-        lines.append(f"Never exercised: {summary.first_few(untried, LISTED)} (use --faults NAME or a larger --budget)")
-    console.print(Text("\n".join([*lines, summary.what_ran(result)]), style="dim"), soft_wrap=True)
+    console.print(
+        Text("\n".join(["", *summary.gaps(result, LISTED), summary.what_ran(result)]), style="dim"), soft_wrap=True
+    )
 
 
 def _assumptions(result: Result, console: Console) -> None:
@@ -306,7 +319,7 @@ def _assumptions(result: Result, console: Console) -> None:
         if len(result.not_modelled) > 8:
             console.print(f"  … {len(result.not_modelled) - 8} more", style="dim")
     defaults = result.assumptions.get("defaults", {})
-    if defaults:
+    if defaults and result.store is None:  # they decide on availability, which a run on etcd does not judge
         console.print(
             Text(
                 f"\nAssumed (change it in kchaos.yaml): containers serve requests {defaults.get('start_s', 0):g} s "

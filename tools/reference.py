@@ -20,10 +20,12 @@ from kchaos.engine.results.result import Result
 from kchaos.history.etcd.run_format import MARKS
 from kchaos.history.record import Header, encode_entries
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.etcd import own_kinds
 from kchaos.models.manifests.notes import RULES
 from kchaos.models.topology import Topology
 from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
 from kchaos.nemesis.fault import Kind
+from kchaos.properties import store
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
 from kchaos.scenario import Scenario
@@ -51,7 +53,7 @@ def _faults() -> Iterator[str]:
     groups: dict[str, list[Kind[Any]]] = {}
     for kind in catalog():
         groups.setdefault("Level 1" if kind.level1 else f"Group `{kind.klass}`", []).append(kind)
-    for title, kinds in {**groups, "Real etcd": list(etcd_catalog())}.items():
+    for title, kinds in {**groups, "Real etcd": list(etcd_catalog()), "Kubernetes on etcd": own_kinds()}.items():
         yield f"## {title}"
         for kind in kinds:
             arguments = "".join(
@@ -66,7 +68,8 @@ def _faults() -> Iterator[str]:
 def _properties() -> Iterator[str]:
     yield "# Property reference"
     yield "Each name links to its source. Brackets say when the real system guarantees the property."
-    for title, properties in (("Kubernetes", CATALOG), ("Real etcd", ETCD)):
+    on_etcd = {one.id: one for one in store.PROPERTIES}
+    for title, properties in (("Kubernetes", CATALOG), ("Real etcd", ETCD), ("Kubernetes on etcd", on_etcd)):
         yield f"## {title}"
         for _, one in sorted(properties.items()):
             yield f"- **{one.id}** {_source(one.name, one.source)} ({one.guarantee.value}): {one.claim}"

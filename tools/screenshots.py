@@ -34,6 +34,7 @@ class Shot(NamedTuple):
     width: int
     height: int
     only: str = ""
+    options: tuple[str, ...] = ()
 
 
 SHOTS = (
@@ -42,6 +43,7 @@ SHOTS = (
     Shot("diagram", "guestbook", 1000, 470, "article .scroll"),
     Shot("moments", "guestbook", 1000, 760, "article details:nth-of-type(3)"),
     Shot("matrix", "guestbook", 1300, 230, "table.wide"),
+    Shot("on-etcd", "guestbook", 1000, 1060, ".scroll", ("--store", "etcd", "--budget", "30s")),
 )
 
 
@@ -55,11 +57,11 @@ def browser() -> str:
     return found
 
 
-def report(application: str, folder: Path) -> Path:
+def report(application: str, options: tuple[str, ...], folder: Path) -> Path:
     """Run an application; return its report."""
-    out = folder / application
+    out = folder / "".join((application, *options))
     command = ["run", f"fixtures/applications/{application}", "--corpus", "none", "--quiet", "--out", str(out)]
-    done = subprocess.run([sys.executable, "-m", "kchaos.cli", *command], cwd=ROOT, check=False)
+    done = subprocess.run([sys.executable, "-m", "kchaos.cli", *command, *options], cwd=ROOT, check=False)
     if done.returncode not in (0, 1):
         raise SystemExit(done.returncode)
     page = out / "report.html"
@@ -101,13 +103,10 @@ def main() -> int:
     code = 0
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        pages = {
-            application: report(application, folder)
-            for application in dict.fromkeys(shot.application for shot in SHOTS)
-        }
+        pages = {run: report(*run, folder) for run in dict.fromkeys((shot.application, shot.options) for shot in SHOTS)}
         for shot in SHOTS:
             for dark in (False, True):
-                target = take(shot, pages[shot.application], dark, folder)
+                target = take(shot, pages[shot.application, shot.options], dark, folder)
                 size = target.stat().st_size
                 sys.stdout.write(f"{target.relative_to(ROOT)}: {size / 1000:.0f} kB\n")
                 if size > MOST:

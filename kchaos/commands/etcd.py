@@ -15,9 +15,12 @@ from rich.status import Status
 
 from kchaos.check.verdict import Verdict
 from kchaos.commands.extras import require_extra
+from kchaos.commands.file_types import CLUSTER_RUN, ETCD_RUN, RUN_FILE, require_type
+from kchaos.commands.printing import warn
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.etcd.run_folder import REPORT, RESULT, refuse_foreign, save
+from kchaos.engine.on_etcd.options import SYSTEM as ON_ETCD
 from kchaos.engine.support.folder_lock import claimed
 from kchaos.engine.support.output import command_line, discard_stdout, terminal_safe, write_all
 from kchaos.engine.support.signals import ignore_signals
@@ -152,11 +155,7 @@ def _stop(cluster: Cluster, errors: Console) -> None:
     try:
         cluster.stop()
     except (KchaosError, OSError) as error:
-        _warn(errors, f"the cluster could not be removed completely: {error}; the next run tries again")
-
-
-def _warn(errors: Console, message: object) -> None:
-    errors.print(f"warning: {terminal_safe(message)}", style="yellow", markup=False, highlight=False, soft_wrap=True)
+        warn(errors, f"the cluster could not be removed completely: {error}; the next run tries again")
 
 
 def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
@@ -170,20 +169,26 @@ def _keep_logs(cluster: Cluster, folder: Path, errors: Console) -> None:
             soft_wrap=True,
         )
     except HarnessError as error:
-        _warn(errors, error)
+        warn(errors, error)
 
 
 @gc_paused()
 def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
     """Check a saved run again, and write its report."""
+    if file.is_file():  # a pipe can be read only once
+        require_type(file, ETCD_RUN, CLUSTER_RUN, RUN_FILE)
     run = load_run(file)
+    if run.header.scenario.get("system") == ON_ETCD:
+        from kchaos.commands.check_cluster_run import check_cluster_run
+
+        return check_cluster_run(run, file, out, as_json, quiet)
     if run.header.scenario.get("system") != SYSTEM:
         raise InvalidScenario(f"{file} is not a run of etcd", hint="`kchaos explain FILE` explains a Kubernetes run")
     folder = out or file.parent
     refuse_foreign(folder, (REPORT, RESULT))
     changed = digest_of(run.header, run.entries) != run.digest
     if changed:
-        _warn(Console(stderr=True), f"{file} was changed since it was written: its digest does not match")
+        warn(Console(stderr=True), f"{file} was changed since it was written: its digest does not match")
     inputs = run.header.scenario.get("inputs", {})
     kinds = tuple(str(name) for name in inputs.get("faults", ())) if isinstance(inputs, dict) else ()
     try:
@@ -280,14 +285,14 @@ def _print_result(
     except (BrokenPipeError, SystemExit):  # rich turns BrokenPipeError into SystemExit
         discard_stdout()
     for problem in problems:
-        _warn(Console(stderr=True), problem)
+        warn(Console(stderr=True), problem)
 
 
 def _saved(run: Run, out: Path, errors: Console) -> Path:
     """Save a run, in a temporary folder if necessary, and return its path. Raises HarnessError if that fails too."""
     where, moved, problems = save(run, out)
     for problem in problems:
-        _warn(errors, problem)
+        warn(errors, problem)
     if moved is not None:
         message = (
             f"an earlier run, which found a violation or was not fully checked, is now in {moved}; "

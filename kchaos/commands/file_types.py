@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from kchaos.engine.on_etcd.options import SYSTEM as ON_ETCD
 from kchaos.errors import InvalidScenario, Location
 from kchaos.history.record import FORMAT as RUN
 from kchaos.scenario import FORMAT as SCENARIO
@@ -28,6 +29,13 @@ SCENARIO_FILE = FileType(
 )
 RUN_FILE = FileType("a run", "`kchaos explain {file}` shows what happened")
 ETCD_RUN = FileType("a run of etcd", "`kchaos etcd check {file}` checks it and writes its report")
+CLUSTER_RUN = FileType(
+    "the run of a cluster on etcd", "`kchaos etcd check {file}` checks it, `kchaos explain {file}` shows what happened"
+)
+STEPS_ON_ETCD = FileType(
+    "a scenario for a real etcd", "`kchaos replay {file}` runs its steps again, `kchaos explain {file}` lists them"
+)
+LOG = FileType("the log of an etcd member", "read it as text; `kchaos etcd check` checks the same run's etcd.run.jsonl")
 RESULT = FileType(
     "the result of a run", "`kchaos report {file}` writes reports from it, `kchaos explain {file}` shows the findings"
 )
@@ -45,6 +53,7 @@ TEST = FileType("a pytest file", "`python -m pytest {file}` runs it")
 SETTINGS = FileType("a kchaos.yaml", "`kchaos run PATH --config {file}` uses it")
 MANIFESTS = FileType("YAML", "`kchaos run {file}` tests manifests")
 _TEXTS = (
+    (re.compile(rb'(?s:.)*^\{"level":"\w+","ts":"[^"]*","caller":', re.MULTILINE), LOG),
     (re.compile(rb"<\?xml[^>]*>\s*<testsuites? "), JUNIT),
     (re.compile(rb"\s*<!doctype html>(?s:.)*<title>(kchaos|[^<]* kchaos</title>)", re.IGNORECASE), PAGE),
     (re.compile("### (✅|⚠️|❌|❔) ".encode()), MARKDOWN),
@@ -57,10 +66,13 @@ def type_of(file: Path) -> FileType | None:
     """Return the type of a file, or None if it is not recognized. Raises OSError."""
     with file.open("rb") as stream:
         head = stream.read(HEAD)
+        if head.startswith(b"{") and b"\n" not in head:  # a run's first line holds all objects
+            head += stream.readline()
     first = _json(head.partition(b"\n")[0])
     if isinstance(first, dict) and first.get("format") == RUN:
         scenario = first.get("scenario")
-        return ETCD_RUN if isinstance(scenario, dict) and scenario.get("system") == "etcd" else RUN_FILE
+        system = scenario.get("system") if isinstance(scenario, dict) else None
+        return {"etcd": ETCD_RUN, ON_ETCD: CLUSTER_RUN}.get(str(system), RUN_FILE)
     found = _json(file.read_bytes()) if head.lstrip()[:1] == b"{" else None
     if isinstance(found, dict):
         return _document(found)
@@ -69,21 +81,22 @@ def type_of(file: Path) -> FileType | None:
     return next((file_type for pattern, file_type in _TEXTS if pattern.match(head)), None)
 
 
-def require_type(file: Path, *wanted: FileType) -> None:
-    """Raise InvalidScenario if a file has a known type that is not wanted.
+def require_type(file: Path, *wanted: FileType) -> FileType | None:
+    """Return a file's type. Raises InvalidScenario if it is known and not wanted.
 
     Unrecognized files are left to the caller.
     """
     try:
         found = type_of(file)
     except OSError:
-        return
+        return None
     if found is not None and found not in wanted:
         raise InvalidScenario(
             f"this is {found.name}, not {wanted[0].name}",
             location=Location(str(file)),
             hint=found.use.format(file=file),
         )
+    return found
 
 
 def _json(data: bytes) -> Any:
@@ -94,7 +107,8 @@ def _json(data: bytes) -> Any:
 
 
 def _document(found: dict[str, Any]) -> FileType | None:
-    by_format = {SCENARIO: SCENARIO_FILE, "kchaos-session": SESSION}
+    scenario = STEPS_ON_ETCD if found.get("system") == ON_ETCD else SCENARIO_FILE
+    by_format = {SCENARIO: scenario, "kchaos-session": SESSION}
     if found.get("format") in by_format:
         return by_format[found["format"]]
     if "schema_version" in found and "verdict" in found:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -14,19 +14,25 @@ from rich.table import Table
 from kchaos.engine.inputs.settings import FILE, load_settings
 from kchaos.engine.inputs.settings import schema as settings_schema
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.etcd import etcd_catalog as catalog_on_etcd
 from kchaos.models.faults.symbolic_targets import symbols_for
 from kchaos.models.manifests.notes import RULES
 from kchaos.nemesis.etcd.catalog import catalog as etcd_catalog
 from kchaos.nemesis.etcd.target import SYMBOLS
-from kchaos.nemesis.fault import Kind
+from kchaos.nemesis.fault import Catalog
 from kchaos.properties.catalog import CATALOG
-from kchaos.properties.etcd import ETCD
 from kchaos.properties.user.declared import Declared, property_of
+from kchaos.reports.rules import ON_ETCD
 
 
 def faults(as_json: bool, system: str = "kubernetes") -> int:
-    """List the faults of the simulated Kubernetes, or of a real etcd."""
-    kinds: list[Kind[Any]] = list(catalog()) if system == "kubernetes" else list(etcd_catalog())
+    """List the faults of the simulated Kubernetes, of a real etcd, or of Kubernetes on a real etcd."""
+    catalogs: dict[str, Callable[[], Catalog[Any]]] = {
+        "kubernetes": catalog,
+        "etcd": etcd_catalog,
+        "kubernetes-on-etcd": catalog_on_etcd,
+    }
+    kinds = list(catalogs[system]())
     if as_json:
         click.echo(
             json.dumps(
@@ -38,11 +44,7 @@ def faults(as_json: bool, system: str = "kubernetes") -> int:
                         "target": k.target,
                         "planned": k.planned,
                         "evidence": k.evidence,
-                        "symbols": symbols_for(k, k.target)
-                        if system == "kubernetes"
-                        else list(SYMBOLS)
-                        if k.target == "member"
-                        else [],
+                        "symbols": list(SYMBOLS) if k.target == "member" else symbols_for(k, k.target),
                         "arguments": [
                             {"name": one.name, "default": one.default, "is": one.words} for one in k.arguments
                         ],
@@ -61,7 +63,7 @@ def faults(as_json: bool, system: str = "kubernetes") -> int:
 def properties(as_json: bool, config: Path | None = None) -> int:
     """List properties and the loader's rules; those that kchaos.yaml declares come first."""
     declared = user_properties(config)
-    known = [*(property_of(one) for one in declared), *CATALOG.values(), *ETCD.values()]
+    known = [*(property_of(one) for one in declared), *CATALOG.values(), *ON_ETCD.values()]
     if as_json:
         rows = [
             {

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 import click
+import msgspec
 from rich.console import Console
 
+from kchaos.check.property import Property, Violation
 from kchaos.engine.results.result import Result
 from kchaos.engine.support.output import discard_stdout, terminal_safe
 
@@ -30,6 +34,25 @@ def print_result(result: Result, where: str, as_json: bool, quiet: bool, kept_in
     except OSError:
         Console(stderr=True).print(terminal_safe(headline(result)), markup=False, highlight=False, soft_wrap=True)
         raise
+
+
+def print_document(fields: Mapping[str, Any], violations: Sequence[tuple[Property, Violation]]) -> None:
+    """Print some fields and the violations as one JSON document."""
+    listed = [{"id": prop.id, "property": prop.name, **msgspec.to_builtins(one)} for prop, one in violations]
+    sys.stdout.buffer.write(
+        msgspec.json.format(msgspec.json.encode({**fields, "violations": listed}), indent=2) + b"\n"
+    )
+
+
+def print_by_cause(violations: Sequence[tuple[Property, Violation]], label: str = "") -> None:
+    """Print the first violation of each root cause, after ``label`` or its severity. A real run can have hundreds."""
+    causes: dict[tuple[str, str], list[Violation]] = {}
+    for prop, one in violations:
+        causes.setdefault((prop.id, one.root or one.object), []).append(one)
+    for (ident, _), (first, *others) in causes.items():
+        objects = {one.object for one in others} - {first.object}
+        more = f" (and {len(objects)} more like it)" if objects else ""
+        click.echo(terminal_safe(f"{label or first.severity.value:7} {ident} {first.object}: {first.summary}{more}"))
 
 
 def warn(errors: Console, message: object) -> None:

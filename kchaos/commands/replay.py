@@ -3,27 +3,41 @@
 from __future__ import annotations
 
 import re
-import sys
+import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
 import click
-import msgspec
 from rich.console import Console
 
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.commands.application import application
-from kchaos.commands.file_types import RESULT, RUN_FILE, SCENARIO_FILE, require_type, type_of
+from kchaos.commands.etcd import LIBRARIES
+from kchaos.commands.extras import require_extra
+from kchaos.commands.file_types import (
+    CLUSTER_RUN,
+    RESULT,
+    RUN_FILE,
+    SCENARIO_FILE,
+    STEPS_ON_ETCD,
+    require_type,
+    type_of,
+)
 from kchaos.commands.lists import user_properties
-from kchaos.commands.report import read_result
+from kchaos.commands.printing import print_by_cause, print_document
+from kchaos.commands.report import read_any_result
 from kchaos.engine.campaign.examples import Variants
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.inputs.settings import Accept
+from kchaos.engine.on_etcd.causes import Clocks
+from kchaos.engine.on_etcd.options import SYSTEM
+from kchaos.engine.on_etcd.story import events_before
 from kchaos.engine.pipeline import prepare
+from kchaos.engine.request import Prepared
 from kchaos.engine.results.corpus import CorpusEntry, cases
-from kchaos.engine.results.replay_command import FLAGS, given_options
+from kchaos.engine.results.replay_command import FLAGS, given_options, replay_command
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.scenario_checks import load_system
 from kchaos.engine.simulation.session import Outcome
@@ -34,14 +48,19 @@ from kchaos.engine.support.output import terminal_safe
 from kchaos.errors import ExitCode, InvalidScenario, Location
 from kchaos.history.record import Run
 from kchaos.history.record import load as load_run
+from kchaos.models.faults.etcd import etcd_catalog
 from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.etcd import ETCD
 from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.properties.user.declared import property_of, undecided
+from kchaos.reports.rules import ON_ETCD
 from kchaos.reports.terminal import show
+from kchaos.scenario import At
 from kchaos.scenario import load as load_scenario
+
+_CLOCK = "Times are on the cluster's clock, since chaos began."
 
 
 class Replayed(NamedTuple):
@@ -61,11 +80,10 @@ def _replay_saved(file: Path) -> Replayed:
     return _split_accepted(run_scenario(system, boot(system, scenario.seed), scenario))
 
 
-def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Replayed:
-    """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
-    scenario = load_scenario(file)
+def _prepare(paths: Sequence[str], options: Mapping[str, Any], seed: int) -> tuple[Prepared, Sequence[Accept]]:
+    """Load and boot the current files, and warn of what is wrong in them."""
     question, _ = application(paths, options)
-    prepared = prepare(question._replace(seed=scenario.seed))
+    prepared = prepare(question._replace(seed=seed))
     for note in prepared.loaded.notes:
         if note.level == "error":
             click.echo(terminal_safe(f"warning: {note.file}:{note.line}: {note.message}"), err=True)
@@ -73,19 +91,26 @@ def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any
         click.echo(
             terminal_safe(f"warning: the API server refuses {as_target(refused.obj)}: {refused.message}"), err=True
         )
+    return prepared, question.settings.accept
+
+
+def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any]) -> Replayed:
+    """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
+    scenario = load_scenario(file)
+    prepared, accepts = _prepare(paths, options, scenario.seed)
     found, gone = cases([CorpusEntry(str(file), "", scenario)], prepared.system)
     for why in gone.values():
         hint = "its steps refer to something that is not in these files; without --with it runs on its saved objects"
         raise InvalidScenario(why, location=Location(str(file)), hint=hint)
     variants = Variants(prepared.system, prepared.booted, scenario.seed)
-    return _split_accepted(run_scenario(*variants.of(found[0]), variants.whole(found[0])), question.settings.accept)
+    return _split_accepted(run_scenario(*variants.of(found[0]), variants.whole(found[0])), accepts)
 
 
 def _split_accepted(outcome: Outcome, accepts: Sequence[Accept] = ()) -> Replayed:
-    found = sorted(
-        downgrade_model_bugs(outcome.violations, outcome.scenario.steps),
-        key=lambda pair: (pair[1].severity.rank, pair[1].t),
-    )
+    found = outcome.violations
+    if outcome.scenario.system != SYSTEM:  # on a real store, the models are not the only suspects
+        found = downgrade_model_bugs(found, outcome.scenario.steps)
+    found = sorted(found, key=lambda pair: (pair[1].severity.rank, pair[1].t))
     accepted = [(prop, one) for prop, one in found if accepted_by(accepts, prop.id, one)]
     return Replayed(
         outcome.run, [one for one in found if one not in accepted], accepted, outcome.steps, outcome.virtual_s
@@ -101,37 +126,28 @@ def replay(
 ) -> int:
     """Replay a scenario, on ``paths`` if given. Exit 1 for a violation of level error, 3 if the outcome is unknown."""
     reject_special_file(file)
-    require_type(file, SCENARIO_FILE)
-    if paths:
-        replayed = _replay_on_files(file, paths, options)
-    elif names := given_options(options) if options else ():
+    file_type = require_type(file, SCENARIO_FILE, STEPS_ON_ETCD)
+    if not paths and (names := given_options(options)):
         raise InvalidScenario(
             f"{FLAGS[names[0]]} is for --with: a scenario contains its own objects and nodes",
             hint="add --with PATH, or leave it out",
         )
-    else:
-        replayed = _replay_saved(file)
-    if save is not None:
-        try:
-            replayed.run.save(save)
-        except OSError as error:
-            click.echo(f"warning: can't write {save}: {error.strerror}", err=True)
+    if file_type == STEPS_ON_ETCD:
+        return _replay_on_etcd(file, as_json, save, paths, options)
+    for name in ("backend", "binary", "image"):
+        if file_type == SCENARIO_FILE and options.get(name) is not None:
+            raise InvalidScenario(
+                f"--{name} is for a real etcd, but this scenario is simulated",
+                location=Location(str(file)),
+                hint="leave it out",
+            )
+    replayed = _replay_on_files(file, paths, options) if paths else _replay_saved(file)
+    _save(replayed.run, save)
     violations = replayed.violations
     idle = bool(paths and replayed.steps) and all(one["status"] != "bit" for one in replayed.steps)
-    code = ExitCode.UNKNOWN if idle or any(undecided(violation) for _, violation in violations) else ExitCode.PASS
-    if any(violation.severity is Severity.ERROR for _, violation in violations):
-        code = ExitCode.VIOLATION
+    code = _exit_code(replayed, idle)
     if as_json:
-        document = {
-            "digest": replayed.run.digest,
-            "virtual_s": round(replayed.virtual_s, 3),
-            "steps": replayed.steps,
-            "violations": [
-                {"id": prop.id, "property": prop.name, **msgspec.to_builtins(violation)}
-                for prop, violation in violations
-            ],
-        }
-        sys.stdout.buffer.write(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
+        print_document(_fields(replayed), violations)
         return int(code)
     about = violations[0][1].object if violations else ""
     for sentence in story(replayed.run, about):
@@ -152,6 +168,53 @@ def replay(
         )
     click.echo(f"digest {replayed.run.digest}")
     return int(code)
+
+
+def _replay_on_etcd(
+    file: Path, as_json: bool, save: Path | None, paths: Sequence[str], options: Mapping[str, Any]
+) -> int:
+    require_extra("etcd", LIBRARIES)
+    from kchaos.commands.replay_on_etcd import run_again
+
+    scenario = load_scenario(file)
+    prepared, accepts = _prepare(paths, options, scenario.seed) if paths else (None, ())
+    outcome, etcd_run, unknown = run_again(file, scenario, prepared, options)
+    replayed = _split_accepted(outcome, accepts)
+    _save(replayed.run, save)
+    if as_json:
+        print_document({**_fields(replayed), "reasons": unknown}, replayed.violations)
+        return _exit_code(replayed, bool(unknown))
+    if replayed.violations:
+        for sentence in events_before(replayed.violations[0][1], replayed.run, etcd_run, Clocks(etcd_run)):
+            click.echo(terminal_safe(sentence))
+        click.echo("")
+    click.echo(f"{sum(one['status'] == 'bit' for one in replayed.steps)} of {len(replayed.steps)} steps had an effect")
+    print_by_cause(replayed.violations)
+    print_by_cause(replayed.accepted, "accepted")
+    if not replayed.violations:
+        other = "other " if replayed.accepted else ""
+        click.echo(f"no {other}violation this time; one real run does not show that a failure is fixed")
+    for reason in unknown:
+        click.echo(terminal_safe(f"unknown: {reason}"))
+    return _exit_code(replayed, bool(unknown))
+
+
+def _save(run: Run, file: Path | None) -> None:
+    if file is not None:
+        try:
+            run.save(file)
+        except OSError as error:
+            click.echo(f"warning: can't write {file}: {error.strerror}", err=True)
+
+
+def _exit_code(replayed: Replayed, unknown: bool) -> ExitCode:
+    if any(one.severity is Severity.ERROR for _, one in replayed.violations):
+        return ExitCode.VIOLATION
+    return ExitCode.UNKNOWN if unknown or any(undecided(one) for _, one in replayed.violations) else ExitCode.PASS
+
+
+def _fields(replayed: Replayed) -> dict[str, Any]:
+    return {"digest": replayed.run.digest, "virtual_s": round(replayed.virtual_s, 3), "steps": replayed.steps}
 
 
 def _names(steps: Sequence[Mapping[str, Any]]) -> str:
@@ -176,10 +239,12 @@ def explain(what: str) -> int:
             location=Location(what),
             hint="write KC202, or a .scenario.json, .run.jsonl or result.json file",
         ) from error
-    if file_type == RUN_FILE:
-        return _story(path)
+    if file_type in (RUN_FILE, CLUSTER_RUN):
+        return _story(path, on_etcd=file_type == CLUSTER_RUN)
+    if file_type == STEPS_ON_ETCD:
+        return _list_steps(path)
     if file_type == RESULT:
-        show(read_result(path), Console(), "", quiet=False)
+        show(read_any_result(path), Console(), "", quiet=False)
         return 0
     require_type(path, SCENARIO_FILE)
     replayed = _replay_saved(path)
@@ -193,11 +258,21 @@ def explain(what: str) -> int:
     return 0
 
 
-def _story(path: Path) -> int:
+def _list_steps(path: Path) -> int:
+    """Print the steps of a scenario for etcd. Running them would tell of another run than the one that saved them."""
+    for number, step in enumerate(load_scenario(path).steps, start=1):
+        when = f"{step.when.s:.1f} s" if isinstance(step.when, At) else "at an event"
+        lasts = f" for {step.for_s:.1f} s" if step.for_s else ""
+        click.echo(terminal_safe(f"{number}. {when}: {step.do} of {step.args.get('target', 'cluster')}{lasts}"))
+    click.echo(terminal_safe(f"{_CLOCK} `{replay_command(str(path))}` runs these steps on a new etcd."))
+    return 0
+
+
+def _story(path: Path, on_etcd: bool) -> int:
     """Print what happened in a saved run."""
     run = load_run(path)
     try:
-        sentences = story(run)
+        sentences = story(run, kinds=etcd_catalog() if on_etcd else None)
     except (KeyError, TypeError, ValueError, AttributeError, IndexError) as error:
         raise InvalidScenario(
             "the run's entries can't be understood",
@@ -206,6 +281,10 @@ def _story(path: Path) -> int:
         ) from error
     for sentence in sentences:
         click.echo(terminal_safe(sentence))
+    if on_etcd:
+        click.echo(
+            terminal_safe(f"{_CLOCK} `kchaos etcd check {shlex.quote(str(path))}` checks the API servers' answers.")
+        )
     return 0
 
 
@@ -217,7 +296,7 @@ def _print_property(prop: Property) -> None:
 
 
 def _rule(ident: str) -> int:
-    prop = CATALOG.get(ident) or ETCD.get(ident)
+    prop = CATALOG.get(ident) or ON_ETCD.get(ident)
     if prop is not None:
         _print_property(prop)
         return 0

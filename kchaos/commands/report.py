@@ -21,7 +21,20 @@ from kchaos.reports.headline import headline, what_ran
 
 
 def read_result(file: Path) -> Result:
-    """Return a saved result. Raises InvalidScenario."""
+    """Return a saved result that can be merged or compared with others. Raises InvalidScenario."""
+    result = read_any_result(file)
+    if result.store is not None:
+        raise InvalidScenario(
+            "this is the result of a run with --store etcd, which can't be merged or used with --baseline or --before: "
+            "no two real runs try the same",
+            location=Location(str(file)),
+            hint=f"`kchaos report {file}` writes its reports",
+        )
+    return result
+
+
+def read_any_result(file: Path) -> Result:
+    """Return the saved result of a simulation or of a run on etcd. Raises InvalidScenario."""
     where = Location(str(file))
     require_type(file, RESULT)
     try:
@@ -49,7 +62,8 @@ def report(
 ) -> int:
     """Write the reports. Return the verdict's exit code if shards were merged or a baseline was given, else 0."""
     wanted = parse(formats)
-    results = [read_result(file) for file in files]
+    alone = len(files) == 1 and baseline is None and before is None
+    results = [read_any_result(file) if alone else read_result(file) for file in files]
     for file, one in zip(files, results, strict=True):
         if len(files) > 1 and not one.shard:
             raise InvalidScenario(

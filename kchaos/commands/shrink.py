@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from kchaos.commands.file_types import SCENARIO_FILE, require_type
+from kchaos.commands.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
 from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
 from kchaos.engine.inputs.files import reject_special_file
 from kchaos.engine.results.replay_command import replay_command
@@ -26,7 +26,12 @@ def shrink(file: Path, target: Path | None, tries: int, rule: str | None) -> int
     Raises InvalidScenario if the scenario violates nothing, or does not violate ``rule``.
     """
     reject_special_file(file)
-    require_type(file, SCENARIO_FILE)
+    if require_type(file, SCENARIO_FILE, STEPS_ON_ETCD) == STEPS_ON_ETCD:
+        raise InvalidScenario(
+            f"this is {STEPS_ON_ETCD.name}, which can't be shrunk: equal steps do not give equal runs",
+            location=Location(str(file)),
+            hint=f"run again with fewer --faults, or remove steps by hand and try `{replay_command(str(file))}`",
+        )
     systems = SystemCache()
     scenario = load(file)
     try:

@@ -3,52 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from math import ceil
 from typing import Any, NamedTuple
 
+from kchaos.engine.story.members import Interval, MemberLane, Term, intervals, member_lane, terms_of
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Mark, Run
 
 MAX_BUCKETS = 240
 WIDTHS_S = (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600)
-POINTS = 300
-"""Points of a member's curve."""
-STATE_AFTER = {
-    "started": "running",
-    "restarted": "running",
-    "resumed": "running",
-    "killed": "down",
-    "exited": "down",
-    "paused": "paused",
-}
-"""A member's state after each process event."""
-
-
-class Interval(NamedTuple):
-    """A time interval and the state during it."""
-
-    start: float
-    end: float
-    what: str
-
-
-class Lane(NamedTuple):
-    """A member over time: its process state, when it was leader, when it did not respond, and its applied index."""
-
-    name: str
-    states: tuple[Interval, ...]
-    leads: tuple[Interval, ...]
-    silent: tuple[Interval, ...]
-    applied: tuple[tuple[tuple[float, int], ...], ...]
-
-
-class Term(NamedTuple):
-    """When a term was first reported, and its first reported leader (empty if none)."""
-
-    t: float
-    term: int
-    leader: str
 
 
 class Load(NamedTuple):
@@ -109,7 +73,7 @@ class Facts(NamedTuple):
 
     end_s: float
     phases: tuple[Interval, ...]
-    lanes: tuple[Lane, ...]
+    lanes: tuple[MemberLane, ...]
     terms: tuple[Term, ...]
     width_s: float
     """The length of each interval in ``load``."""
@@ -144,12 +108,12 @@ def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
     width_s = float(next((one for one in WIDTHS_S if end_s / one <= MAX_BUCKETS), WIDTHS_S[-1]))
     load, kinds, errors = _operations(by["op"], width_s, end_s)
     names = sorted({str(mark.data["member"]) for what in ("member", "status", "final") for mark in by[what]})
-    lanes = [_lane(name, by, end_s) for name in names]
+    lanes = [member_lane(name, by, end_s) for name in names]
     return Facts(
         end_s=end_s,
         phases=tuple(intervals(phases, end_s)),
         lanes=tuple(lanes),
-        terms=tuple(_terms(by["status"], names)),
+        terms=tuple(terms_of(by["status"], names)),
         width_s=width_s,
         load=load,
         kinds=kinds,
@@ -159,18 +123,6 @@ def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
         panics=tuple((str(mark.data["member"]), str(mark.data["line"])) for mark in by["panic"]),
         events=tuple((mark.t, str(mark.data["member"]), str(mark.data["event"])) for mark in by["member"]),
     )
-
-
-def intervals(changes: Iterable[tuple[float, str]], end_s: float) -> list[Interval]:
-    """Return the intervals between state changes, merging consecutive equal states."""
-    out: list[Interval] = []
-    for t, what in changes:
-        if out and out[-1].what == what:
-            continue
-        if out:
-            out[-1] = out[-1]._replace(end=t)
-        out.append(Interval(t, end_s, what))
-    return out
 
 
 def quantile(values: Sequence[float], share: float) -> float | None:
@@ -233,80 +185,6 @@ def _operations(
     return load, kinds, tuple((outcome, text, number) for (outcome, text), number in errors.most_common())
 
 
-def _lane(name: str, by: dict[str, list[Mark]], end_s: float) -> Lane:
-    events = [mark for mark in by["member"] if mark.data["member"] == name]
-    statuses = [mark for mark in by["status"] if mark.data["member"] == name]
-    changes = [(mark.t, STATE_AFTER.get(str(mark.data["event"]), "running")) for mark in events]
-    if not changes or changes[0][1] != "running":
-        changes.insert(0, (0.0, "running"))
-    reported = intervals([(mark.t, _role(mark.data, name)) for mark in statuses], end_s)
-    states = intervals(changes, end_s)
-    runs = [one for one in states if one.what == "running"]
-    leads = _intersect([one for one in reported if one.what == "leads"], runs)
-    return Lane(
-        name,
-        tuple(states),
-        tuple(leads),
-        tuple(one for one in reported if one.what == "silent"),
-        tuple(_applied(statuses, end_s)),
-    )
-
-
-def _intersect(reported: Sequence[Interval], runs: Sequence[Interval]) -> list[Interval]:
-    """Return the parts of the reported intervals during which the member was running. Both must be sorted."""
-    out: list[Interval] = []
-    first = 0
-    for one in reported:
-        while first < len(runs) and runs[first].end <= one.start:
-            first += 1
-        at = first
-        while at < len(runs) and runs[at].start < one.end:
-            out.append(Interval(max(one.start, runs[at].start), min(one.end, runs[at].end), one.what))
-            at += 1
-    return out
-
-
-def _role(data: dict[str, Any], name: str) -> str:
-    if "error" in data:
-        return "silent"
-    return "leads" if data["leader"] == name else "follows"
-
-
-def _applied(statuses: Sequence[Mark], end_s: float) -> list[tuple[tuple[float, int], ...]]:
-    """Return the applied index over time, in at most about :data:`POINTS` points, split at each visible gap."""
-    gap = end_s / POINTS
-    pieces: list[list[tuple[float, int]]] = [[]]
-    broken = False
-    for mark in statuses:
-        if "raft_applied_index" not in mark.data:
-            broken = True
-            continue
-        point = (mark.t, int(mark.data["raft_applied_index"]))
-        if broken and pieces[-1] and mark.t - pieces[-1][-1][0] >= gap:
-            pieces.append([])
-        broken = False
-        piece = pieces[-1]
-        if len(piece) > 1 and mark.t - piece[-2][0] < gap:
-            piece[-1] = point
-        else:
-            piece.append(point)
-    return [tuple(piece) for piece in pieces if piece]
-
-
-def _terms(statuses: Iterable[Mark], names: Sequence[str]) -> list[Term]:
-    """Return the terms in order. A leader first reported by id gets its name from a later status."""
-    out: list[Term] = []
-    for mark in statuses:
-        if "error" in mark.data:
-            continue
-        term, leader = int(mark.data["raft_term"]), str(mark.data["leader"])
-        if not out or term > out[-1].term:
-            out.append(Term(mark.t, term, leader))
-        elif term == out[-1].term and out[-1].leader not in names and leader in names:
-            out[-1] = out[-1]._replace(leader=leader)
-    return out
-
-
 def _watchers(by: dict[str, list[Mark]]) -> tuple[WatcherRow, ...]:
     rows: dict[str, WatcherRow] = {}
     for mark in by["watch"]:
@@ -337,7 +215,7 @@ def _watchers(by: dict[str, list[Mark]]) -> tuple[WatcherRow, ...]:
     )
 
 
-def _member(lane: Lane, by: dict[str, list[Mark]]) -> MemberRow:
+def _member(lane: MemberLane, by: dict[str, list[Mark]]) -> MemberRow:
     events = Counter(str(mark.data["event"]) for mark in by["member"] if mark.data["member"] == lane.name)
     final: dict[str, Any] = next((mark.data for mark in reversed(by["final"]) if mark.data["member"] == lane.name), {})
     hashed = next((mark.data for mark in reversed(by["hash"]) if mark.data["member"] == lane.name), None)

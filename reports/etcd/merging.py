@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kchaos.reports.etcd.facts import Interval
+from kchaos.engine.story.members import Interval
 from kchaos.reports.etcd.words import count
 
 WORST = ("down", "paused", "running", "leads", "silent", "bit", "inert")

@@ -9,8 +9,9 @@ from typing import NamedTuple
 from kchaos.engine.etcd.result import EtcdFinding, EtcdResult, FaultLine
 from kchaos.history.record import Run
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH
+from kchaos.reports.etcd.canvas import GRAIN, Timeline
 from kchaos.reports.etcd.facts import Facts, facts
-from kchaos.reports.etcd.timeline import GRAIN, Timeline, draw_timeline, duration
+from kchaos.reports.etcd.timeline import draw_timeline, duration
 from kchaos.reports.etcd.verdict import (
     amount_tested,
     faults_around,

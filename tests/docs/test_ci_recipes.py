@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import pytest
 import yaml
 
+from tests.docs.test_examples import shell
 from tests.support import ROOT, SITUATIONS
 
 CI = ROOT / "docs" / "ci"
@@ -82,18 +83,19 @@ RECIPES = {
     "gitlab-ci-shards.yaml": gitlab,
     "Jenkinsfile": jenkins,
 }
+ON_ETCD = {"github-actions-etcd.yaml": github, "gitlab-ci-etcd.yaml": gitlab, "Jenkinsfile-etcd": jenkins}
 
 
 def test_every_recipe_is_tested() -> None:
     """A new recipe needs a reader here, and a line in the README."""
-    assert sorted(path.name for path in CI.iterdir()) == sorted([*RECIPES, "README.md"])
+    assert sorted(path.name for path in CI.iterdir()) == sorted([*RECIPES, *ON_ETCD, "README.md"])
     told = (CI / "README.md").read_text(encoding="utf-8")
-    assert all(f"({name})" in told for name in RECIPES)
+    assert all(f"({name})" in told for name in RECIPES | ON_ETCD)
 
 
 def test_actions_have_versions() -> None:
     """What an action does may change under a branch's name."""
-    for name in RECIPES:
+    for name in RECIPES | ON_ETCD:
         for uses in re.findall(r"uses: (\S+)", (CI / name).read_text(encoding="utf-8")):
             assert re.fullmatch(r"[a-z-]+/[a-z-]+(/[a-z-]+)?@v\d+", uses), uses
 
@@ -133,3 +135,20 @@ def test_a_recipe_runs(name: str, tmp_path: Path) -> None:
         assert (tmp_path / used).exists(), used
     if name.startswith("github"):
         assert summary.read_text(encoding="utf-8").startswith("### ✅ PASS: ")
+
+
+@pytest.mark.slow
+@pytest.mark.needs("docker", "images")
+def test_the_recipes_on_etcd_run(tmp_path: Path) -> None:
+    """They share their kchaos command, so one short run in containers serves all."""
+    recipes = [read(name) for name, read in ON_ETCD.items()]
+    lines = {line.replace(".kchaos-venv/bin/", "") for one in recipes for line, _ in one.commands}
+    summarize, run, install, _venv = sorted(lines)
+    (tmp_path / "kchaos-1.whl").touch()
+    assert shell(f"echo {install}", tmp_path) == "pip install ./kchaos-1.whl[etcd]\n"
+    (tmp_path / "k8s").mkdir()
+    shutil.copy(SITUATIONS / "one-replica.healthy.yaml", tmp_path / "k8s")
+    shell(run.replace("--budget 2m", "--budget 3s --faults kill"), tmp_path)
+    shell(summarize, tmp_path, GITHUB_STEP_SUMMARY="summary.md")
+    assert re.match(r"### ✅ PASS: .* \(3 members, containers\)", (tmp_path / "summary.md").read_text(encoding="utf-8"))
+    assert [used for one in recipes for used in one.used if not (tmp_path / used).exists()] == []

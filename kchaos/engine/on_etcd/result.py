@@ -14,10 +14,12 @@ from kchaos.engine.etcd.result import FaultLine
 from kchaos.engine.findings.grouping import drop_consequences, findings_from_examples, findings_from_notes, unknowns
 from kchaos.engine.lint.jobs import why_nothing_runs
 from kchaos.engine.lint.manifests import not_modelled
-from kchaos.engine.on_etcd.causes import STORE, Clocks
+from kchaos.engine.on_etcd.causes import CRASHES, STORE, Clocks, Found
 from kchaos.engine.on_etcd.options import MASTERS
+from kchaos.engine.on_etcd.saved_run import NOT_COMPARED
 from kchaos.engine.on_etcd.session import EtcdSession
 from kchaos.engine.on_etcd.story import story_of
+from kchaos.engine.on_etcd.timeline import timeline_of
 from kchaos.engine.pipeline import input_hashes, input_notes
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.results.baseline import decide_verdict
@@ -92,9 +94,13 @@ def result_of(
     )
 
 
+def without_remarks(found: Sequence[Found]) -> list[Found]:
+    """Drop the remarks on what many faults at once do to an application, which every run on etcd would have."""
+    return [(prop, one) for prop, one in found if one.severity is not Severity.INFO or undecided(one)]
+
+
 def _example(outcome: Outcome, prepared: Prepared) -> Example:
-    # Remarks are about what many faults at once do to an application, which is what every such run does.
-    found = [(prop.id, one) for prop, one in outcome.violations if one.severity is not Severity.INFO or undecided(one)]
+    found = [(prop.id, one) for prop, one in without_remarks(outcome.violations)]
     return Example(
         0,
         Case(CaseKind.DRAWN, outcome.scenario, MASTERS),
@@ -117,7 +123,7 @@ def _untested(request: RunRequest, part: StoreResult, names: Sequence[str], effe
     if part.etcd.verdict is Verdict.UNKNOWN:
         yield from part.etcd.reasons
     elif part.properties[store.KEPT] == "not exercised":
-        yield "no member's content could be compared with the history"
+        yield NOT_COMPARED
     named = [name.strip() for name in (request.faults or "").split(",")]
     idle = [name for name in names if name not in effective and {name, name.removeprefix(PREFIX)} & set(named)]
     if idle:
@@ -131,18 +137,24 @@ def _store(session: EtcdSession, outcome: Outcome, findings: Sequence[Finding], 
     phases = {mark.data["name"]: mark.t for mark in session.etcd_run.marks("phase")}
     chaos_s = phases.get("heal", session.etcd_result.seconds) - phases["chaos"]
     violated, ready_s = {one.id for one in findings}, list(session.ready_s.values())
+    clean = "unknown" if session.forked else "held"  # nothing after a fork was judged
     return StoreResult(
         etcd=session.etcd_result,
         speed=options.speed,
         actual_speed=min(options.speed, round(session.t / max(chaos_s, 0.001), 1)),
         links=options.links(),
         steps=steps,
+        operations=tuple(sorted({one.name for one in steps if kinds.get(one.name).operation})),
         faults_bit=sum(one.bit and not kinds.get(one.name).operation for one in steps),
         writes=sum(isinstance(entry, Write) for entry in outcome.run.entries),
         properties={
-            ident: "violated" if ident in violated else "held" if ident in outcome.exercised else "not exercised"
+            ident: "violated" if ident in violated else clean if ident in outcome.exercised else "not exercised"
             for ident in sorted(STORE)
         },
+        settled="final" in phases
+        and not session.forked
+        and any(mark.data["name"] == "settle" for mark in outcome.run.marks("phase")),
+        timeline=timeline_of(outcome.run, session.etcd_run),
         first_ready_s=round(ready_s[0], 2) if ready_s else None,
         pods_per_s=round(len(ready_s) / (ready_s[-1] - session.applied_s), 1) if ready_s else None,
     )
@@ -155,7 +167,7 @@ def _steps(outcome: Outcome, clocks: Clocks) -> Iterator[FaultLine]:
         yield FaultLine(
             name=line["name"],
             at_s=round(began if began is not None else times.get((line["step"], "unresolved"), 0.0), 2),
-            until_s=round(healed, 2) if healed is not None else None,
+            until_s=round(healed, 2) if healed is not None and line["name"] not in CRASHES else None,
             targets=tuple(line.get("targets", [line["args"]["target"]])),
             args={name: value for name, value in line["args"].items() if name != "target"},
             bit=line["status"] == "bit",

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import msgspec
 
+from kchaos.check.property import Violation
 from kchaos.check.verdict import Finding
 from kchaos.engine.on_etcd.causes import Clocks, related
 from kchaos.engine.story.sentences import Sentence, numbered
@@ -20,22 +21,28 @@ _VERBS = {"ADDED": "creates", "MODIFIED": "updates", "DELETED": "removes"}
 def story_of(finding: Finding, run: Run, etcd_run: Run, clocks: Clocks) -> Finding:
     """Return the finding with its story, and with the last steps before it as its fault."""
     end_s = clocks.real(finding.t)
-
-    def recent(lines: Iterator[Sentence]) -> list[Sentence]:
-        return [one for one in lines if end_s - BEFORE_S <= one.t <= end_s][-MOST_OF_EACH:]
-
-    steps = recent(_steps(run, clocks, finding.t))
-    writes = list(_writes(run, clocks, finding))[-MOST_OF_EACH:]
-    lines = sorted([*steps, *recent(_members(etcd_run)), *writes], key=lambda one: one.t)
-    lines += [Sentence(end_s, text) for text in finding.figures.get("witness", ())]
+    steps = _recent(_steps(run, clocks, finding.t), end_s)
     fault = " then ".join([one.text for one in steps if not one.text.endswith(" ends")][-2:])
     return msgspec.structs.replace(
         finding,
-        story=tuple(numbered(lines)),
+        story=tuple(events_before(finding, run, etcd_run, clocks)),
         fault=fault,
         faults=(fault,) if fault else (),
         figures={**finding.figures, "real_s": round(end_s, 2)},
     )
+
+
+def events_before(found: Finding | Violation, run: Run, etcd_run: Run, clocks: Clocks) -> list[str]:
+    """Return what led up to a violation on both levels, as numbered sentences."""
+    end_s = clocks.real(found.t)
+    steps, members = _recent(_steps(run, clocks, found.t), end_s), _recent(_members(etcd_run), end_s)
+    writes = list(_writes(run, clocks, found))[-MOST_OF_EACH:]
+    lines = sorted([*steps, *members, *writes], key=lambda one: one.t)
+    return numbered([*lines, *(Sentence(end_s, text) for text in found.figures.get("witness", ()))])
+
+
+def _recent(lines: Iterator[Sentence], end_s: float) -> list[Sentence]:
+    return [one for one in lines if end_s - BEFORE_S <= one.t <= end_s][-MOST_OF_EACH:]
 
 
 def _steps(run: Run, clocks: Clocks, until_s: float) -> Iterator[Sentence]:
@@ -52,7 +59,7 @@ def _members(etcd_run: Run) -> Iterator[Sentence]:
     for mark in etcd_run.entries:
         assert isinstance(mark, Mark)
         data = mark.data
-        if mark.what == "member":
+        if mark.what == "member" and data["event"] != "started":
             yield Sentence(mark.t, f"member {data['member']}: {data['event']}")
         elif mark.what == "status" and data.get("leader") == data["member"] and data["raft_term"] > term:
             term = data["raft_term"]
@@ -62,7 +69,7 @@ def _members(etcd_run: Run) -> Iterator[Sentence]:
             yield Sentence(mark.t, f"{data['server']} talks to member {data['member']}")
 
 
-def _writes(run: Run, clocks: Clocks, finding: Finding) -> Iterator[Sentence]:
+def _writes(run: Run, clocks: Clocks, finding: Finding | Violation) -> Iterator[Sentence]:
     answered = {mark.data["revision"]: mark.data for mark in run.marks("api-write")}
     for entry in run.entries:
         if isinstance(entry, Write) and entry.t <= finding.t and related(finding.object, short_id(entry.obj)):

@@ -14,6 +14,7 @@ from kchaos.history.view import View
 from kchaos.models.api.pods import condition, ready, terminating
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.faults.catalog import catalog
+from kchaos.nemesis.fault import Catalog
 from kchaos.properties.common import workload_of
 
 LONGEST = 28
@@ -37,9 +38,9 @@ class Sentence(NamedTuple):
     key: str = ""
 
 
-def sentences(run: Run, about: str = "") -> list[Sentence]:
+def sentences(run: Run, about: str = "", kinds: Catalog[Any] | None = None) -> list[Sentence]:
     """Return the sentences of a run's story. ``about`` (``Kind/namespace/name``) limits them to one object."""
-    lines = _merge(list(_StoryBuilder(run, about).describe()))
+    lines = _merge(list(_StoryBuilder(run, about, kinds or catalog()).describe()))
     if len(lines) > LONGEST:
         left = len(lines) - LONGEST + 1
         half = LONGEST // 2
@@ -53,9 +54,9 @@ def numbered(lines: Sequence[Sentence]) -> list[str]:
     return [f"{index}. {_time(one.t)}: {one.text}" for index, one in enumerate(lines, 1)]
 
 
-def story(run: Run, about: str = "") -> list[str]:
-    """Return the story of a run as numbered sentences."""
-    return numbered(sentences(run, about))
+def story(run: Run, about: str = "", kinds: Catalog[Any] | None = None) -> list[str]:
+    """Return the story of a run as numbered sentences. ``kinds`` are its faults, if not the simulation's."""
+    return numbered(sentences(run, about, kinds))
 
 
 def _time(t: float) -> str:
@@ -80,7 +81,7 @@ def _merge(sentences: list[Sentence]) -> list[Sentence]:
 
 
 class _StoryBuilder:
-    def __init__(self, run: Run, about: str) -> None:
+    def __init__(self, run: Run, about: str, kinds: Catalog[Any]) -> None:
         self._run = run
         self._about = about
         self._view = View(run.header.initial)
@@ -89,7 +90,7 @@ class _StoryBuilder:
         self._end_s = run.entries[-1].t if run.entries else 0.0
         kind = about.partition("/")[0]
         self._all = kind not in WORKLOADS
-        self._kinds = catalog()
+        self._kinds = kinds
         self._serving: dict[str, int] = {}
         self._losses = Losses()
         self._refusals: dict[str, None] = {}

@@ -16,9 +16,10 @@ from hypothesis import strategies as st
 from kchaos import reports
 from kchaos.check.verdict import Verdict
 from kchaos.engine.etcd.result import FaultLine
+from kchaos.engine.story.members import Interval
 from kchaos.history.etcd.operations import KeyState, Operation, Outcome, mark_data
 from kchaos.history.record import Header, Mark, Run, load
-from kchaos.reports.etcd.facts import Interval, facts, quantile
+from kchaos.reports.etcd.facts import facts, quantile
 from kchaos.reports.etcd.merging import between, columns, spans
 from kchaos.reports.etcd.page import html, listed
 from kchaos.reports.etcd.timeline import draw_timeline
