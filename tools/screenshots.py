@@ -43,7 +43,7 @@ SHOTS = (
     Shot("diagram", "guestbook", 1000, 470, "article .scroll"),
     Shot("moments", "guestbook", 1000, 760, "article details:nth-of-type(3)"),
     Shot("matrix", "guestbook", 1300, 230, "table.wide"),
-    Shot("on-etcd", "guestbook", 1000, 1060, ".scroll", ("--store", "etcd", "--budget", "30s")),
+    Shot("on-etcd", "guestbook", 820, 860, ".scroll", ("--store", "etcd", "--budget", "30s")),
 )
 
 
