@@ -34,7 +34,7 @@ NAMES = 4
 
 
 class _Clients:
-    """Processes that send requests until the step is undone. Each begins with another API server."""
+    """Processes that send requests until the step is undone. Each keeps to one API server, so that all are heard."""
 
     def __init__(self, cluster: Cluster, space: str) -> None:
         self._cluster = cluster
@@ -45,10 +45,10 @@ class _Clients:
         self._numbers = cluster.holds.shared("api clients", itertools.count)
 
     def _start(self, work: Callable[[Runtime, Client], Awaitable[None]]) -> None:
-        number = next(self._numbers)
+        number, servers = next(self._numbers), self._cluster.control.servers
         rt = self._cluster.world.start(self._cluster.user.client._rt.host, f"client-{number}")
         self._addresses.append(rt.address)
-        rt.spawn(self._run(rt, Client(rt, self._cluster.control.servers, number), work), "client")
+        rt.spawn(self._run(rt, Client(rt, (servers[number % len(servers)],)), work), "client")
 
     async def _run(self, rt: Runtime, client: Client, work: Callable[[Runtime, Client], Awaitable[None]]) -> None:
         while self._cluster.control.store.get("namespaces", self._space) is None:
@@ -130,7 +130,7 @@ class _Racing(_Clients):
             close = client.watch("configmaps", seen, watched, ended, NAMESPACE, identity=TESTER)
             await rt.sleep(TURN_S)
             close()
-            await rt.sleep(pause_s)
+            await rt.sleep(pause_s * rt.random("pause").uniform(1.0, 1.5))
 
     async def _revoke(self, rt: Runtime, client: Client) -> None:
         admin, name = client.as_(ADMIN), CONTRACTOR.user
@@ -212,7 +212,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         summary="clients create ConfigMaps as fast as they can",
         target="cluster",
         evidence="requests served",
-        arguments=(Argument("writers", 12, 1, 100, whole=True, usual=(12, 12)),),
+        arguments=(Argument("writers", 48, 1, 200, whole=True, usual=(48, 48)),),
         traits=Trait.STAGING,
         inject=lambda cluster, args: _Burst(cluster, args["writers"]),
     ),

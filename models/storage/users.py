@@ -22,7 +22,7 @@ _APPLICATION = (
     *("services", "configmaps", "persistentvolumeclaims", "poddisruptionbudgets", "horizontalpodautoscalers"),
 )
 RIGHTS: dict[Identity, dict[str, tuple[str, ...]]] = {
-    DEVELOPER: dict.fromkeys(_APPLICATION, ("get", "list", "create", "update", "patch", "delete")),
+    DEVELOPER: dict.fromkeys(_APPLICATION, ("get", "list", "watch", "create", "update", "patch", "delete")),
     NODE_OPERATOR: {"nodes": ("get", "list", "patch"), "pods/eviction": ("create",)},
 }
 

@@ -144,6 +144,6 @@ def proxy_does_not_watch_again(patch):
 
 
 PLANTED.caught_by("KC026", STORE_IN_ONE_ZONE)(workloads.statefulset_creates_out_of_order)
-PLANTED.caught_by("KC117", WEB)(workloads.replicaset_forgets_expectations)
+PLANTED.caught_by("KC117", WEB)(workloads.replicaset_makes_one_too_many)
 PLANTED.caught_by("KC021", WEB)(workloads.deployment_ignores_max_surge)
 PLANTED.caught_by("KC037", ROBUST)(cluster.eviction_ignores_the_budget)

@@ -27,7 +27,7 @@ from kchaos.errors import KchaosError
 from kchaos.history.etcd.operations import label_of
 from kchaos.history.record import Entry, Header, Mark, Run
 from kchaos.history.recorder import Recorder
-from kchaos.models.storage.connection import Change, Compacted, Connection, Snapshot
+from kchaos.models.storage.connection import Change, Connection, Snapshot, Unavailable
 from kchaos.models.storage.journal import EVENTS, Journal
 from kchaos.models.storage.layout import COMPACTION
 from kchaos.nemesis.etcd.target import Target
@@ -67,6 +67,7 @@ class RealEtcd:
         self._linked: dict[str, dict[str, Client]] = {}
         self._connections: dict[str, RealConnection] = {}
         self._observed: dict[str, int] = {}
+        self.deploying = True
         self._starter = ThreadPoolExecutor(1, "etcd-start")
         self._started = self._starter.submit(self.cluster.start)
 
@@ -130,12 +131,16 @@ class RealEtcd:
             if changes:
                 self._observed[member] = changes[-1].revision
                 self.bridge.post(self._shared.journal.saw, member, changes)
+                if self.deploying and changes[-1].revision > REWIND:
+                    raise Unavailable("pausing")
 
         while True:
-            with suppress(CallError, Compacted):
+            with suppress(CallError, Unavailable):
                 await calls.watch(self._direct[member], member, "observer", first, arrived)
-            await asyncio.sleep(0.05)
-            first = max(first, self._observed.get(member, 0) - REWIND, calls.compacted + 1)
+            # Before any fault there is no hurry, and etcd sends what was missed in one message instead of hundreds.
+            pause_s, rewind = (1.0, 0) if self.deploying else (0.05, REWIND)
+            await asyncio.sleep(pause_s)
+            first = max(first, self._observed.get(member, 0) + 1 - rewind, calls.compacted + 1)
 
     async def _sample(self, member: str) -> None:
         """Send the serializable reads that etcd's properties need and API servers never send."""

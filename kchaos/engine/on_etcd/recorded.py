@@ -7,7 +7,7 @@ import itertools
 import re
 from collections.abc import Awaitable, Callable, Sequence
 
-from kchaos.engine.etcd.calls import Call, answered, unanswered
+from kchaos.engine.etcd.calls import Call, answered, labelled, unanswered
 from kchaos.engine.etcd.tasks import cancel_all
 from kchaos.engine.etcd.workload import Workload
 from kchaos.history.etcd.operations import label_of
@@ -87,11 +87,7 @@ class RecordedCalls:
             self._workload.record(unanswered(process, member, call, called_s, round(self._now(), 6), why))
             raise
         operation = answered(process, member, call, called_s, round(self._now(), 6), response)
-        if operation.seen:
-            operation = operation._replace(
-                seen=tuple(one._replace(value=label_of(one.value)) for one in operation.seen)
-            )
-        self._workload.record(operation)
+        self._workload.record(labelled(operation, label_of) if operation.seen else operation)  # writes have labels
         return response
 
     async def watch(

@@ -33,6 +33,8 @@ UNDER_LOAD = ("etcd-kill-loop", "etcd-kill-all")
 """Kills test the recovery of the WAL only if writes are under way."""
 LASTS_S = (1.0, 3.0)
 """Real seconds: shorter and longer than an election."""
+LONG_KILL_LOOP = 15
+"""Kills in a row if no other fault of etcd waits for its turn."""
 ALSO_CRASH = 0.5
 POLL_S = 0.05
 
@@ -86,7 +88,8 @@ def plan(seed: int, names: Sequence[str], system: System, booted: Boot, options:
             for name in rng.sample(deck, len(deck)):
                 args = {one.name: draw_value(rng, one) for one in kinds.get(name).arguments if not one.target}
                 if name == "etcd-kill-loop":  # API servers need time to connect and write between two kills
-                    args = {"times": rng.randint(3, 6), "serving_ms": rng.randint(300, 700)}
+                    times = rng.randint(3, 5) if len(deck) > 1 else LONG_KILL_LOOP
+                    args = {"times": times, "serving_ms": rng.randint(400, 700)}
                 yield Step(do=name, args={"target": rng.choice(targets[name]), **args})
 
     operations = deal([name for name in targets if kinds.get(name).operation])

@@ -66,7 +66,6 @@ class EtcdSession(Session):
         self.applied_s = 0.0
         self.ready_s: dict[str, float] = {}
         """When the first object was applied and when each pod of the deployment became ready, in real seconds."""
-        self._deployed = False
         if properties is None:
             properties = [*store.PROPERTIES, *CATALOG.values(), *system.properties]
         try:
@@ -90,13 +89,13 @@ class EtcdSession(Session):
         self.control = cluster.control
         self.control.store.subscribe(self._time_deployment)
         self._booted = deploy(cluster, system)
-        self._deployed = True
+        self.etcd.deploying = False
         cluster.restart_history()
         self.recovery = RecoveryCheck(cluster, self.control, lambda: self.etcd.bridge.faults > 0)
         return cluster
 
     def _time_deployment(self, event: Event) -> None:
-        if self._deployed:
+        if not self.etcd.deploying:
             return
         if event.actor == "user" and not self.applied_s:
             self.applied_s = self.etcd.bridge.now()
