@@ -35,6 +35,7 @@ nav:
       - fault.md
       - network.md
       - etcd.md
+      - on-etcd.md
   - Output:
       - report.md
       - result.md
@@ -68,3 +69,4 @@ nav:
           - adr/0006-documentation-site.md
           - adr/0007-peer-proxies-of-processes.md
           - adr/0008-containers.md
+          - adr/0009-control-plane-on-etcd.md

@@ -25,7 +25,7 @@ status: {allocatable: {cpu: "8", memory: 32Gi, pods: "110"}}
 """
 ANSWERS = re.findall(r"`kchaos run (.*?)`: \*\*(\w+)\*\*, (KC\d+)", PAGES["docs/sample-answers.md"])
 INSTALLING = ("README.md", "docs/install.md", "docs/tutorial.md", "CONTRIBUTING.md")
-RUNNING = ("docs/commands.md", "docs/etcd.md", "docs/conform.md")
+RUNNING = ("docs/commands.md", "docs/etcd.md", "docs/on-etcd.md", "docs/conform.md")
 
 
 def shell(command, folder, codes=(0,), **env):
@@ -87,6 +87,13 @@ def test_etcd_commands(project):
     (project / "etcd").symlink_to(tool("etcd"))
     for command in commands("docs/etcd.md"):
         shell(re.sub(r"--budget \w+", "--budget 3s", command), project, (0, 3))
+
+
+@pytest.mark.slow
+@pytest.mark.needs("etcd", "toxiproxy", "docker", "images")
+def test_commands_on_etcd(project):
+    for command in commands("docs/on-etcd.md"):
+        assert "etcd 3." in shell(re.sub(r"--budget \w+", "--budget 1s", command), project, (0, 1))
 
 
 def test_conform_command(project):
