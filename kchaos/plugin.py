@@ -105,7 +105,7 @@ def run(kchaos_run: ChaosRun) -> ChaosRun:
 
 def _campaign_result(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRun:
     __tracebackhide__ = True
-    from kchaos.errors import InvalidScenario
+    from kchaos.errors import HarnessError, InvalidScenario
     from kchaos.testing.campaigns import Origin, run_campaign
 
     arguments: ChaosArgs = mark.args[0]
@@ -117,7 +117,7 @@ def _campaign_result(item: pytest.Item, name: str, mark: pytest.Mark) -> ChaosRu
             known[key] = run_campaign(
                 arguments, item.config.stash[_OPTIONS], Origin(name, item.path.parent, item.config.rootpath)
             )
-        except InvalidScenario as error:
+        except (InvalidScenario, HarnessError) as error:
             raise pytest.fail.Exception(f"@chaos: {error}", pytrace=False) from None
         entry |= known[key].report_entry()
         if known[key].stopped:
@@ -216,8 +216,10 @@ def kchaos_cluster(request: pytest.FixtureRequest) -> Iterator[SimulatedCluster]
 
     config, item = request.config, request.node
     files = Files(item.path.parent, config.rootpath)
-    seed = config.stash[_OPTIONS].seed
-    simulated = SimulatedCluster(files, config.stash[_IMAGES], seed=seed, name=item.nodeid, out=config.rootpath / OUT)
+    options = config.stash[_OPTIONS]
+    simulated = SimulatedCluster(
+        files, config.stash[_IMAGES], seed=options.seed, name=item.nodeid, out=options.out, store=dict(options.store)
+    )
     item.stash[_CLUSTER] = simulated
     yield simulated
     simulated.close()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+from collections.abc import Callable
 from typing import Any, TypeGuard
 
 from kchaos.errors import InvalidScenario
@@ -55,3 +56,14 @@ def check_condition(method: str, condition: object) -> None:
             f"cluster.{method}() calls its condition repeatedly, but {condition!r} is not a function",
             hint="write lambda: before the condition",
         )
+
+
+def why_false(claim: Callable[[], Any]) -> str:
+    """Return why a condition does not hold, or "" if it does."""
+    try:
+        found = claim()
+    except AssertionError as error:
+        return str(error) or "the condition is false"
+    if found is None:
+        return "the condition returned None (if it always does, make it return True or False)"
+    return "" if found else f"the condition returned {found!r}"

@@ -25,6 +25,7 @@ from kchaos.engine.results.replay_command import replay_options
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.saved_failure import FailureToSave, test_name_of, write
 from kchaos.engine.simulation.session import run
+from kchaos.engine.statemachine.stores import store_of
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Run
@@ -54,12 +55,21 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
     """Run the campaign and save its failures, even if it is interrupted. Raises InvalidScenario for bad input."""
     if args.wrong:
         raise InvalidScenario(args.wrong)
-    folder = options.corpus / stem_of(place.name)
+    store = store_of(dict(args.store), dict(options.store), load_scenario(options.replay) if options.replay else None)
+    if not store.real:
+        store.faults(args.faults)  # says more than the campaign would about a fault of etcd
+    folder = options.corpus / stem_of(place.name) / store.subfolder
     kept, problems = _saved_scenarios(folder, options)
     files = Files(place.folder, place.root)
     question, config = _question(args, options, place, files, kept)
+    manifests = () if args.values or args.sets else _paths(files, args)
+    case = partial(_case, place=place, manifests=manifests, config=config, args=args)
     began = time.monotonic()
     try:
+        if store.real:
+            from kchaos.testing.etcd_campaigns import EtcdCampaign
+
+            return EtcdCampaign(question, store, args, options, problems).run(folder, case)
         with handling_signals():
             answer = execute(question)
     except NothingToRun as error:
@@ -75,10 +85,8 @@ def run_campaign(args: ChaosArgs, options: Options, place: Origin) -> ChaosRun:
                     hint="its steps refer to something that is no longer in the manifests",
                 )
             problems.append(f"not replayed: {file}: {why}")
-        manifests = () if args.values or args.sets else _paths(files, args)
         claims = {one.id: one.claim for one in CATALOG.values()} | {one.id: one.claim for one in result.properties}
-        case = partial(_case, place=place, manifests=manifests, config=config, args=args, claims=claims)
-        saved, more = _save(answer, result, folder, case)
+        saved, more = _save(answer, result, folder, partial(case, claims=claims))
         where = {one.fingerprint: one.scenario for one in saved}
         findings = tuple(msgspec.structs.replace(one, replay=where.get(one.fingerprint, "")) for one in result.findings)
         result = msgspec.structs.replace(result, findings=findings)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import wraps
 from os import PathLike, fspath
 from pathlib import Path
-from typing import Any, NamedTuple, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, TypeVar, cast
 
 import msgspec
 
@@ -18,22 +18,33 @@ from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.cluster_view import ClusterView
-from kchaos.engine.simulation.scenario_checks import check_now, scope_of
+from kchaos.engine.simulation.scenario_checks import scope_of
 from kchaos.engine.simulation.session import Session
+from kchaos.engine.statemachine.stores import Choice, Store, store_of
 from kchaos.engine.story.sentences import story
 from kchaos.engine.support.output import terminal_safe, write_atomically
-from kchaos.errors import InvalidScenario
+from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.history.record import Mark, Run
 from kchaos.models.api.tree import Obj
-from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.objects import as_target
 from kchaos.nemesis.fault import Evidence, had_effect
 from kchaos.properties.user.declared import undecided
 from kchaos.scenario import Scenario, Step
-from kchaos.testing.arguments import check_condition, check_durations, check_name, format_seconds, is_number, json_tree
+from kchaos.testing.arguments import (
+    check_condition,
+    check_durations,
+    check_name,
+    format_seconds,
+    is_number,
+    json_tree,
+    why_false,
+)
 from kchaos.testing.cluster_setup import NODES, Images, ObjectSource, Setup, boot_image, load_objects
 from kchaos.testing.files import Files, display_path, stem_of
 from kchaos.testing.marks import wrong_numbers, wrong_types
+
+if TYPE_CHECKING:
+    from kchaos.engine.statemachine.etcd_store import Trial
 
 POLL_S = 0.1
 TIMEOUT_S = 180.0
@@ -53,7 +64,7 @@ def _hide_frames(method: Callable[P, T]) -> Callable[P, T]:
         __tracebackhide__ = True
         try:
             return method(*args, **kwargs)
-        except (InvalidScenario, AssertionError) as error:
+        except (InvalidScenario, HarnessError, AssertionError) as error:
             raise error.with_traceback(None) from None
 
     return call
@@ -98,6 +109,11 @@ class Fault:
 class _Running(NamedTuple):
     system: System
     session: Session
+    store: Store
+
+    @property
+    def on_etcd(self) -> Trial | None:
+        return cast("Trial", self.session) if self.store.real else None
 
 
 class SimulatedCluster:
@@ -111,7 +127,10 @@ class SimulatedCluster:
         seed: int | None = None,
         name: str = "cluster",
         out: Path = Path(".kchaos"),
+        store: Choice | None = None,
     ) -> None:
+        self._store_options = store
+        self._store: Store | None = None
         self._files = files
         self._images = images
         self._seed = seed
@@ -127,12 +146,18 @@ class SimulatedCluster:
         *,
         nodes: int | None = None,
         zones: int | None = None,
-        masters: int = 1,
+        masters: int | None = None,
         topology: str | PathLike[str] = "",
         config: str | PathLike[str] = "",
         seed: int = 0,
+        store: str = "memory",
+        etcd_backend: str | None = None,
+        etcd_members: int | None = None,
+        etcd_speed: float | None = None,
+        etcd_binary: str | PathLike[str] | None = None,
+        etcd_image: str | None = None,
     ) -> None:
-        """Set the nodes and the assumptions (a kchaos.yaml). Call it before first use, or after :meth:`reset`."""
+        """Set the nodes, the assumptions (a kchaos.yaml) and the store. Call it first, or after :meth:`reset`."""
         if self._started is not None:
             raise InvalidScenario(
                 "cluster.configure() was called too late: the cluster is running",
@@ -143,14 +168,27 @@ class SimulatedCluster:
                 "cluster.configure() was called too late: objects are deployed",
                 hint="call it before cluster.deploy(), or after cluster.reset()",
             )
-        if isinstance(masters, bool) or masters not in (1, 3):
+        if isinstance(masters, bool) or masters not in (None, 1, 3):
             raise InvalidScenario(f"masters is {masters!r}", hint="write 1 or 3")
         paths = {"topology": topology, "config": config}
         if wrong := wrong_types(paths=paths) or wrong_numbers(nodes=nodes, zones=zones, seed=seed, topology=topology):
             raise InvalidScenario(f"cluster.configure(): {wrong}")
+        self._store = store_of(
+            {
+                "store": store,
+                "etcd_backend": etcd_backend,
+                "etcd_members": etcd_members,
+                "etcd_speed": etcd_speed,
+                "etcd_binary": etcd_binary,
+                "etcd_image": etcd_image,
+            },
+            self._store_options,
+        )
+        if self._store.real and masters == 1:
+            raise InvalidScenario("a cluster on etcd has 3 masters", hint="leave out masters")
         seed = seed if self._seed is None else self._seed
         self._setup = Setup(
-            nodes or (None if topology else NODES), zones, fspath(topology), fspath(config), masters, seed
+            nodes or (None if topology else NODES), zones, fspath(topology), fspath(config), masters or 1, seed
         )
 
     def reset(self) -> None:
@@ -159,7 +197,7 @@ class SimulatedCluster:
         self._deployed = ()
 
     def close(self) -> None:
-        """Stop the simulation."""
+        """Stop the cluster, and remove its etcd if it has one."""
         if self._started is not None:
             self._started.session.close()
             self._started = None
@@ -236,11 +274,11 @@ class SimulatedCluster:
         Raises InvalidScenario for invalid arguments.
         """
         check_name("the name of a fault", fault)
-        kind = catalog().get(fault)
         running = self._running
+        kind = running.store.kind(fault)
         if not target:
             places = list(scope_of(running.system).get(kind.target, ()))
-            if len(places) != 1:
+            if len(places) != 1 or (kind.target == "master" and running.store.real):
                 raise InvalidScenario(
                     f"{fault} needs a target", hint=f'write cluster.inject("{fault}", "the name of a {kind.target}")'
                 )
@@ -282,10 +320,10 @@ class SimulatedCluster:
         """
         check_condition("eventually", claim)
         check_durations(within_s=within_s, every_s=every_s)
-        end, why = round(self.now + within_s, 3), _why_false(claim)
+        end, why = round(self.now + within_s, 3), why_false(claim)
         while why and self.now < end:
             self.advance(min(every_s, end - self.now))
-            why = _why_false(claim)
+            why = why_false(claim)
         if why:
             raise AssertionError(f"not true within {within_s:g} s: {why}")
 
@@ -296,7 +334,7 @@ class SimulatedCluster:
         check_durations(for_s=for_s, every_s=every_s)
         begun, end = self.now, round(self.now + for_s, 3)
         while True:
-            if why := _why_false(claim):
+            if why := why_false(claim):
                 raise AssertionError(f"no longer true after {self.now - begun:g} s: {why}")
             if self.now >= end:
                 return
@@ -345,7 +383,8 @@ class SimulatedCluster:
         """
         if fail_on not in list(Severity):
             raise InvalidScenario(f"fail_on is {fail_on!r}", hint=f"write {', '.join(Severity)}")
-        outcome = self._running.session.finish()
+        trial = self._running.on_etcd
+        outcome = self._running.session.finish() if trial is None else trial.end_or_raise()
         bad = [
             (prop, found)
             for prop, found in outcome.violations
@@ -355,6 +394,8 @@ class SimulatedCluster:
             raise AssertionError(
                 "\n".join(f"{prop.id} {prop.name}: {found.object}: {found.summary}" for prop, found in bad)
             )
+        if trial is not None and trial.unknown:
+            raise AssertionError(f"the run on etcd could not be judged: {trial.unknown}")
 
     @property
     def history(self) -> Run:
@@ -368,9 +409,12 @@ class SimulatedCluster:
 
     def failure_text(self) -> str:
         """Save the scenario, and describe what happened for a failed test's output; empty if the cluster was unused."""
-        if self._started is None or not self._started.session.scenario.steps:
+        if self._started is None or not (self._started.session.scenario.steps or self._started.store.real):
             return ""
         lines = ["what happened in the cluster:", *(f"  {sentence}" for sentence in story(self.history))]
+        if (trial := self._started.on_etcd) is not None:
+            trial.abort("the test failed")
+            lines += trial.histories.keep(Path(display_path(self._out))) if trial.ended else []
         place = self._out / f"{stem_of(self._name)}.scenario.json"
         try:
             place.parent.mkdir(parents=True, exist_ok=True)
@@ -392,7 +436,8 @@ class SimulatedCluster:
             scenario = Scenario(
                 seed=self._setup.seed, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
             )
-            self._started = _Running(system, Session(system, booted, scenario))
+            store = self._store or store_of({}, self._store_options)
+            self._started = _Running(system, store.start(system, booted, scenario), store)
         return self._started
 
     @property
@@ -401,7 +446,7 @@ class SimulatedCluster:
 
     def _do(self, step: Step) -> int:
         running = self._running
-        check_now(step, running.system, running.session.cluster.control.store)
+        running.store.check(step, running.system, running.session)
         return running.session.inject(step)
 
     def _request(self, what: str, target: str, **args: Any) -> None:
@@ -428,14 +473,3 @@ class SimulatedCluster:
 def _refuses(mark: Mapping[str, Any], what: str, target: str) -> bool:
     """Return whether a mark records the rejection of this request, rather than of a concurrent one."""
     return mark.get("state") == "refused" and mark.get("what") == what and mark.get("target") == target
-
-
-def _why_false(claim: Callable[[], Any]) -> str:
-    """Return why a condition does not hold, or "" if it does."""
-    try:
-        found = claim()
-    except AssertionError as error:
-        return str(error) or "the condition is false"
-    if found is None:
-        return "the condition returned None (if it always does, make it return True or False)"
-    return "" if found else f"the condition returned {found!r}"

@@ -33,6 +33,10 @@ class ChaosArgs(NamedTuple):
     sets: tuple[str, ...] = ()
     properties: tuple[Any, ...] = ()
     """Declarations of properties (``Declared``)."""
+    store: tuple[tuple[str, object], ...] = ()
+    """``store``, ``etcd_backend`` and so on, by name."""
+    seconds: float | None = None
+    reruns: int | None = None
     wrong: str = ""
     """Why the arguments are invalid, whatever the files contain; empty if they are valid."""
 
@@ -52,6 +56,14 @@ def chaos(
     values: Strings = (),
     sets: Strings = (),
     properties: Sequence[Any] = (),
+    store: str = "memory",
+    etcd_backend: str | None = None,
+    etcd_members: int | None = None,
+    etcd_speed: float | None = None,
+    etcd_binary: str | PathLike[str] | None = None,
+    etcd_image: str | None = None,
+    seconds: float | None = None,
+    reruns: int | None = None,
 ) -> pytest.MarkDecorator:
     """Run a campaign over manifests, and pass its result to the test as ``run``. See docs/pytest.md.
 
@@ -66,6 +78,8 @@ def chaos(
     - ``values`` and ``sets``: values for a chart.
     - ``properties``: ``@always``, ``@never`` and ``@eventually`` functions, checked in addition to those of
       kchaos.yaml.
+    - ``store``: ``memory``, or ``etcd`` for ``seconds`` of faults on a real etcd, as the ``etcd_…`` arguments say.
+      A failure there is run again ``reruns`` times.
     """
     import pytest
 
@@ -87,6 +101,14 @@ def chaos(
     mark: pytest.MarkDecorator = getattr(pytest.mark, MARK)
     if wrong:  # invalid arguments may not even be comparable, so none are kept
         return mark(ChaosArgs((), wrong=wrong))
+    choice = {
+        "store": store,
+        "etcd_backend": etcd_backend,
+        "etcd_members": etcd_members,
+        "etcd_speed": etcd_speed,
+        "etcd_binary": etcd_binary,
+        "etcd_image": etcd_image,
+    }
     args = ChaosArgs(
         manifests=_strings(manifests),
         context=_strings(context),
@@ -102,8 +124,11 @@ def chaos(
         values=_strings(values),
         sets=_strings(sets),
         properties=tuple(getattr(one, "declared", None) for one in properties),
+        store=tuple(choice.items()),
+        seconds=seconds,
+        reruns=reruns,
     )
-    if wrong := _wrong(args):
+    if wrong := _wrong(args) or _wrong_for_store(args):
         return mark(ChaosArgs((), wrong=wrong))
     return mark(args)
 
@@ -144,6 +169,21 @@ def _wrong(args: ChaosArgs) -> str:
     return wrong_numbers(
         examples=args.examples, nodes=args.nodes, zones=args.zones, seed=args.seed, topology=args.topology
     )
+
+
+def _wrong_for_store(args: ChaosArgs) -> str:
+    for name, value in args.store:
+        if not isinstance(value, str | PathLike | int | float | None):
+            return f"{name} is {value!r}: write one value"
+    if args.seconds is not None and not (type(args.seconds) in (int, float) and 0 < args.seconds < float("inf")):
+        return f"seconds is {args.seconds!r}: write a number above 0"
+    if args.reruns is not None and not _is_whole(args.reruns, 1):
+        return f"reruns is {args.reruns!r}: write a whole number, 1 or more"
+    if ("store", "etcd") in args.store and args.examples is not None:
+        return "a campaign on etcd is one long run: write seconds=30 instead of examples"
+    if ("store", "memory") in args.store and (args.seconds or args.reruns):
+        return 'seconds and reruns have no effect in memory: add store="etcd", or leave them out'
+    return ""
 
 
 def wrong_numbers(*, nodes: object, zones: object, seed: object, topology: object, examples: object = None) -> str:

@@ -38,6 +38,9 @@ class Options(NamedTuple):
     budget: str | None = None
     replay: Path | None = None
     etcd: EtcdOptions = EtcdOptions()
+    store: tuple[tuple[str, object], ...] = ()
+    """What the options choose instead of the tests' ``store``, ``etcd_backend`` and so on."""
+    out: Path = Path(OUT)
 
 
 def add_options(parser: pytest.Parser) -> None:
@@ -71,21 +74,28 @@ def add_options(parser: pytest.Parser) -> None:
         help=f"report of the session, .html or .json, may be repeated; none: no report (default: {REPORT})",
     )
     group.addoption(
-        "--kchaos-etcd-backend",
-        metavar="NAME",
-        default="process",
-        help="what `etcd_cluster` runs on: process (default) or containers",
+        "--kchaos-store",
+        metavar="memory|etcd",
+        help="store of all @chaos tests, clusters and state machines, instead of their own",
     )
     group.addoption(
-        "--kchaos-etcd-members", metavar="N", default="3", help="members of `etcd_cluster`: 1, 3 (default) or 5"
+        "--kchaos-etcd-speed",
+        metavar="N",
+        help="on the store etcd: the cluster's seconds per real second (default: 10)",
     )
+    group.addoption(
+        "--kchaos-etcd-backend",
+        metavar="NAME",
+        help="what etcd runs on: process (default) or containers",
+    )
+    group.addoption("--kchaos-etcd-members", metavar="N", help="members of etcd: 1, 3 (default) or 5")
     group.addoption(
         "--kchaos-etcd-binary", metavar="PATH", help="etcd binary for the process backend (default: etcd on PATH)"
     )
     group.addoption(
         "--kchaos-etcd-image",
         metavar="NAME",
-        help="the image of `etcd_cluster` in containers (default: the official one)",
+        help="the image of etcd in containers (default: the official one)",
     )
     parser.addini("kchaos_corpus", "where failures of @chaos tests are kept, relative to rootdir", default=CORPUS)
     parser.addini(
@@ -120,12 +130,15 @@ def read_options(config: pytest.Config) -> Options:
         budget=budget,
         replay=here / replay if replay is not None else None,
         etcd=etcd,
+        store=_store(config, etcd),
+        out=root / OUT,
     )
 
 
 def _etcd(config: pytest.Config) -> EtcdOptions:
     backend, members = config.getoption("--kchaos-etcd-backend"), config.getoption("--kchaos-etcd-members")
     binary, image = config.getoption("--kchaos-etcd-binary"), config.getoption("--kchaos-etcd-image")
+    backend, members = "process" if backend is None else backend, "3" if members is None else members
     if backend not in ETCD_BACKENDS:
         raise _usage_error(f"--kchaos-etcd-backend: unknown backend {backend!r}", f"write {' or '.join(ETCD_BACKENDS)}")
     if members not in ETCD_SIZES:
@@ -135,6 +148,28 @@ def _etcd(config: pytest.Config) -> EtcdOptions:
     if image is not None and backend != "containers":
         raise _usage_error("--kchaos-etcd-image is for containers", "add --kchaos-etcd-backend containers")
     return EtcdOptions(backend, int(members), binary, image)
+
+
+def _store(config: pytest.Config, etcd: EtcdOptions) -> tuple[tuple[str, object], ...]:
+    store, speed = config.getoption("--kchaos-store"), config.getoption("--kchaos-etcd-speed")
+    if store not in (None, "memory", "etcd"):
+        raise _usage_error(f"--kchaos-store: unknown store {store!r}", "write memory or etcd")
+    if speed is not None and store == "memory":
+        raise _usage_error("--kchaos-etcd-speed is for the store etcd", "leave it out, or write --kchaos-store etcd")
+    given = [(f"etcd_{name}", one) for name, one in etcd._asdict().items() if config.getoption(f"--kchaos-etcd-{name}")]
+    return (("store", store), ("etcd_speed", None if speed is None else _speed(speed)), *given)
+
+
+def _speed(text: str) -> float:
+    from kchaos.engine.on_etcd import options
+    from kchaos.errors import InvalidScenario
+
+    try:
+        return options.EtcdOptions(speed=float(text)).speed
+    except (ValueError, InvalidScenario):
+        raise _usage_error(
+            f"--kchaos-etcd-speed: {text!r} is not a speed", f"write 1 to {options.MAX_SPEED:g}"
+        ) from None
 
 
 def _usage_error(what: str, instead: str) -> Exception:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -39,7 +39,10 @@ class ChaosRun:
         saved: tuple[SavedFailure, ...],
         problems: tuple[str, ...],
         stopped: bool = False,
+        details: Sequence[str] = (),
     ) -> None:
+        self._details = details
+        """On etcd: the smallest steps, how often they failed, and where the histories are."""
         self._result = result
         self.problems = problems
         """Warnings about files that could not be read or written."""
@@ -128,12 +131,13 @@ class ChaosRun:
         lines = [headline(result), what_ran(result)]
         lines += [f"why: {reason}" for reason in result.reasons] if result.verdict == "unknown" else []
         if not bad:
-            return lines + self._warnings()
+            return [*lines, *self._details, *self._warnings()]
         worst = next((one for one in bad if one.fingerprint in self._saved), bad[0])
         lines += ["", *_title(worst)]
         if worst.fault:
             lines.append(f"  after: {worst.fault}")
         lines += ["", "how it happened:", *(f"  {sentence}" for sentence in worst.story)] if worst.story else []
+        lines += self._details
         others = [one for one in bad if one is not worst]
         lines += ["", f"and {len(others)} more:"] if others else []
         lines += [f"  {_line(one)}" for one in others[:LISTED]]

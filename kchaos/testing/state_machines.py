@@ -8,6 +8,7 @@ from typing import Any
 
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.statemachine.search import Failed, Overrides, Stopped
+from kchaos.testing.files import display_path
 from kchaos.testing.options import Options
 
 
@@ -15,7 +16,15 @@ def machine_options(options: Options) -> Overrides:
     """Return a state machine's run options."""
     budget = BudgetOption.of(options.budget)
     corpus = Path(os.path.relpath(options.corpus)) if options.corpus.is_relative_to(Path.cwd()) else options.corpus
-    return Overrides(options.seed, budget.examples, budget.seconds, corpus, options.replay)
+    return Overrides(
+        options.seed,
+        budget.examples,
+        budget.seconds,
+        corpus,
+        options.replay,
+        dict(options.store),
+        Path(display_path(options.out)),
+    )
 
 
 def report_entry(nodeid: str, error: BaseException | None, idle: str = "") -> dict[str, Any]:

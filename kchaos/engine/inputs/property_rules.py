@@ -19,6 +19,13 @@ At = Callable[[str], Location]
 """Returns the location of a declaration's field, or of the whole declaration for ""."""
 
 
+def fault_names() -> list[str]:
+    """Return the faults of all stores, since one kchaos.yaml serves them all."""
+    from kchaos.models.faults.etcd import own_kinds  # most runs in memory never need it
+
+    return [kind.name for kind in (*catalog(), *own_kinds())]
+
+
 def check_id(ident: str, at: At) -> None:
     """Raise InvalidScenario if this is not a valid id for a user property."""
     if not ident:
@@ -48,7 +55,7 @@ def check(one: Declared, at: At) -> None:
         if bound > SETTLE_S:
             message = f"{name} is longer than a run may take to settle: {SETTLE_S:g} s"
             raise InvalidScenario(message, location=at(name), hint=f"write {SETTLE_S:g} or less")
-    kinds = [kind.name for kind in catalog()]
+    kinds = fault_names() if one.except_during else []
     for name in one.except_during:
         if name not in kinds:
             hint = did_you_mean(name, kinds, "`kchaos faults` lists them")

@@ -19,9 +19,8 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.engine.inputs.decorators import declared_in
-from kchaos.engine.inputs.property_rules import IDENT, SETTLE_S, At, check, check_id
+from kchaos.engine.inputs.property_rules import IDENT, SETTLE_S, At, check, check_id, fault_names
 from kchaos.errors import InvalidScenario, Location
-from kchaos.models.faults.catalog import catalog
 from kchaos.properties.user.declared import FORMS, Declared
 from kchaos.properties.user.expression import compiled
 
@@ -136,7 +135,7 @@ def property_schema(found: dict[str, Any]) -> dict[str, Any]:
         "anyOf": [{"type": "number", "minimum": 0, "maximum": SETTLE_S}, {"type": "null"}],
         "default": None,
     }
-    fields["except_during"]["items"] = {"enum": [kind.name for kind in catalog()]}
+    fields["except_during"]["items"] = {"enum": fault_names()}
     no_within = {"properties": {"within_s": {"const": None}}}
     lasting = [{"required": ["id", "title", form], **no_within, "not": {"required": ["python"]}} for form in FORMS[:2]]
     later = {

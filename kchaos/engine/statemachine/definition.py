@@ -13,7 +13,6 @@ import msgspec
 
 from kchaos.check.property import BaseMonitor, Guarantee, Property, Severity, Violation
 from kchaos.check.verdict import fingerprints_of
-from kchaos.engine.campaign.sweep import parse_faults, sweep
 from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.inputs.decorators import MARK
@@ -24,6 +23,7 @@ from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.session import ClusterCheck
+from kchaos.engine.statemachine.stores import CHOICES, Choice, Store, store_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT
@@ -95,6 +95,7 @@ class Definition(NamedTuple):
     claims: tuple[MethodProperty, ...]
     accepts: tuple[Accept, ...]
     fail_on: Severity
+    store: Store
 
     def look(self, machine: Any, whole: bool = True) -> ClusterCheck | None:
         """Return a callback that checks the user's properties on ``machine``, or None if there are none.
@@ -140,11 +141,22 @@ def _severity(name: str) -> Severity:
     return Severity(name)
 
 
-def definition_of(machine: type[ClusterMachine]) -> Definition:
-    """Return the cached definition of a class. Raises InvalidScenario for mistakes in the class."""
+def definition_of(
+    machine: type[ClusterMachine], options: Choice | None = None, replayed: Scenario | None = None
+) -> Definition:
+    """Return the definition of a class on the store that ``store_of`` chooses. That for memory is cached.
+
+    Raises InvalidScenario for mistakes in the class.
+    """
+    try:
+        store = store_of({name: getattr(machine, name) for name in CHOICES}, options, replayed)
+    except InvalidScenario as error:
+        raise InvalidScenario(error.message, location=Location(f"class {machine.__name__}"), hint=error.hint) from None
+    if store.real:
+        return _build_definition(machine, store)
     found: Definition | None = machine.__dict__.get("_kchaos_subject")
     if found is None:
-        found = _build_definition(machine)
+        found = _build_definition(machine, store)
         machine._kchaos_subject = found
     return found
 
@@ -155,7 +167,7 @@ def folder_of(machine: type) -> Path:
     return Path(file).resolve().parent if file else Path.cwd()
 
 
-def _build_definition(machine: type[ClusterMachine]) -> Definition:
+def _build_definition(machine: type[ClusterMachine], store: Store) -> Definition:
     name, folder = machine.__name__, folder_of(machine)
     where = Location(f"class {name}")
     if not machine.manifests:
@@ -179,11 +191,9 @@ def _build_definition(machine: type[ClusterMachine]) -> Definition:
         raise InvalidScenario(
             f"the API server refuses {refusal.obj['kind']} {meta.get('name', '')}: {refusal.message}", location=where
         )
-    names = _fault_names(machine.faults)
+    names = _fault_names(machine.faults, store)
     system, booted = prepared.system, prepared.booted
-    single = sweep(
-        system, booted, [one for one in names if catalog().get(one).klass != KLASS and one not in OWN_RULES]
-    ).level1
+    in_menu = [one for one in names if store.kind(one).klass != KLASS and one not in OWN_RULES]
     kinds = {workload: workload.partition("/")[0] for workload in booted.workloads}
     return Definition(
         name=name,
@@ -194,12 +204,13 @@ def _build_definition(machine: type[ClusterMachine]) -> Definition:
             seed=machine.seed or 0, topology=msgspec.to_builtins(system.topology), inputs=dict(system.inputs)
         ),
         faults=tuple(names),
-        menu=tuple(steps[0] for steps in single if steps),
+        menu=store.menu(in_menu, system, booted),
         scaled=tuple(one for one, kind in kinds.items() if kind in SCALED),
         objects=tuple(system.objects),
         claims=tuple(_method_properties(machine)),
         accepts=settings.accept,
         fail_on=_severity(machine.fail_on),
+        store=store,
     )
 
 
@@ -224,17 +235,17 @@ def _node_factory(machine: type[ClusterMachine], folder: Path) -> Callable[[Sequ
     return lambda objects: nodes_from_counts(nodes, zones, objects)
 
 
-def _fault_names(faults: Sequence[str] | None) -> list[str]:
-    """Return a class's faults with groups expanded. None gives the faults of level 1."""
+def _fault_names(faults: Sequence[str] | None, store: Store) -> list[str]:
+    """Return a class's faults with groups expanded. None gives the store's default ones."""
     kinds = catalog()
     if faults is None:
-        return parse_faults(None, kinds)
+        return store.faults(None)
     out: dict[str, None] = {}
     for one in [faults] if isinstance(faults, str) else faults:
         if one in kinds and kinds.get(one).klass == KLASS:
             out[one] = None
         else:
-            out |= dict.fromkeys(parse_faults(one, kinds))
+            out |= dict.fromkeys(store.faults(one))
     return list(out)
 
 

@@ -1,4 +1,4 @@
-"""The exception that a state machine raises when a property is violated."""
+"""The exceptions for a property that is violated, and for a run that proves nothing."""
 
 from __future__ import annotations
 
@@ -22,3 +22,7 @@ class Broken(AssertionError):
 def type_for(ident: str) -> type[Broken]:
     """Return a separate exception type per property, as Hypothesis distinguishes failures by type and location."""
     return type(f"Broken_{ident}", (Broken,), {})
+
+
+class Undecided(AssertionError):
+    """Nothing was violated on etcd, but its verdict is unknown. The message says why."""

@@ -1,4 +1,4 @@
-"""ClusterMachine: a Hypothesis state machine over a simulated cluster. Every run of it is a scenario.
+"""ClusterMachine: a Hypothesis state machine over a cluster. Every run of it is a scenario.
 
 Rules are synchronous and drive a :class:`kchaos.engine.simulation.session.Session`. Preconditions never read the
 cluster, so that Hypothesis can repeat and shrink its examples. Bundles hold names that rules have added.
@@ -11,8 +11,9 @@ import sys
 import unittest
 from collections.abc import Callable, Sequence
 from functools import lru_cache
-from typing import Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
+from hypothesis import reject
 from hypothesis import strategies as st
 from hypothesis.stateful import (
     Bundle,
@@ -29,19 +30,22 @@ from hypothesis.stateful import invariant as after_each_rule
 from kchaos.check.property import Property, Violation
 from kchaos.engine.inputs.decorators import eventually, invariant
 from kchaos.engine.simulation.cluster_view import ClusterView
-from kchaos.engine.simulation.scenario_checks import check_now
-from kchaos.engine.simulation.session import Outcome, Session
+from kchaos.engine.simulation.session import Outcome
 from kchaos.engine.statemachine.definition import Definition, definition_of
-from kchaos.engine.statemachine.failure import Broken, type_for
+from kchaos.engine.statemachine.failure import Broken, Undecided, type_for
 from kchaos.engine.statemachine.search import DEFAULT_CORPUS, DEFAULT_STEPS, explore
-from kchaos.errors import InvalidScenario
+from kchaos.engine.statemachine.stores import RERUNS
+from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import Obj
-from kchaos.models.faults.catalog import catalog, faults_with
+from kchaos.models.faults.catalog import faults_with
 from kchaos.models.faults.objects import as_target
 from kchaos.models.manifests.load import Text, load
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.disruption import AFTER_EFFECT_S
 from kchaos.scenario import Step
+
+if TYPE_CHECKING:
+    from kchaos.engine.statemachine.etcd_store import Trial
 
 __all__ = ["Broken", "ClusterMachine", "eventually", "invariant"]
 
@@ -68,8 +72,10 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
         __tracebackhide__ = True
         try:
             explore(machine, self.settings, self.kchaos_wish)
-        except InvalidScenario as error:
-            raise error.with_traceback(None) from None  # a mistake in the user's class: our traceback is no help
+        except (InvalidScenario, HarnessError) as error:
+            raise error.with_traceback(
+                None
+            ) from None  # the class or the computer is at fault: our traceback is no help
 
     attributes = {
         "settings": None,
@@ -83,7 +89,7 @@ def _test_case(machine: type[ClusterMachine]) -> type[unittest.TestCase]:
 
 
 class ClusterMachine(RuleBasedStateMachine):
-    """Base class for state machines over a simulated cluster. See docs/state-machines.md.
+    """Base class for state machines over a cluster, in memory or on a real etcd. See docs/state-machines.md.
 
     A subclass specifies its ``manifests``, its ``faults`` (names and groups from `kchaos faults`, including user
     operations) and its properties (methods decorated with :func:`invariant` or :func:`eventually`). The built-in
@@ -113,6 +119,18 @@ class ClusterMachine(RuleBasedStateMachine):
     """Tries for shrinking a failure, first for Hypothesis and then again for the shrinker of kchaos."""
     corpus: ClassVar[str] = DEFAULT_CORPUS
     """Folder for saved failures, relative to the current folder."""
+    store: ClassVar[str] = "memory"
+    """``memory``, or ``etcd`` for a new real etcd in each example. That has its own default faults and limits."""
+    etcd_backend: ClassVar[str | None] = None
+    """``process`` (the default) or ``containers``."""
+    etcd_members: ClassVar[int | None] = None
+    """1, 3 (the default) or 5."""
+    etcd_speed: ClassVar[float | None] = None
+    """Seconds on the cluster's clock per real second; 10 by default."""
+    etcd_binary: ClassVar[str | None] = None
+    etcd_image: ClassVar[str | None] = None
+    reruns: ClassVar[int] = RERUNS
+    """How often a failure on etcd is run again, to count how often it repeats."""
 
     workloads: Bundle[str] = Bundle("workloads")
     nodes: Bundle[str] = Bundle("nodes")
@@ -128,7 +146,8 @@ class ClusterMachine(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self._subject = definition_of(type(self))
+        self._subject: Definition = vars(self).get("_subject") or definition_of(type(self))
+        self._on_ended: Callable[[Trial, BaseException | None], None] = _require_verdict
         self._on_broken: Callable[[Broken], None] = _ignore
         self._on_finished: Callable[[Outcome], None] = _ignore
         self._sequential = False
@@ -139,8 +158,19 @@ class ClusterMachine(RuleBasedStateMachine):
         self._outer_exception = sys.exc_info()[1]
         self._judged = 0
         subject = self._subject
-        self._session = Session(subject.system, subject.booted, subject.scenario, look=subject.look(self))
+        self._session = subject.store.start(subject.system, subject.booted, subject.scenario, look=subject.look(self))
         self.cluster = ClusterView(self._session.cluster)
+        self._trial = cast("Trial", self._session) if subject.store.real else None
+        if self._trial is not None:
+            self._trial.start_clients()
+
+    @classmethod
+    def _with(cls, subject: Definition) -> Self:
+        """Return an instance on the store of ``subject``. The ``__init__`` of a subclass takes no arguments."""
+        instance = cls.__new__(cls)
+        instance._subject = subject
+        cls.__init__(instance)
+        return instance
 
     # -- building blocks for rules -------------------------------------------------------------------------------------
 
@@ -155,8 +185,8 @@ class ClusterMachine(RuleBasedStateMachine):
         With ``one_at_a_time``, active steps are undone first and their effects are given time to end. Raises
         InvalidScenario for an invalid step.
         """
-        step = Step(do=catalog().get(what).name, args={"target": target, **args})
-        check_now(step, self._subject.system, self._session.cluster.control.store)
+        step = Step(do=self._subject.store.kind(what).name, args={"target": target, **args})
+        self._subject.store.check(step, self._subject.system, self._session)
         if self._sequential:
             for before in list(self._lasting):
                 self.undo(before)
@@ -181,10 +211,23 @@ class ClusterMachine(RuleBasedStateMachine):
         """Let virtual time pass."""
         self._session.advance(round(self._session.t + seconds, 3))
 
+    def _do_drawn(self, step: Step) -> int:
+        """Run a step of the menu. etcd's faults take turns, and each lasts long enough for the members to notice."""
+        store = self._subject.store
+        least_s = store.least_s(step)
+        for before in list(self._lasting) if least_s else ():
+            if store.least_s(self._session.scenario.steps[before]):
+                self.undo(before)
+        index = self.do(step.do, **step.args)
+        if least_s:
+            self.sleep(least_s)
+        return index
+
     @initialize(one_at_a_time=st.booleans())
     def manner(self, one_at_a_time: bool) -> None:
         """Choose whether faults overlap in this example. Stricter properties apply if they do not."""
-        self._sequential = one_at_a_time if self.one_at_a_time is None else self.one_at_a_time
+        drawn = one_at_a_time and self._trial is None  # on etcd the pauses between faults would take most of the time
+        self._sequential = drawn if self.one_at_a_time is None else self.one_at_a_time
 
     # -- bundles -------------------------------------------------------------------------------------------------------
 
@@ -208,7 +251,11 @@ class ClusterMachine(RuleBasedStateMachine):
     @rule(target=pods, workload=workloads)
     def look_at(self, workload: str) -> MultipleResults[str]:
         """Add a workload's pods to the bundle by number, because generated names depend on all earlier steps."""
-        return multiple(*(f"pod-of({workload}, {number})" for number in range(1, len(self.cluster.pods(workload)) + 1)))
+        if self._trial is None:
+            count = len(self.cluster.pods(workload))
+        else:  # what Hypothesis can draw must not depend on real time
+            count = self._subject.booted.ready_before.get(workload, 1)
+        return multiple(*(f"pod-of({workload}, {number})" for number in range(1, count + 1)))
 
     # -- rules ---------------------------------------------------------------------------------------------------------
 
@@ -216,13 +263,19 @@ class ClusterMachine(RuleBasedStateMachine):
     @rule(seconds=st.sampled_from(WAITS_S))
     def wait(self, seconds: float) -> None:
         """Let time pass."""
-        self.sleep(seconds)
+        self.sleep(min(seconds, self._subject.store.longest_wait_s))
+        self._waited()
 
     @precondition(lambda self: self._may_wait)
     @rule()
     def rest(self) -> None:
         """Wait until the cluster settles."""
-        self._session.rest(REST_S)
+        self._session.rest(min(REST_S, self._subject.store.longest_wait_s))
+        self._waited()
+
+    def _waited(self) -> None:
+        if self._trial is not None and self._subject.menu:
+            self._may_wait = False  # real time is too dear to wait twice in a row
 
     @precondition(lambda self: "drain" in self._subject.faults)
     @rule(target=under_way, node=nodes)
@@ -240,15 +293,15 @@ class ClusterMachine(RuleBasedStateMachine):
     @rule(target=under_way, step=st.runner().flatmap(lambda self: st.sampled_from(self._subject.menu)))
     def inject(self, step: Step) -> MultipleResults[int]:
         """Inject one of the class's faults, or do one of its operations, on one of its targets."""
-        index = self.do(step.do, **step.args)
+        index = self._do_drawn(step)
         return multiple() if step.do in DONE_AT_ONCE else multiple(index)
 
     @precondition(lambda self: bool(self._subject.menu))
     @rule(step=st.runner().flatmap(lambda self: st.sampled_from(self._subject.menu)), seconds=st.sampled_from(WAITS_S))
     def inject_for(self, step: Step, seconds: float) -> None:
         """Inject a fault, wait, and undo it."""
-        index = self.do(step.do, **step.args)
-        self.sleep(seconds)
+        index = self._do_drawn(step)
+        self.sleep(min(seconds, self._subject.store.longest_wait_s))
         self.undo(index)
 
     @rule(step=consumes(under_way))
@@ -283,7 +336,31 @@ class ClusterMachine(RuleBasedStateMachine):
     @after_each_rule()
     def nothing_is_broken(self) -> None:
         """Fail if any property has been violated so far."""
-        self._judge(self._session.violations)
+        trial = self._trial
+        if trial is None:
+            self._judge(self._session.violations)
+        elif trial.forked or any(self._subject.counts(*one) for one in trial.violations):
+            self._judge_on_etcd(trial)
+            reject()  # the whole run has excused it, but cannot go on
+
+    def _judge_on_etcd(self, trial: Trial) -> None:
+        """End the run first: only then is etcd's side of a violation known."""
+        __tracebackhide__ = True
+        trial.end_or_raise()
+        self._judge(trial.failures(self._subject.counts))
+
+    def _teardown_on_etcd(self, trial: Trial) -> None:
+        error = None if sys.exc_info()[1] is self._outer_exception else sys.exc_info()[1]
+        try:
+            if error is None:
+                self._judge_on_etcd(trial)
+            else:
+                trial.abort(type(error).__name__)
+        except BaseException as raised:
+            error = raised
+            raise
+        finally:
+            self._on_ended(trial, error)
 
     def _judge(self, violations: Sequence[tuple[Property, Violation]]) -> None:
         __tracebackhide__ = True
@@ -298,7 +375,9 @@ class ClusterMachine(RuleBasedStateMachine):
     def teardown(self) -> None:
         """Heal everything, let the cluster settle, and check the whole run. After a failure, only end the run."""
         try:
-            if sys.exc_info()[1] is self._outer_exception:
+            if self._trial is not None:
+                self._teardown_on_etcd(self._trial)
+            elif sys.exc_info()[1] is self._outer_exception:
                 outcome = self._session.finish()
                 self._on_finished(outcome)
                 self._judge(outcome.violations)
@@ -308,6 +387,12 @@ class ClusterMachine(RuleBasedStateMachine):
 
 def _ignore(_: object) -> None:
     """Do nothing. This is the default callback."""
+
+
+def _require_verdict(trial: Trial, error: BaseException | None) -> None:
+    """Fail an example that proves nothing. This is the callback of a machine that runs outside a search."""
+    if error is None and trial.unknown:
+        raise Undecided(f"the run on etcd could not be judged: {trial.unknown}")
 
 
 def _objects(obj: Obj | str) -> list[Obj]:

@@ -4,25 +4,31 @@ from __future__ import annotations
 
 import importlib
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 import msgspec
 
-from kchaos.check.property import Severity
+from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.inputs.settings import Accept, Settings, load_settings
-from kchaos.engine.simulation.boot import boot
-from kchaos.engine.simulation.scenario_checks import load_system, validated_system
+from kchaos.engine.on_etcd.options import SYSTEM, options_of
+from kchaos.engine.simulation.boot import System, boot
 from kchaos.engine.simulation.session import ClusterCheck, run
 from kchaos.engine.simulation.system import PROPERTIES, inputs_of
 from kchaos.engine.statemachine.definition import Definition, NotCheckable, accepted_by, definition_of, texts_of
+from kchaos.engine.statemachine.failure import Undecided
+from kchaos.engine.statemachine.stores import RERUNS, Choice, Store, check_reruns, store_of
 from kchaos.engine.story.sentences import story
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.load import load
 from kchaos.properties.user.declared import Declared
 from kchaos.scenario import Scenario
 from kchaos.scenario import load as load_scenario
+
+if TYPE_CHECKING:
+    from kchaos.engine.statemachine.etcd_store import Counts, EtcdStore, Trial
 
 
 class Replayed(NamedTuple):
@@ -44,6 +50,9 @@ def replay(
     config: Path | str = "",
     fail_on: str = "error",
     namespace: str = "default",
+    reruns: int = RERUNS,
+    etcd_binary: Path | str | None = None,
+    etcd_image: str | None = None,
 ) -> Replayed:
     """Run a saved scenario, optionally on the current version of the application.
 
@@ -53,35 +62,91 @@ def replay(
 
     ``config`` is a kchaos.yaml, ``fail_on`` the lowest severity that counts, and ``namespace`` the default for
     manifests. Raises InvalidScenario if the scenario cannot run.
+
+    A scenario that was found on etcd runs ``reruns`` times on a real one. The result is that of the first run that
+    fails, and its story ends with how many did. Raises AssertionError if none could be judged.
     """
     path = Path(scenario)
+    found = load_scenario(path)
+    check_reruns(reruns)
+    choice = _choice(found, etcd_binary, etcd_image)
     accepts: Sequence[Accept] = ()
     least, look = Severity(fail_on), None
     if machine:
-        subject, look = _load_machine(str(machine))
-        found = msgspec.structs.replace(
-            load_scenario(path), topology=subject.scenario.topology, inputs=subject.scenario.inputs
-        )
-        system, booted, accepts, least = validated_system(found), subject.booted, subject.accepts, subject.fail_on
+        subject, look = _load_machine(str(machine), choice)
+        inputs = {**subject.scenario.inputs, **{name: one for name, one in found.inputs.items() if name == "store"}}
+        found = msgspec.structs.replace(found, topology=subject.scenario.topology, inputs=inputs)
+        store, booted, accepts, least = subject.store, subject.booted, subject.accepts, subject.fail_on
+        system = _system_of(found, store, path)
     else:
-        found = load_scenario(path)
+        store = store_of(choice)
         if manifests or config:
             settings = load_settings(Path(config)) if config else Settings()
             accepts = settings.accept
             found = _with_current_files(found, [str(one) for one in manifests], settings, bool(config), namespace)
-            system = validated_system(found)
-        else:
-            found, system = load_system(path)
+        system = _system_of(found, store, path)
         booted = boot(system, found.seed)
+
+    def counts(prop: Property, one: Violation) -> bool:
+        return one.severity.rank <= least.rank and not accepted_by(accepts, prop.id, one)
+
     try:
+        if store.real:
+            etcd = cast("EtcdStore", store)
+            return _on_etcd(etcd, partial(etcd.start, system, booted, look=look), found, counts, reruns)
         outcome = run(system, booted, found, look=look)
     except NotCheckable as error:
         hint = "make the property read only self.cluster, or delete the file"
         raise InvalidScenario(str(error), location=Location(str(path)), hint=hint) from None
-    bad = [(p, v) for p, v in outcome.violations if v.severity.rank <= least.rank and not accepted_by(accepts, p.id, v)]
-    bad.sort(key=lambda pair: (pair[1].severity.rank, pair[1].t))
-    messages = tuple(f"{p.id} {v.object}: {v.summary}" if v.object != p.id else f"{p.id}: {v.summary}" for p, v in bad)
-    return Replayed(messages, tuple(story(outcome.run, bad[0][1].object if bad else "")), outcome.run.digest)
+    bad = sorted((one for one in outcome.violations if counts(*one)), key=lambda one: (one[1].severity.rank, one[1].t))
+    return Replayed(_messages(bad), tuple(story(outcome.run, bad[0][1].object if bad else "")), outcome.run.digest)
+
+
+def _messages(bad: Sequence[tuple[Property, Violation]]) -> tuple[str, ...]:
+    return tuple(f"{p.id} {v.object}: {v.summary}" if v.object != p.id else f"{p.id}: {v.summary}" for p, v in bad)
+
+
+def _choice(scenario: Scenario, binary: Path | str | None, image: str | None) -> Choice:
+    """Return the store that a scenario was found on. A binary or an image also chooses its backend."""
+    if scenario.system != SYSTEM:
+        if binary or image:
+            raise InvalidScenario("this scenario runs in memory", hint="leave out etcd_binary and etcd_image")
+        return {"store": "memory"}
+    if binary and image:
+        raise InvalidScenario("both etcd_binary and etcd_image are given", hint="leave one out")
+    saved = options_of(scenario)
+    backend = "process" if binary else "containers" if image else saved.backend
+    return {
+        "store": "etcd",
+        "etcd_backend": backend,
+        "etcd_members": saved.members,
+        "etcd_binary": binary,
+        "etcd_image": image,
+    }
+
+
+def _system_of(scenario: Scenario, store: Store, path: Path) -> System:
+    try:
+        return store.system_of(scenario)
+    except InvalidScenario as error:
+        raise InvalidScenario(error.message, location=Location(str(path)), hint=error.hint) from error
+
+
+def _on_etcd(
+    store: EtcdStore, start: Callable[[Scenario], Trial], scenario: Scenario, counts: Counts, times: int
+) -> Replayed:
+    from kchaos.engine.statemachine.etcd_reruns import Reruns
+
+    reruns = Reruns(start, counts)
+    with store.guarded():
+        tally, trial = reruns.judge(scenario, times)
+    if store.interrupts:
+        raise store.interrupts[0]
+    bad = trial.failures(counts)
+    if not bad and trial.unknown:
+        raise Undecided(f"no rerun on etcd could be judged: {trial.unknown}")
+    told = (*(trial.story(*bad[0]) if bad else ()), *reruns.warnings(), str(tally))
+    return Replayed(_messages(bad), told, trial.outcome.run.digest)
 
 
 def _with_current_files(
@@ -105,7 +170,7 @@ def _with_current_files(
     return msgspec.structs.replace(scenario, inputs=inputs)
 
 
-def _load_machine(place: str) -> tuple[Definition, ClusterCheck | None]:
+def _load_machine(place: str, choice: Choice) -> tuple[Definition, ClusterCheck | None]:
     """Load ``path/test_shop.py::Shop``. Return its definition and the callback that checks its properties."""
     file, _, name = place.partition("::")
     path = Path(file).resolve()
@@ -126,5 +191,5 @@ def _load_machine(place: str) -> tuple[Definition, ClusterCheck | None]:
     found = getattr(loaded, name, None)
     if found is None or not hasattr(found, "manifests"):
         raise InvalidScenario(f"no ClusterMachine {name}", location=Location(str(path)), hint=hint)
-    subject = definition_of(found)
+    subject = definition_of(found, choice)
     return subject, subject.look(found.__new__(found), whole=False)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import re
-import sys
 import time
 import warnings
 from collections.abc import Callable, Sequence
@@ -22,14 +21,15 @@ from hypothesis.errors import FlakyStrategyDefinition
 from hypothesis.stateful import run_state_machine_as_test
 
 from kchaos.check.property import Property, Violation
-from kchaos.engine.campaign.examples import describe_step
 from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
 from kchaos.engine.results.replay_command import replay_command, replay_options
-from kchaos.engine.results.saved_failure import FailureToSave, short_fingerprint, test_name_of, write
+from kchaos.engine.results.saved_failure import write
 from kchaos.engine.simulation.scenario_checks import check_steps
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.statemachine.definition import Definition, NotCheckable, definition_of
 from kchaos.engine.statemachine.failure import Broken
+from kchaos.engine.statemachine.report import SUFFIX, current_test, file_of, key_of, step_lines, title, to_save
+from kchaos.engine.statemachine.stores import Choice
 from kchaos.engine.story.sentences import story
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario, Location
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
 
 DEFAULT_CORPUS = "kchaos-corpus"
 DEFAULT_STEPS = 20
-SUFFIX = ".scenario.json"
 
 
 class Overrides(NamedTuple):
@@ -54,6 +53,9 @@ class Overrides(NamedTuple):
     corpus: Path | None = None
     replay: Path | None = None
     """Run only this saved failure."""
+    store: Choice | None = None
+    out: Path = Path(".kchaos")
+    """Where the histories of failures on etcd are kept."""
 
 
 class Failed(AssertionError):
@@ -64,7 +66,7 @@ class Stopped(KeyboardInterrupt):
     """A search was interrupted after it found a violation. The failure is saved, and the message reports it."""
 
 
-class _BudgetSpent(BaseException):
+class BudgetSpent(BaseException):
     """The time or the shrinking tries are spent. Not an Exception, which Hypothesis would count as a failure."""
 
 
@@ -90,7 +92,7 @@ class _Search:
             self.examples += 1
         elif over or self._left <= 0:
             self.spent = True
-            raise _BudgetSpent
+            raise BudgetSpent
         else:
             self._left -= 1
 
@@ -103,11 +105,12 @@ class _Search:
         if self.best is None:
             self.steps = len(broken.scenario.steps)
             self.best = broken
-        elif broken.property.id == self.best.property.id and _size(broken.scenario) < _size(self.best.scenario):
+        elif broken.property.id == self.best.property.id and size_of(broken.scenario) < size_of(self.best.scenario):
             self.best = broken
 
 
-def _size(scenario: Scenario) -> tuple[int, float]:
+def size_of(scenario: Scenario) -> tuple[int, float]:
+    """Return what makes one scenario smaller than another."""
     return len(scenario.steps), scenario.budget.chaos_at_least_s
 
 
@@ -123,13 +126,20 @@ def explore(
     """Replay a state machine's saved failures, then search for new ones.
 
     Raises Failed with the full report, or InvalidScenario for mistakes in the class. Ctrl-C and SIGTERM end the search;
-    a failure found by then is saved and raised as Stopped.
+    a failure found by then is saved and raised as Stopped. On etcd it also raises HarnessError if etcd cannot run, and
+    Undecided if no example could be judged.
     """
     __tracebackhide__ = True
     wish = wish or Overrides()
-    subject = definition_of(machine)
+    machine._kchaos_idle = ""
+    subject = definition_of(machine, wish.store, load(wish.replay) if wish.replay is not None else None)
     corpus = wish.corpus if wish.corpus is not None and machine.corpus == DEFAULT_CORPUS else Path(machine.corpus)
     folder = corpus / key_of(machine)
+    if subject.store.real:
+        from kchaos.engine.statemachine.etcd_search import EtcdSearch
+
+        EtcdSearch(machine, subject, wish, folder).run(settings)
+        return
     _replay_saved(machine, subject, [wish.replay] if wish.replay is not None else sorted(folder.glob(f"*{SUFFIX}")))
     if wish.replay is not None:
         return
@@ -137,7 +147,7 @@ def explore(
 
     def make() -> ClusterMachine:
         search.begin()
-        instance = machine()
+        instance = machine._with(subject)
         instance._on_broken = search.take
         instance._on_finished = search.finished
         return instance
@@ -149,7 +159,7 @@ def explore(
     try:
         with handling_signals():
             search_with(make, ours if wish.examples is None else hypothesis.settings(ours, max_examples=wish.examples))
-    except (Broken, _BudgetSpent):
+    except (Broken, BudgetSpent):
         pass  # the failure is in search.best
     except FlakyStrategyDefinition:
         if not search.spent:
@@ -162,7 +172,6 @@ def explore(
         with handling_signals():
             text = _report_failure(machine, subject, search, search.best, folder)
         raise (Stopped if search.stopped else Failed)(text) from None
-    machine._kchaos_idle = ""
     if subject.faults and not search.injected:
         machine._kchaos_idle = (
             f"nothing was done to the application in {search.examples} example{'s' if search.examples != 1 else ''}: "
@@ -170,11 +179,6 @@ def explore(
         )
         hint = f"the first steps of an example only set it up: write steps = {DEFAULT_STEPS}"
         warnings.warn(f"{subject.name}: {machine._kchaos_idle} ({hint})", stacklevel=2)
-
-
-def key_of(machine: type) -> str:
-    """Return a unique folder name for a class, such as ``test_shop.Shop``."""
-    return re.sub(r"[^A-Za-z0-9._]+", "-", f"{machine.__module__}.{machine.__qualname__}")
 
 
 def _replay_saved(machine: type[ClusterMachine], subject: Definition, paths: Sequence[Path]) -> None:
@@ -198,10 +202,8 @@ def _replay_saved(machine: type[ClusterMachine], subject: Definition, paths: Seq
             ) from None
         found = _worst(subject, outcome)
         if found is not None:
-            same = path.name == _file_of(*found)
-            text = [
-                f"{subject.name} {'is still broken' if same else 'fails differently than before'}: {_title(*found)}"
-            ]
+            same = path.name == file_of(*found)
+            text = [f"{subject.name} {'is still broken' if same else 'fails differently than before'}: {title(*found)}"]
             if saved.topology != subject.scenario.topology:
                 text.append("on different nodes than it was found on")
             text += _story_lines(outcome, found[1])
@@ -223,7 +225,7 @@ def _report_failure(
     wanted = ShrinkGoal.of(best.property, best.violation)
     user_defined = any(claim.property.id == best.property.id for claim in subject.claims)
     scenario = msgspec.structs.replace(
-        best.scenario, name=f"{_test_name(subject.name)}: {_title(best.property, best.violation)}"[:300]
+        best.scenario, name=f"{current_test(subject.name)}: {title(best.property, best.violation)}"[:300]
     )
     look = subject.look(machine.__new__(machine))
     confirm = partial(run, subject.system, subject.booted, look=look)
@@ -239,8 +241,7 @@ def _report_failure(
         )
     if not shown:
         raise HarnessError(
-            f"{_title(best.property, best.violation)}, but the scenario of that run does not show it: "
-            "please report this"
+            f"{title(best.property, best.violation)}, but the scenario of that run does not show it: please report this"
         )
     systems = SystemCache()
     systems.add(scenario, subject.system, subject.booted)
@@ -250,79 +251,20 @@ def _report_failure(
     smallest, search.stopped = found.scenario, search.stopped or found.stopped is not None
     outcome = confirm(smallest)
     prop, violation = next((p, v) for p, v in outcome.violations if wanted.best([(p, v)]) is not None)
-    case, problems = _case(machine, subject, smallest, prop, violation, user_defined)
+    case, problems = to_save(machine, subject, smallest, prop, violation, user_defined)
     places, more = write(case, folder)
     problems += more
-    lines = [head + _title(prop, violation), *_steps(smallest, search.steps), *_story_lines(outcome, violation), ""]
+    lines = [head + title(prop, violation), *step_lines(smallest, search.steps), *_story_lines(outcome, violation), ""]
     lines += [f"warning: {problem}" for problem in problems]
     lines += [f"saved: {place}" for place in places]
     return "\n".join([*lines, _command(machine, subject, prop, *places)])
 
 
-def _case(
-    machine: type[ClusterMachine],
-    subject: Definition,
-    scenario: Scenario,
-    prop: Property,
-    violation: Violation,
-    user_defined: bool,
-) -> tuple[FailureToSave, list[str]]:
-    """Return the failure to save, and warnings about files that cannot be generated."""
-    file = getattr(sys.modules.get(machine.__module__), "__file__", None)
-    importable = file is not None and "." not in machine.__qualname__
-    name = _file_of(prop, violation)
-    manifests = [machine.manifests] if isinstance(machine.manifests, str) else machine.manifests
-    written = () if any("\n" in one for one in manifests) else tuple(str(subject.folder / one) for one in manifests)
-    case = FailureToSave(
-        who=_test_name(subject.name),
-        scenario=scenario,
-        prop=prop.name,
-        claim=prop.claim,
-        summary=violation.summary,
-        scenario_file=name,
-        test_file="" if user_defined and not importable else test_name_of(key_of(machine), name.removesuffix(SUFFIX)),
-        manifests=written,
-        config=subject.folder / machine.config if machine.config else None,
-        fail_on=subject.fail_on,
-        judge=(Path(file), machine.__qualname__) if user_defined and importable and file is not None else None,
-    )
-    warning = (
-        f"no pytest file: class {machine.__qualname__} is not at the top level of a module, so it can't be imported"
-    )
-    return case, [warning] if not case.test_file else []
-
-
-def _file_of(prop: Property, violation: Violation) -> str:
-    """Return the name of the scenario file of a problem, the same each time."""
-    return f"{prop.name}-{short_fingerprint(prop.id, violation.root or violation.object)}{SUFFIX}"
-
-
-def _test_name(name: str) -> str:
-    """Return the id of the current pytest test, or else the class's name."""
-    return os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" (")[0] or name
-
-
 def _unsaved_report(head: str, best: Broken, why: str) -> str:
     """Return the report of a failure that no scenario can reproduce."""
-    title = head + _title(best.property, best.violation)
+    first = head + title(best.property, best.violation)
     note = f"not saved: {why}. A property that reads only self.cluster can be saved and replayed."
-    return "\n".join([title, *_steps(best.scenario, len(best.scenario.steps)), "", note])
-
-
-def _title(prop: Property, violation: Violation) -> str:
-    name = f"{prop.id} {prop.name}" if prop.id.startswith("KC") else prop.id
-    about = f"{violation.object}: " if violation.object != prop.id else ""
-    return f"{name}: {about}{violation.summary}"
-
-
-def _steps(scenario: Scenario, before: int) -> list[str]:
-    count = len(scenario.steps)
-    smaller = f" (of {before})" if before > count else ""
-    return [
-        "",
-        f"after {count} step{'s' if count != 1 else ''}{smaller}:",
-        *(f"  {describe_step(step)}" for step in scenario.steps),
-    ]
+    return "\n".join([first, *step_lines(best.scenario, len(best.scenario.steps)), "", note])
 
 
 def _story_lines(outcome: Outcome, violation: Violation) -> list[str]:

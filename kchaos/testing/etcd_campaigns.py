@@ -1,0 +1,126 @@
+"""Runs a ``@chaos`` mark on etcd: its saved failures, then what `kchaos run --store etcd` does."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from kchaos.check.property import Property, Violation
+from kchaos.check.verdict import Finding
+from kchaos.engine.campaign.rounds import BudgetOption
+from kchaos.engine.on_etcd.checks import check_steps
+from kchaos.engine.on_etcd.pipeline import execute
+from kchaos.engine.on_etcd.result import result_of
+from kchaos.engine.pipeline import prepare
+from kchaos.engine.request import RunRequest
+from kchaos.engine.results.corpus import CorpusEntry
+from kchaos.engine.results.result import Result
+from kchaos.engine.results.saved_failure import FailureToSave, write
+from kchaos.engine.statemachine.definition import accepted_by
+from kchaos.engine.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
+from kchaos.engine.statemachine.etcd_store import EtcdStore, Histories
+from kchaos.engine.statemachine.report import step_lines
+from kchaos.engine.statemachine.stores import RERUNS, Store
+from kchaos.errors import InvalidScenario
+from kchaos.history.record import Run
+from kchaos.properties import store as of_store
+from kchaos.properties.catalog import CATALOG
+from kchaos.properties.etcd import ETCD
+from kchaos.testing.files import display_path
+from kchaos.testing.marks import ChaosArgs
+from kchaos.testing.options import Options
+from kchaos.testing.run import ChaosRun, SavedFailure
+
+DEFAULT_S = 30.0
+
+
+class EtcdCampaign:
+    """One campaign on etcd. Raises InvalidScenario for bad input, and HarnessError if etcd cannot run."""
+
+    def __init__(
+        self, request: RunRequest, store: Store, args: ChaosArgs, options: Options, problems: Sequence[str]
+    ) -> None:
+        assert isinstance(store, EtcdStore)
+        self._began = time.monotonic()
+        self._store, self._out, self._times = store, Path(display_path(options.out)), args.reruns or RERUNS
+        self._problems = list(problems)
+        seconds = request.budget.seconds or args.seconds or DEFAULT_S
+        if request.budget.examples is not None:
+            self._problems.append(
+                f"a number of examples does not apply to @chaos on etcd, which runs for {seconds:g} s"
+            )
+        self._request = request._replace(budget=BudgetOption(None, seconds))
+        self._prepared = prepare(self._request)
+        self._start = partial(store.start, self._prepared.system, self._prepared.booted)
+
+    def run(self, folder: Path, case: Callable[..., FailureToSave]) -> ChaosRun:
+        """Run, and save the worst failure in ``folder``. A saved failure that is still there ends the campaign."""
+        with self._store.guarded():
+            for entry in self._request.corpus:
+                if (found := self._replay(entry)) is not None:
+                    return found
+            if self._store.interrupts:
+                raise self._store.interrupts[0]
+            return self._search(folder, case)
+
+    def _counts(self, prop: Property, one: Violation) -> bool:
+        request = self._request
+        return one.severity.rank <= request.fail_on.rank and not accepted_by(request.settings.accept, prop.id, one)
+
+    def _worst(self, result: Result) -> Finding | None:
+        return next((one for one in result.findings if one.examples and one.fails(self._request.fail_on)), None)
+
+    def _replay(self, entry: CorpusEntry) -> ChaosRun | None:
+        request, scenario = self._request, on_system(entry.scenario, self._prepared.system)
+        try:
+            check_steps(scenario.steps, self._prepared.system, self._store.options_for(scenario))
+        except InvalidScenario as error:
+            if request.only_corpus:
+                raise InvalidScenario(f"{entry.file} does not apply here: {error.message}", hint=error.hint) from None
+            self._problems.append(f"not replayed: {entry.file}: {error}")
+            return None
+        reruns = Reruns(self._start, self._counts)
+        tally, trial = reruns.judge(scenario, self._times)
+        if not (tally.failed or trial.unknown or request.only_corpus):
+            return None
+        result = result_of(request, self._prepared, trial, trial.outcome, (), interrupted=trial.stopped is not None)
+        lines = [*step_lines(scenario, 0), str(tally), *reruns.warnings()]
+        lines += trial.histories.keep(self._out) if tally.failed or trial.unknown else []
+        worst = self._worst(result)
+        saved = SavedFailure(worst.fingerprint, entry.file, "") if worst is not None else None
+        return self._answer(result, trial.outcome.run, lines, saved)
+
+    def _search(self, folder: Path, case: Callable[..., FailureToSave]) -> ChaosRun:
+        output = execute(self._request, self._store.options)
+        result, worst = output.result, self._worst(output.result)
+        histories = Histories(output.run, output.etcd_run, output.scenario, output.logs)
+        kept = histories.keep(self._out) if worst is not None or result.verdict == "unknown" else []
+        if isinstance(output.stopped, KeyboardInterrupt):
+            self._store.interrupts.append(output.stopped)
+        if worst is None:
+            return self._answer(result, output.run, kept, None)
+        reruns = Reruns(self._start, self._counts, worst.id)
+        reruns.stopped = output.stopped
+        smallest = reruns.shrink(up_to(output.scenario, output.run, worst.t), SHRINKS)
+        tally = reruns.count(smallest, self._times)
+        known = (*CATALOG.values(), *of_store.PROPERTIES, *ETCD.values(), *self._prepared.system.properties)
+        places, problems = write(for_etcd(case(smallest, worst, claims={one.id: one.claim for one in known})), folder)
+        self._problems += problems
+        lines = [*step_lines(smallest, len(output.scenario.steps)), str(tally), *reruns.warnings(), *kept]
+        saved = SavedFailure(worst.fingerprint, *map(display_path, places)) if places else None
+        return self._answer(result, output.run, [*lines, *program_warnings(self._store.options)], saved)
+
+    def _answer(self, result: Result, run: Run, lines: Sequence[str], saved: SavedFailure | None) -> ChaosRun:
+        findings = tuple(
+            msgspec.structs.replace(one, replay=saved.scenario)
+            if saved and saved.fingerprint == one.fingerprint
+            else one
+            for one in result.findings
+        )
+        result = msgspec.structs.replace(result, findings=findings, duration_s=round(time.monotonic() - self._began, 3))
+        stopped = bool(self._store.interrupts)
+        return ChaosRun(result, {}, lambda: run, (saved,) if saved else (), tuple(self._problems), stopped, lines)
