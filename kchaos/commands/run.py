@@ -246,6 +246,12 @@ def _check_store_options(options: dict[str, Any]) -> None:
         for name in ("backend", "members", "binary", "image", "speed"):
             if options[name] is not None:
                 raise InvalidScenario(f"--{name} is for a run on a real etcd", hint="add --store etcd")
+        if options["faults"]:
+            from kchaos.models.faults.etcd import KLASS, own_kinds
+
+            for name in (KLASS, *(kind.name for kind in own_kinds())):
+                if name in map(str.strip, options["faults"].split(",")):
+                    raise InvalidScenario(f"--faults {name} needs a real etcd", hint="add --store etcd")
         return
     for name in ("sweep", "corpus", "baseline", "shard", "jobs", "fix"):
         if options[name] not in (None, False, "faults", "none"):

@@ -38,6 +38,7 @@ class PacedLoop(SimLoop):
         self.slack_s = slack_s
         self._outside = outside
         self._clock_s = 0.0
+        self._latest_s = math.inf
         self._read_at = outside.now()
 
     def run(self, until: float) -> None:
@@ -54,7 +55,8 @@ class PacedLoop(SimLoop):
 
     def _read_clock(self, due: float) -> float:
         now = self._outside.now()
-        free = self._clock_s + (now - self._read_at) * self.speed
-        self._clock_s = max(self._clock_s, min(free, min(due, self._outside.latest()) + self.slack_s))
-        self._read_at = now
+        passed_s = now - self._read_at
+        limit_s = min(due, self._latest_s + passed_s) + self.slack_s  # calls that have just ended count, too
+        self._clock_s = max(self._clock_s, min(self._clock_s + passed_s * self.speed, limit_s))
+        self._read_at, self._latest_s = now, self._outside.latest()
         return self._clock_s

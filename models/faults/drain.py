@@ -58,7 +58,7 @@ class _Drain:
         mark = self._cluster.recorder.mark
         mark("operation", what="drain", target=self._node, state="begun")
         await self._cordon.settle()
-        listed = await self._cluster.user.list("pods", fields=f"spec.nodeName={self._node}")
+        listed = await self._list_pods()
         command = " ".join(("kubectl drain", self._node, *drain_flags(listed["items"])))
         mark("operation", what="drain", target=self._node, state="listed", command=command)
         pods = [pod for pod in listed["items"] if not self._skipped(pod)]
@@ -67,6 +67,13 @@ class _Drain:
             self._rt.spawn(self._evict(pod), f"evict {name(pod)}")
         if not pods:
             mark("operation", what="drain", target=self._node, state="done")
+
+    async def _list_pods(self) -> Obj:
+        while True:
+            try:
+                return await self._cluster.user.list("pods", fields=f"spec.nodeName={self._node}")
+            except ApiError:  # the control plane has been down for minutes; the user tries again
+                await self._rt.sleep(RETRY_S, background=True)
 
     def _skipped(self, pod: Obj) -> bool:
         ref = controller_of(pod)

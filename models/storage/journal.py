@@ -48,6 +48,8 @@ class Journal:
         self.mark = mark
         self.forked = False
         """Whether a member has contradicted the history, which then cannot go on."""
+        self.foreign = False
+        """Whether another program has written to etcd."""
         self._proposals: dict[int, list[Proposal]] = {}
         self._seen: dict[int, tuple[int, tuple[str, ...]]] = {}
         """The identity and the keys of each revision."""
@@ -86,6 +88,7 @@ class Journal:
         if proposal is not None:
             self.withdraw(proposal)
         elif not self._without_proposal(identity, writes):
+            self.foreign = True
             raise HarnessError(
                 f"another program wrote {next(iter(writes))!r} to the etcd of this run, so the run proves nothing: "
                 "stop that program, and run again (reading with etcdctl does no harm)",

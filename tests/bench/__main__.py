@@ -11,7 +11,7 @@ import sys
 from kchaos.engine.support.workers import seldom_collect
 from kchaos.hints import did_you_mean
 from tests.bench.compare import COMMAND, compare
-from tests.bench.etcd import etcd_checkers, etcd_load, etcd_reporting, etcd_starts
+from tests.bench.etcd import etcd_checkers, etcd_load, etcd_reporting, etcd_starts, on_etcd
 from tests.bench.figure import Figure
 from tests.bench.simulation import (
     a_day,
@@ -51,6 +51,7 @@ MEASURES = {
         etcd_checkers,
         etcd_load,
         etcd_starts,
+        on_etcd,
     )
 }
 """Other commits call these by name from this module, so the names must stay."""

@@ -18,6 +18,7 @@ from kchaos.reports.etcd.page import html
 from kchaos.scenario import Budget, Scenario
 from tests.bench.figure import Figure
 from tests.conftest import tool
+from tests.on_etcd.support import guestbook, run_on_etcd
 from tests.reports.etcdrun import MEMBERS, etcd_result, etcd_run, killed_often
 from tests.support import ROOT
 
@@ -98,3 +99,32 @@ def etcd_starts() -> list[Figure]:
         figures.append(Figure(name, statistics.median(starts), start_s, "s"))
         figures.append(Figure("and their stop (median)", statistics.median(stops), stop_s, "s"))
     return figures
+
+
+MANY_PODS = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: many}
+spec:
+  replicas: 1000
+  selector: {matchLabels: {app: many}}
+  template:
+    metadata: {labels: {app: many}}
+    spec: {containers: [{name: web, image: "nginx:1.27"}]}
+"""
+
+
+def on_etcd() -> list[Figure]:
+    """The control plane on three members in containers, all on the same cores."""
+    name = "control plane on etcd: first pod ready"
+    if tool("docker") is None or tool("images") is None:
+        sys.stdout.write(f"{name:58} not run: needs docker, images (make tools)\n")
+        return []
+    small, large = (
+        run_on_etcd(text, 0.1, "none", nodes=nodes, backend="containers").result.store
+        for text, nodes in ((guestbook(), 3), (MANY_PODS, 12))
+    )
+    return [
+        Figure(name, small.first_ready_s, 6, "s"),
+        Figure("pods per second from apply to ready", large.pods_per_s, 100, "/s", at_least=True),
+    ]

@@ -93,7 +93,7 @@ def test_etcd_commands(project):
 @pytest.mark.needs("etcd", "toxiproxy", "docker", "images")
 def test_commands_on_etcd(project):
     for command in commands("docs/on-etcd.md"):
-        assert "etcd 3." in shell(re.sub(r"--budget \w+", "--budget 1s", command), project, (0, 1))
+        assert "etcd 3." in shell(re.sub(r"--budget \w+", "--budget 1s", command), project, (0, 3))
 
 
 def test_conform_command(project):

@@ -6,6 +6,11 @@ from kchaos.engine.on_etcd.options import EtcdOptions
 from kchaos.engine.on_etcd.pipeline import execute
 from kchaos.engine.request import RunRequest
 from kchaos.models.manifests.load import Text
+from tests.support import GUESTBOOK
+
+
+def guestbook():
+    return "\n---\n".join(path.read_text(encoding="utf-8") for path in sorted(GUESTBOOK.glob("*.yaml")))
 
 
 def run_on_etcd(text, seconds, faults=None, seed=0, nodes=3, zones=1, **options):

@@ -71,7 +71,8 @@ def result_of(run: Run, *, command: str, saved: str, kinds: Sequence[str] = ()) 
 
 def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> EtcdResult:
     marks = [entry for entry in run.entries if isinstance(entry, Mark)]
-    monitors = Monitors(ETCD.values(), Context())
+    foreign = any(mark.data.get("foreign") for mark in marks if mark.what == "broken-off")
+    monitors = Monitors(() if foreign else ETCD.values(), Context())
     for mark in marks:
         monitors.feed(mark)
     end_s = marks[-1].t if marks else 0.0

@@ -184,7 +184,7 @@ class RealEtcd:
             self.members.record_exits_and_panics()
             self.faults.nemesis.report()
         if broken_off:
-            self.recorder.mark("broken-off", reason=broken_off)
+            self.recorder.mark("broken-off", reason=broken_off, foreign=self._shared.journal.foreign)
         scenario = Scenario(
             name="etcd",
             system="etcd",
@@ -205,6 +205,7 @@ class RealEtcd:
         with ExitStack() as stack:
             stack.callback(self.cluster.stop)
             stack.callback(self._starter.shutdown)
+            stack.callback(self.cluster.stop)  # runs first, and breaks off a start that is under way
             stack.callback(loop.close)
             self.faults.close()
             self.bridge.cancel_all()

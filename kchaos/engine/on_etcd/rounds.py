@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from kchaos.check.property import Severity
 from kchaos.engine.campaign.sweep import parse_faults
 from kchaos.engine.etcd.schedule import MIN_MEMBERS, draw_value
 from kchaos.engine.on_etcd.causes import CRASHES, STORE
@@ -21,6 +22,8 @@ from kchaos.engine.on_etcd.session import EtcdSession
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.targets import targets_of
 from kchaos.errors import InvalidScenario
+from kchaos.history.record import CORRUPTION
+from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.etcd import KLASS, PREFIX, etcd_catalog
 from kchaos.nemesis.etcd.catalog import catalog_with_clients
 from kchaos.nemesis.etcd.target import SYMBOLS
@@ -59,6 +62,9 @@ def choose_faults(names: str | None, options: EtcdOptions) -> list[str]:
     kinds = etcd_catalog()
     given = [name.strip() for name in (names if names is not None else ",".join((KLASS, *CRASHES))).split(",")]
     given = [PREFIX + name if name not in kinds and PREFIX + name in kinds else name for name in given]
+    for name in given:
+        if name == CORRUPTION or (name in catalog() and name not in kinds):
+            raise InvalidScenario(f"{name} works only in memory", hint="leave it out, or leave out --store etcd")
     chosen = parse_faults(",".join(given), kinds)
     for name in chosen:
         if name in given and (needed := fewest_members(name)) > options.members:
@@ -107,7 +113,8 @@ def plan(seed: int, names: Sequence[str], system: System, booted: Boot, options:
 
 def _broken(session: EtcdSession) -> bool:
     """Return whether going on would only bury a violation under its consequences."""
-    return any(prop.id in STORE or is_model_violation(prop, one) for prop, one in session.violations)
+    errors = [(prop, one) for prop, one in session.violations if one.severity is Severity.ERROR]
+    return any(prop.id in STORE or is_model_violation(prop, one) for prop, one in errors)
 
 
 def drive(session: EtcdSession, rounds: Iterator[Round], seconds: float, each_poll: Callable[[], None]) -> None:

@@ -127,9 +127,9 @@ MARKS: tuple[MarkFormat, ...] = (
     ),
     MarkFormat(
         "broken-off",
-        ("reason",),
+        ("reason", "foreign"),
         "The run ended early, because of Ctrl-C or a failure in the cluster's environment. "
-        "Only `evidence` marks follow it.",
+        "Only `evidence` marks follow it. `foreign` is true if another program wrote to etcd; then nothing is judged.",
     ),
     MarkFormat("leased", ("prefix",), "Keys with this prefix have leases, so etcd may delete them without a call."),
     MarkFormat("compact", ("member", "revision"), "A member is about to be asked to compact the store at `revision`."),
