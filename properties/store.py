@@ -21,7 +21,10 @@ KEPT, RECOVERS = "KC411", "KC415"
 _RV = attrgetter("rv")
 _NOUNS = {"ADDED": "creation", "MODIFIED": "update", "DELETED": "deletion"}
 _ADVICE = "your manifests are not the cause: if etcd's own properties held, please report this with the run files"
-_LOSS_ADVICE = "etcd lost data: check its version (3.5.0 to 3.5.2 do this after a kill) and its disks"
+_LOSS_ADVICE = (
+    "if etcd's own properties failed too, upgrade etcd (before 3.5.5, a kill can lose a write) and check its disks; "
+    "otherwise please report this with the run files"
+)
 
 
 def _id(resource: str, key: str) -> str:
@@ -94,7 +97,7 @@ class _Kept(_Versions):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._acknowledged: dict[int, str] = {}
-        self._unwritten: list[Violation] = []
+        self._unwritten: list[Mark] = []
         self._contents: dict[str, Mark] = {}
         self._fork: Mark | None = None
 
@@ -107,8 +110,7 @@ class _Kept(_Versions):
         if last is not None and last.rv == revision:
             self._acknowledged[revision] = mark.data["server"]
         elif revision > self.first:
-            text = f"acknowledged a write at revision {revision} that etcd does not have"
-            self._unwritten.append(_wrong_answer(mark, key, text, "not written"))
+            self._unwritten.append(mark)
         return ()
 
     def _content(self, mark: Mark) -> Iterable[Violation]:
@@ -124,7 +126,8 @@ class _Kept(_Versions):
         if self._fork is not None:  # all later revisions are shifted, so only the first difference means anything
             yield self._lost(self._fork)
             return
-        yield from self._unwritten
+        if self._unwritten:  # the same holds for a write that was lost before any watcher saw it
+            yield self._never_seen(min(self._unwritten, key=lambda mark: mark.data["revision"]))
         for member, mark in self._contents.items():
             for resource in self.by_key:
                 wanted, held = self.versions(resource, mark.data["revision"]), mark.data["objects"].get(resource, {})
@@ -136,6 +139,16 @@ class _Kept(_Versions):
                     else:
                         text = f"has version {held[key]} on member {member}, though its last write was {wanted[key]}"
                     yield _loss(mark, _id(resource, key), text)
+
+    def _never_seen(self, mark: Mark) -> Violation:
+        data = mark.data
+        gone = not data["based_on"] and data["key"] not in self.by_key[data["resource"]]
+        state, write = ("is gone", "its creation") if gone else ("lost a write", "it")
+        text = (
+            f"{state}: {data['server']} acknowledged {write} at revision {data['revision']}, "
+            f"but member {data['member']} has no such write"
+        )
+        return _loss(mark, _id(data["resource"], data["key"]), text)
 
     def _lost(self, fork: Mark) -> Violation:
         member, revision = fork.data["member"], fork.data["revision"]

@@ -48,6 +48,8 @@ class Journal:
         self.mark = mark
         self.forked = False
         """Whether a member has contradicted the history, which then cannot go on."""
+        self.contradicted = False
+        """Whether a server has acknowledged a write that the history does not have."""
         self.foreign = False
         """Whether another program has written to etcd."""
         self._proposals: dict[int, list[Proposal]] = {}
@@ -125,6 +127,7 @@ class Journal:
 
     def acknowledged(self, server: str, member: str, writes: Mapping[str, PlannedWrite], revision: int) -> None:
         """Record the writes that a server is about to confirm."""
+        self.contradicted |= not set(writes) <= set(self._seen.get(revision, (0, ()))[1])
         for one in writes.values():
             if one.resource not in UNRECORDED:
                 self.mark(

@@ -10,9 +10,11 @@ from typing import NamedTuple
 import msgspec
 
 from kchaos.check.property import Property, Severity, Violation
-from kchaos.engine.etcd.result import EtcdResult
+from kchaos.engine.etcd.result import EtcdFinding, EtcdResult
 from kchaos.history.record import Run
+from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.faults.etcd import PREFIX
+from kchaos.models.storage.layout import object_at
 from kchaos.properties import store
 from kchaos.properties.etcd import ETCD
 
@@ -73,6 +75,13 @@ def related(one: str, other: str) -> bool:
     return bool(short) and f"{long}-".startswith(f"{short}-")
 
 
+def _objects(finding: EtcdFinding) -> str:
+    """Name the Kubernetes objects that the operations in etcd's finding wrote."""
+    paths = (path for one in finding.proof for path, _ in one.get("operation", {}).get("writes", ()))
+    names = dict.fromkeys(f"{BY_PLURAL[found[0]].kind} {found[1]}" for path in paths if (found := object_at(path)))
+    return f" (writes of {', '.join(names)})" if names else ""
+
+
 def with_causes(found: Sequence[Found], run: Run, etcd_run: Run, etcd: EtcdResult) -> list[Found]:
     """Return the violations with the store's side in their summaries, followed by those of etcd itself.
 
@@ -94,7 +103,7 @@ def with_causes(found: Sequence[Found], run: Run, etcd_run: Run, etcd: EtcdResul
         violation = Violation(
             t=clocks.cluster(finding.t),
             object="etcd",
-            summary=finding.summary,
+            summary=finding.summary + _objects(finding),
             severity=finding.severity,
             root=finding.fingerprint,
             figures={"witness": list(finding.witness)},

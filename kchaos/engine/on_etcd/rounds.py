@@ -36,8 +36,10 @@ UNDER_LOAD = ("etcd-kill-loop", "etcd-kill-all")
 """Kills test the recovery of the WAL only if writes are under way."""
 LASTS_S = (1.0, 3.0)
 """Real seconds: shorter and longer than an election."""
-LONG_KILL_LOOP = 15
+LONG_KILL_LOOP = 10
 """Kills in a row if no other fault of etcd waits for its turn."""
+KILL_S = 2.0
+"""Real seconds from one kill of a loop to the next, roughly."""
 ALSO_CRASH = 0.5
 POLL_S = 0.05
 
@@ -111,10 +113,20 @@ def plan(seed: int, names: Sequence[str], system: System, booted: Boot, options:
         yield Round([*burst, *zip(steps, waits, strict=False)])
 
 
+def _fitted(step: Step, left_s: float) -> Step:
+    """Shorten a loop of kills to the time that is left."""
+    if "times" not in step.args:
+        return step
+    times = max(1, min(step.args["times"], int(left_s / KILL_S)))
+    return msgspec.structs.replace(step, args={**step.args, "times": times})
+
+
 def _broken(session: EtcdSession) -> bool:
     """Return whether going on would only bury a violation under its consequences."""
     errors = [(prop, one) for prop, one in session.violations if one.severity is Severity.ERROR]
-    return any(prop.id in STORE or is_model_violation(prop, one) for prop, one in errors)
+    return session.control.journal.contradicted or any(
+        prop.id in STORE or is_model_violation(prop, one) for prop, one in errors
+    )
 
 
 def drive(session: EtcdSession, rounds: Iterator[Round], seconds: float, each_poll: Callable[[], None]) -> None:
@@ -133,7 +145,7 @@ def drive(session: EtcdSession, rounds: Iterator[Round], seconds: float, each_po
     while now() < end_s and not session.forked and not _broken(session):
         injected = []
         for step, wait_s in next(rounds).steps:
-            injected.append(session.inject(step))
+            injected.append(session.inject(_fitted(step, end_s - now())))
             wait(wait_s)
         wait(4 * SETTLE_S, lambda: not etcd.faults.busy)
         operations = [index for index in injected if session.scenario.steps[index].do in OPERATIONS]
