@@ -75,7 +75,7 @@ class EtcdSearch:
                 raise self._failure(self._report(*self._first)) from None
         for error in (*self._store.interrupts, self._error):
             if error is not None:
-                raise error
+                raise _from_rule(error)
         if only is None:
             self._tell_doubts()
 
@@ -216,6 +216,14 @@ class EtcdSearch:
             self._machine._kchaos_idle = "no fault had an effect: raise examples or steps"
         if self._machine._kchaos_idle:
             warnings.warn(f"{name}: {self._machine._kchaos_idle}", stacklevel=2)
+
+
+def _from_rule(error: BaseException) -> BaseException:
+    """Return an error without the frames of Hypothesis that lead to the user's rule."""
+    frames, folder = error.__traceback__, Path(hypothesis.__file__).parent
+    while frames and frames.tb_next and Path(frames.tb_frame.f_code.co_filename).is_relative_to(folder):
+        frames = frames.tb_next
+    return error.with_traceback(frames)
 
 
 def _story(trial: Trial, found: Found) -> list[str]:
