@@ -24,6 +24,7 @@ from kchaos.models.client.client import TIMEOUT_S
 from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
 from kchaos.models.security.reviews import KINDS as REVIEWS
+from kchaos.models.storage.committer import Committer
 from kchaos.models.storage.connection import Change, Compacted, Connection, Unavailable
 from kchaos.models.storage.draft import Draft, committed_at
 from kchaos.models.storage.journal import Journal, Proposal
@@ -65,6 +66,7 @@ class EtcdApiServer(ApiServer):
         self._etcd = etcd
         self._codec = codec
         self._journal = journal
+        self._committer = Committer(rt, etcd, journal)
         self._leases = EventLeases(rt, etcd)
         self._positions: dict[tuple[str, int], int] = {}
         """The last revision that the client of each watch knows."""
@@ -231,14 +233,8 @@ class EtcdApiServer(ApiServer):
         if exchange.request.identity.user.startswith(CONTROLLERS):
             proposal = proposal._replace(age_s=lambda: self._rt.now() - exchange.received_s)
         member = self._etcd.member
-        if revision := await self._transact(proposal):
+        if revision := await self._committer.commit(proposal):
             self._journal.acknowledged(self._rt.host, member, draft.writes, revision)
-        return revision
-
-    async def _transact(self, proposal: Proposal) -> int:
-        self._journal.proposed(proposal)
-        revision = await self._etcd.commit(proposal.transaction)
-        self._journal.withdraw(proposal)  # not after an error: it may still be committed
         return revision
 
     async def _delete_each(self, exchange: _Exchange) -> Obj:

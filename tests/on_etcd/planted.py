@@ -6,6 +6,7 @@ from kchaos.models.apiserver.registry import Registry
 from kchaos.models.apiserver.watchcache import WatchCache
 from kchaos.models.client.informer import Informer
 from kchaos.models.security.rbac import Rbac
+from kchaos.models.storage.committer import Committer
 from kchaos.models.storage.connection import Unavailable
 from kchaos.models.storage.draft import Draft
 from kchaos.models.storage.replica import Replica
@@ -55,26 +56,26 @@ def creates_over_what_exists(patch):
 @PLANTED.caught_by("KC411", WEB)
 def takes_a_refusal_for_success(patch):
     """A refused transaction is decided again."""
-    commit = EtcdApiServer._transact
+    commit = Committer.commit
 
     async def careless(self, proposal):
-        return await commit(self, proposal) or self.replica.revision + 1
+        return await commit(self, proposal) or self._journal.store.revision + 1
 
-    patch.setattr(EtcdApiServer, "_transact", careless)
+    patch.setattr(Committer, "commit", careless)
 
 
 @PLANTED.caught_by("KC411", WEB)
 def acknowledges_without_an_answer(patch):
     """Only what etcd has confirmed is acknowledged."""
-    commit = EtcdApiServer._transact
+    commit = Committer.commit
 
     async def hopeful(self, proposal):
         try:
             return await commit(self, proposal)
         except Unavailable:
-            return self.replica.revision + 1
+            return self._journal.store.revision + 1
 
-    patch.setattr(EtcdApiServer, "_transact", hopeful)
+    patch.setattr(Committer, "commit", hopeful)
 
 
 @PLANTED.caught_by("KC414", WEB)

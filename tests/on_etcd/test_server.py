@@ -73,6 +73,14 @@ def test_three_servers_grant_one_eviction_between_them(session):
     assert at_once(session, *evictions).count("TooManyRequests") == 2
 
 
+def test_a_backlog_shares_transactions_but_never_a_key(session):
+    answers = at_once(session, *(create("secrets", f"s{number % 147}") for number in range(180)))
+    made = [one["metadata"] for one in answers if one != "AlreadyExists"]
+    assert len(made) == len({one["name"] for one in made}) == 147
+    assert len({one["resourceVersion"] for one in made}) < 120
+    assert errors(session.finish().violations) == []
+
+
 def test_new_services_take_turns(session):
     refusals = session.etcd.refusals
     made = at_once(session, *(create("services", name, spec={"ports": [{"port": 80}]}) for name in "xyz"))
