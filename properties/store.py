@@ -169,7 +169,7 @@ class _Kept(_Versions):
 
 
 def _loss(mark: Mark, name: str, text: str) -> Violation:
-    figures: dict[str, Any] = {"member": mark.data["member"], "unbounded": True}
+    figures: dict[str, Any] = {"member": mark.data["member"], "lost": True}
     return Violation(t=mark.t, object=name, summary=text, root="lost", advice=_LOSS_ADVICE, figures=figures)
 
 

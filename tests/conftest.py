@@ -111,6 +111,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:  # likewise under nohup
         signal.signal(signal.SIGHUP, signal.SIG_DFL)
     if not hasattr(config, "workerinput"):  # workers of pytest-xdist inherit the environment
+        os.environ.setdefault("TESTCONTAINERS_RYUK_DISABLED", "true")  # else each cluster tries to pull its image
         os.environ.setdefault(SESSION, uuid.uuid4().hex)
         config.stash[_BEGAN] = time.time()
 

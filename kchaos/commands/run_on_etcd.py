@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -16,8 +15,8 @@ from kchaos.check.verdict import Verdict
 from kchaos.commands.etcd import LIBRARIES
 from kchaos.commands.extras import require_extra
 from kchaos.commands.printing import print_result, warn
-from kchaos.engine.etcd.run_folder import LOGS, RUN
-from kchaos.engine.findings.replays import SUFFIX
+from kchaos.engine.etcd.run_folder import RUN
+from kchaos.engine.on_etcd.files import CLUSTER_RUN, SCENARIO, history_files
 from kchaos.engine.on_etcd.options import EtcdOptions
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result
@@ -28,8 +27,6 @@ from kchaos.reports.formats import FORMATS
 
 if TYPE_CHECKING:
     from kchaos.engine.on_etcd.pipeline import EtcdRunOutput
-
-CLUSTER_RUN, SCENARIO = "cluster.run.jsonl", f"steps{SUFFIX}"
 
 
 def run_on_etcd(request: RunRequest, options: dict[str, Any], formats: tuple[str, ...], out: Path) -> int:
@@ -88,11 +85,6 @@ def _files(output: EtcdRunOutput, result: Result, formats: tuple[str, ...], fold
     def report(name: str, path: Path) -> None:
         path.write_bytes(FORMATS[name].render(placed))
 
-    files: dict[str, Callable[[Path], object]] = {
-        f"{below}/{CLUSTER_RUN}": output.run.save,
-        f"{below}/{RUN}": output.etcd_run.save,
-        f"{below}/{SCENARIO}": output.scenario.save,
-    }
-    for member, text in output.logs.items():
-        files[f"{below}/{LOGS}/{member}.log"] = partial(Path.write_text, data=text, encoding="utf-8")
+    kept = history_files(output.run, output.etcd_run, output.scenario, output.logs)
+    files = {f"{below}/{name}": write for name, write in kept.items()}
     return files | {FORMATS[name].file: partial(report, name) for name in formats}

@@ -1,6 +1,7 @@
 """The control plane on real members."""
 
 import json
+import lzma
 import signal
 from contextlib import closing
 from pathlib import Path
@@ -118,10 +119,21 @@ def test_two_minutes_in_containers(sample):
     assert {*result.store.properties.values(), *result.store.etcd.coverage.properties.values()} == {"held"}
 
 
+@pytest.mark.parametrize(
+    ("history", "words"), [("cluster", "kchaos-burst/client-90-10: is gone"), ("etcd", "revision 1454")]
+)
+def test_a_stored_run_of_etcd_3_5_1_shows_its_lost_write(history, words, capsys):
+    """Recorded with `--store etcd --binary etcd-3.5.1 --faults etcd-kill-loop`."""
+    name = f"{history}.run.jsonl"
+    Path(name).write_bytes(lzma.decompress(Path(__file__).with_name(f"lost-write.{name}.xz").read_bytes()))
+    assert run_cli(["etcd", "check", name]) == 1
+    assert words in capsys.readouterr().out
+
+
 @pytest.mark.soak
 @pytest.mark.needs("etcd-3.5.1", "toxiproxy")
 def test_a_write_that_etcd_3_5_1_loses_is_reported_as_its_object():
     """https://github.com/etcd-io/etcd/issues/13766"""
-    first = run_on_etcd(WEB.text, 600, "etcd-kill-loop", members=1, binary=tool("etcd-3.5.1")).result.findings[0]
+    first = run_on_etcd(WEB.text, 600, "etcd-kill-loop", binary=tool("etcd-3.5.1")).result.findings[0]
     assert first.id == "KC411"
     assert first.summary.startswith(("is gone", "is back", "lost"))

@@ -1,4 +1,4 @@
 """The control plane on a real etcd: `kchaos run --store etcd`, and sessions for state machines and pytest.
 
-Only ``options`` can be imported without the extra ``etcd``.
+``session`` and what it uses need the extra ``etcd``, so import them only once that store is chosen.
 """

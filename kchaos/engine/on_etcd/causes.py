@@ -99,7 +99,9 @@ def with_causes(found: Sequence[Found], run: Run, etcd_run: Run, etcd: EtcdResul
         if one.severity is not Severity.INFO and (when := _circumstances(faults, (cause or one).t)):
             summary += "" if when in summary else f" ({when})"
         told.append((prop, msgspec.structs.replace(one, summary=summary)))
-    for finding in etcd.findings:
+    # A lost write breaks most of etcd's properties. The first finding says it; the others stay in etcd's own result.
+    lost = any(prop.id == store.KEPT for prop, _ in found)
+    for finding in etcd.findings[:1] if lost else etcd.findings:
         violation = Violation(
             t=clocks.cluster(finding.t),
             object="etcd",

@@ -38,7 +38,9 @@ LASTS_S = (1.0, 3.0)
 """Real seconds: shorter and longer than an election."""
 LONG_KILL_LOOP = 10
 """Kills in a row if no other fault of etcd waits for its turn."""
-KILL_S = 2.0
+CATCHING_UP_MS, ALONE_MS = (0, 30), (400, 700)
+"""How long a member serves between two kills. One that catches up is busiest at once; an only one needs its clients."""
+KILL_S = 1.0
 """Real seconds from one kill of a loop to the next, roughly."""
 ALSO_CRASH = 0.5
 POLL_S = 0.05
@@ -95,9 +97,12 @@ def plan(seed: int, names: Sequence[str], system: System, booted: Boot, options:
         while deck:
             for name in rng.sample(deck, len(deck)):
                 args = {one.name: draw_value(rng, one) for one in kinds.get(name).arguments if not one.target}
-                if name == "etcd-kill-loop":  # API servers need time to connect and write between two kills
+                if name == "etcd-kill-loop":
                     times = rng.randint(3, 5) if len(deck) > 1 else LONG_KILL_LOOP
-                    args = {"times": times, "serving_ms": rng.randint(400, 700)}
+                    args = {
+                        "times": times,
+                        "serving_ms": rng.randint(*(CATCHING_UP_MS if options.members > 1 else ALONE_MS)),
+                    }
                 yield Step(do=name, args={"target": rng.choice(targets[name]), **args})
 
     operations = deal([name for name in targets if kinds.get(name).operation])

@@ -37,6 +37,8 @@ def events_before(found: Finding | Violation, run: Run, etcd_run: Run, clocks: C
     end_s = clocks.real(found.t)
     steps, members = _recent(_steps(run, clocks, found.t), end_s), _recent(_members(etcd_run), end_s)
     writes = list(_writes(run, clocks, found))[-MOST_OF_EACH:]
+    if found.figures.get("lost") and writes:  # a loss is noticed late; what matters happened around the write
+        members = sorted(_members(etcd_run), key=lambda one: abs(one.t - writes[-1].t))[: MOST_OF_EACH // 2]
     lines = sorted([*steps, *members, *writes], key=lambda one: one.t)
     return numbered([*lines, *(Sentence(end_s, text) for text in found.figures.get("witness", ()))])
 

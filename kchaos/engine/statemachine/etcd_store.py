@@ -6,7 +6,6 @@ import asyncio
 import importlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,6 +18,7 @@ from kchaos.engine.on_etcd import checks
 from kchaos.engine.on_etcd.causes import Clocks, Found
 from kchaos.engine.on_etcd.etcd import RealEtcd
 from kchaos.engine.on_etcd.faults import SELF_ENDING
+from kchaos.engine.on_etcd.files import history_files
 from kchaos.engine.on_etcd.options import SYSTEM, EtcdOptions, options_of
 from kchaos.engine.on_etcd.pipeline import MAX_NODES
 from kchaos.engine.on_etcd.rounds import CLIENTS, LASTS_S, POLL_S, choose_faults, fewest_members, targets_on_etcd
@@ -55,13 +55,7 @@ class Histories(NamedTuple):
 
     def keep(self, out: Path) -> list[str]:
         """Write the files to a new folder in ``out``, and return the lines that tell where they are."""
-        files: dict[str, Callable[[Path], object]] = {
-            "cluster.run.jsonl": self.run.save,
-            "etcd.run.jsonl": self.etcd_run.save,
-            "steps.scenario.json": self.scenario.save,
-        }
-        for member, text in self.logs.items():
-            files[f"logs/{member}.log"] = partial(Path.write_text, data=text, encoding="utf-8")
+        files = history_files(self.run, self.etcd_run, self.scenario, self.logs)
         where, problems = write_all(out / f"failure-{self.run.digest[:8]}", lambda _: files, keep=True)
         return [*(f"warning: {one}" for one in problems), *([f"histories and logs: {where}"] if where else [])]
 
