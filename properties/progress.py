@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from kchaos.check.property import Context, Guarantee, Severity, Violation
@@ -12,6 +13,7 @@ from kchaos.models.api.resources import plural_of, plurals
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import SCALED
+from kchaos.models.faults.drain import RETRY_S
 from kchaos.properties.advice import (
     all_drained,
     drain_advice,
@@ -21,7 +23,7 @@ from kchaos.properties.advice import (
     trim_scheduler_message,
 )
 from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
-from kchaos.properties.common import Obj, declare, stateless, workload_of
+from kchaos.properties.common import Obj, declare, serves, stateless, workload_of
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
 from kchaos.properties.jobs import belongs_to_cronjob
 from kchaos.properties.pending_reasons import Capacity, CreateFailures, group_reasons, why_pod_unready
@@ -31,6 +33,11 @@ STALL_REASONS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "Repl
 PLURALS = plurals("Pod", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet")
 OVERDUE_S = 30.0
 """A pod that still exists this long after its grace period is stuck."""
+
+BLOCKED_S = 120.0
+"""In real time, steps are undone before the cluster is at rest. A drain that has waited less may still have ended."""
+OUTAGE = re.compile("deadline exceeded|request timed out|connection (refused|lost)")
+"""Errors of a control plane that is down for a moment. They do not explain why a rollout stays stuck."""
 
 
 class _Drains(UnderFaults):
@@ -56,6 +63,8 @@ class _Drains(UnderFaults):
         elif data["state"] == "given up":
             blocked = self._blocked.pop(data["target"])
             owner = blocked.data["owner"]
+            if self.context.facts.get("etcd") and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
+                return
             first = next((one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"])
             others = f" (after {first} had been drained)" if first != data["target"] else ""
             text = (
@@ -72,6 +81,15 @@ class _Drains(UnderFaults):
                 root=f"drain {owner}" if self.drains or not self.multiple_faults else MULTIPLE_FAULTS,
                 advice=drain_advice(self.context, self._evicted(blocked.data["pod"], owner)),
             )
+
+    def _changing(self, owner: str, t: float) -> bool:
+        """Return whether a pod of a workload is coming or going, or was so at the drain's last tries."""
+        recently = self.context.facts.get("epoch_s", 0.0) + t - 2 * RETRY_S
+        return any(
+            not serves(pod) or parse(get(condition(pod, "Ready"), "lastTransitionTime")) > recently
+            for pod in self.context.view.table("pods").values()
+            if workload_of(self.context, pod) == owner
+        )
 
     def _evicted(self, key: str, owner: str) -> Obj | None:
         """Return the pod that could not be evicted, or a sibling of it."""
@@ -128,7 +146,11 @@ class _Rollouts(UnderFaults):
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
-        if data["type"] != "Warning" or data["reason"] not in STALL_REASONS or "already exists" in data["message"]:
+        if data["type"] != "Warning" or data["reason"] not in STALL_REASONS:
+            return ()
+        if "already exists" in data["message"] or (
+            self.context.facts.get("etcd") and "webhook" not in data["message"] and OUTAGE.search(data["message"])
+        ):
             return ()
         obj = self.context.view.get(PLURALS.get(data["kind"], ""), f"{data['namespace']}/{data['name']}")
         if obj is not None:
@@ -205,7 +227,8 @@ def _unfinished(obj: Obj) -> str | None:
     generation = int(obj["metadata"].get("generation", 0))
     if obj["kind"] == "Deployment" and int(status.get("observedGeneration", generation)) < generation:
         return "no ReplicaSet is created for the new template"
-    if have < want:
+    # Pods below a StatefulSet's partition are meant to keep the old template.
+    if have < want - get(obj, "spec", "updateStrategy", "rollingUpdate", "partition", default=0):
         return f"{have} of {want} pods use the new template"
     if up < want:
         return f"{up} of {want} pods are available"

@@ -186,7 +186,8 @@ def untried_faults(result: Result) -> list[str]:
 
 def gaps(result: Result, most: int) -> list[str]:
     """Return lines on what the verdict does not cover, each with at most ``most`` names."""
-    lines = [f"Remark on etcd: {one}" for one in result.store.etcd.coverage.remarks[:most]] if result.store else []
+    remarks = result.store.etcd.coverage.remarks if result.store else ()
+    lines = [f"Remark on etcd: {one}" for one in remarks if not one.endswith("not exercised")][:most]  # said above
     if inert := inert_faults(result):
         lines.append(f"Tried without effect, so these attempts prove nothing: {first_few(inert, most)}")
     if untried := untried_faults(result):

@@ -121,7 +121,9 @@ def run(paths: tuple[str, ...], options: dict[str, Any]) -> int:
     if options["store"] == "etcd":
         from kchaos.commands.run_on_etcd import run_on_etcd
 
-        return run_on_etcd(question, options, formats, options["out"] or Path(FOLDER) / f"{output_name(paths)}-on-etcd")
+        place = options["out"] or Path(FOLDER) / f"{output_name(paths)}-on-etcd"
+        _check_writable(place, errors)
+        return run_on_etcd(question, options, formats, place)
     _check_sweep_options(options)
     if options["sweep"] in ("writes", "stale"):
         from kchaos.commands.write_sweep import writes

@@ -42,8 +42,8 @@ from kchaos.engine.results.baseline import apply_baseline, decide_verdict
 from kchaos.engine.results.corpus import CorpusEntry, cases, entries_from_result, replay_summary
 from kchaos.engine.results.matrix import matrix
 from kchaos.engine.results.merge_shards import unfinished
-from kchaos.engine.results.result import NoteResult, Result
-from kchaos.engine.results.summary import assumptions, counts, coverage, faults, workloads
+from kchaos.engine.results.result import Result
+from kchaos.engine.results.summary import assumptions, counts, coverage, faults, note_results, workloads
 from kchaos.engine.results.timelines import timelines
 from kchaos.engine.results.user_properties import never_exercised, undecided_in, user_property_results
 from kchaos.engine.simulation.boot import Boot, System, boot
@@ -288,10 +288,7 @@ def _build_result(
         workloads=workloads(booted, done, manifests),
         findings=findings,
         faults=faults(done),
-        notes=tuple(
-            NoteResult(rule=n.rule, level=n.level, file=n.file, line=n.line, message=n.message, hint=n.hint)
-            for n in notes
-        ),
+        notes=note_results(notes),
         not_modelled=tuple(not_modelled(loaded, request.settings.webhooks)),
         assumptions=assumptions(system, booted, request.settings),
         command=request.command,

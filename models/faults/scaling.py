@@ -114,7 +114,7 @@ _kind = partial(Kind[Cluster], klass="workload", planned=True, operation=True)
 KINDS: tuple[Kind[Cluster], ...] = (
     _kind(
         name="scale-up",
-        summary="a workload is scaled up by one replica, and back afterwards",
+        summary="a workload is scaled up, and back afterwards",
         target="workload",
         evidence="scale changed",
         arguments=(Argument("by", 1, low=1, whole=True, usual=(1, 3)),),
@@ -126,7 +126,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
     ),
     _kind(
         name="scale-down",
-        summary="a workload is scaled down by one replica, and back afterwards",
+        summary="a workload is scaled down, and back afterwards",
         target="workload",
         evidence="scale changed",
         arguments=(Argument("by", 1, low=1, whole=True, usual=(1, 1)),),

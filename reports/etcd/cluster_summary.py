@@ -15,7 +15,7 @@ from kchaos.reports.headline import first_few
 
 SCOPE = (
     "This tests the control plane and etcd. Use kchaos run without --store to learn whether your application "
-    "stays available: here, faults overlap."
+    "stays available and can be drained."
 )
 UNSETTLED = "the cluster did not get to settle, so its final state was not checked"
 LISTED = 12
@@ -31,7 +31,7 @@ def figures(store: StoreResult) -> list[tuple[str, str]]:
     return [
         ("faults", f"{store.faults_bit:,} had an effect: {faults}" if faults else "none had an effect"),
         ("users", _tally(one for one in effective if one.name in store.operations) or "did nothing"),
-        ("API requests", responses or "none"),
+        ("API requests", f"{responses} (clients compete, so refusals are normal)" if responses else "none"),
         ("store", f"{count(store.writes, 'write')} of objects, {count(store.etcd.elections, 'election')}"),
         ("time", f"{first}; the cluster ran at {store.actual_speed:g} times real speed{asked}"),
     ]
@@ -50,7 +50,7 @@ def levels(result: Result, store: StoreResult) -> list[tuple[str, str]]:
 
 def violated_in_kubernetes(result: Result) -> list[str]:
     """Return the violated properties among those that a simulation checks too."""
-    found = (one for one in result.findings if one.examples and one.severity is not Severity.INFO)
+    found = (one for one in result.findings if one.severity is not Severity.INFO)
     return sorted({one.id for one in found if one.id in CATALOG})
 
 

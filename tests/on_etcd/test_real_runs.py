@@ -19,7 +19,7 @@ from kchaos.real.messages import Put
 from kchaos.scenario import Scenario
 from tests.conftest import tool
 from tests.healthy.apps import MANIFESTS
-from tests.mutants.applications import WEB
+from tests.mutants.applications import APART, WEB
 from tests.on_etcd.support import errors, guestbook, run_on_etcd
 from tests.support import GUESTBOOK, step, system_of
 
@@ -59,6 +59,14 @@ def test_no_write_without_a_quorum_and_everything_goes_on_from_etcd_alone():
     assert errors(outcome.violations) == []
     assert len(list(outcome.run.marks("store-content"))) == 3
     assert session.etcd_result.verdict == "pass"
+
+
+@processes
+def test_an_application_that_never_comes_up_or_has_a_typo_does_not_pass():
+    typo = "\n---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: one}, dta: {}}"
+    result = run_on_etcd(APART.text + typo, 0.1, "apiserver-crash", nodes=1, members=1).result
+    assert result.verdict == "fail"
+    assert {"KC201", "KC304"} <= {one.id for one in result.findings}
 
 
 def stopped_by(monkeypatch, disturb):

@@ -180,6 +180,21 @@ def test_views_are_stale_while_events_are_late_and_fresh_again_afterwards(sessio
     assert (views[0], views[-1]) == (False, True)
 
 
+@pytest.mark.parametrize(("unavailable", "blamed"), [(0, True), (1, False)])
+def test_a_short_drain_is_blamed_only_if_waiting_would_not_help(session, unavailable, blamed):
+    scale = Request("patch", "deployments", "default", "web", body={"spec": {"replicas": 6}})
+    at_once(session, scale, wait_s=40)
+    pods = list(session.cluster.control.store.table("pods").values())
+    spec = {"maxUnavailable": unavailable, "selector": {"matchLabels": pods[0]["metadata"]["labels"]}}
+    at_once(session, create("poddisruptionbudgets", "one", spec=spec))
+    nodes = [pod["spec"]["nodeName"] for pod in pods]
+    session.inject(step("drain", max(nodes, key=nodes.count)))
+    session.advance(session.t + 1)
+    outcome = session.finish()
+    assert outcome.steps[0]["evidence"]["refusals"]
+    assert any(ident == "KC203" for ident, _, _ in errors(outcome.violations)) == blamed
+
+
 SEEDS = [pytest.param(seed, marks=pytest.mark.soak if seed else pytest.mark.slow) for seed in range(12)]
 
 

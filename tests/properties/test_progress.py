@@ -8,6 +8,7 @@ from kchaos.check.property import Severity
 from kchaos.models.api.tree import put
 from kchaos.models.node.runtime import ContainerRuntime
 from kchaos.models.scheduler.shell import Scheduler
+from tests.mutants.applications import PARTED
 from tests.properties.objects import condition, deleted, deployment, node, obj, pod, replica_set, stateful_set
 from tests.properties.planted import Case, Cases, Found, History, Obj, about
 from tests.support import one, step, system_of
@@ -331,3 +332,9 @@ def a_container_is_not_started_again(bad: bool, patch: pytest.MonkeyPatch) -> Fo
 @pytest.mark.parametrize("bad", [True, False], ids=["bug", "twin"])
 def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     case.check(bad, monkeypatch)
+
+
+def test_a_rollout_that_stops_at_its_partition_is_finished():
+    outcome = one(system_of(PARTED.text), step("rollout", "StatefulSet/default/store"))
+    assert outcome.steps[0]["status"] == "bit"
+    assert "KC204" not in [prop.id for prop, _ in outcome.violations]

@@ -8,10 +8,16 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding, Verdict
-from kchaos.engine.campaign.examples import Case, CaseKind, Example
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants, example
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.etcd.result import FaultLine
-from kchaos.engine.findings.grouping import drop_consequences, findings_from_examples, findings_from_notes, unknowns
+from kchaos.engine.findings.grouping import (
+    FindingWithExample,
+    drop_consequences,
+    findings_from_examples,
+    findings_from_notes,
+    unknowns,
+)
 from kchaos.engine.lint.jobs import why_nothing_runs
 from kchaos.engine.lint.manifests import not_modelled
 from kchaos.engine.on_etcd.causes import CRASHES, STORE, Clocks, Found
@@ -23,9 +29,9 @@ from kchaos.engine.on_etcd.timeline import timeline_of
 from kchaos.engine.pipeline import input_hashes, input_notes
 from kchaos.engine.request import Prepared, RunRequest
 from kchaos.engine.results.baseline import decide_verdict
-from kchaos.engine.results.result import CoverageResult, NoteResult, Result
+from kchaos.engine.results.result import CoverageResult, Result
 from kchaos.engine.results.store import StoreResult
-from kchaos.engine.results.summary import assumptions, counts, faults, workloads
+from kchaos.engine.results.summary import assumptions, counts, faults, note_results, workloads
 from kchaos.engine.results.user_properties import undecided_in, user_property_results
 from kchaos.engine.simulation.figures import measure
 from kchaos.engine.simulation.session import Outcome
@@ -34,6 +40,7 @@ from kchaos.models.faults.etcd import PREFIX, etcd_catalog
 from kchaos.properties import store
 from kchaos.properties.etcd import ETCD
 from kchaos.properties.user.declared import undecided
+from kchaos.scenario import Scenario
 
 
 def result_of(
@@ -51,11 +58,17 @@ def result_of(
     manifests, accepts = {one.id: one for one in loaded.manifests}, request.settings.accept
     properties = [*store.PROPERTIES, *ETCD.values(), *system.properties]
     shown = [*findings_from_examples(done, manifests, accepts, properties), *findings_from_notes(notes, accepts)]
+    known = {one.finding.fingerprint for one in shown}
+    shown += [
+        FindingWithExample(msgspec.structs.replace(one, examples=0, t=0.0), None)
+        for one, _ in findings_from_examples(_without_faults(request, prepared), manifests, accepts, properties)
+        if one.severity is Severity.ERROR and one.fingerprint not in known
+    ]
     clocks = Clocks(session.etcd_run)
     findings = sorted(
         (
-            story_of(finding, outcome.run, session.etcd_run, clocks) if example is not None else finding
-            for finding, example in drop_consequences(shown)
+            story_of(finding, outcome.run, session.etcd_run, clocks) if shown_by is not None else finding
+            for finding, shown_by in drop_consequences(shown)
         ),
         key=_rank,
     )
@@ -64,6 +77,12 @@ def result_of(
     reasons = [*unknowns(findings), *undecided_in(findings), *_untested(request, part, names, effective)]
     if not prepared.booted.workloads and (why := why_nothing_runs(loaded, notes, ())):
         reasons.append(why)
+    reasons += [
+        f"{workload} had {up} of its {wanted} pods ready on etcd before any fault, so its recovery was not checked"
+        for workload, wanted in prepared.booted.ready_before.items()
+        if (up := session.booted.ready_before.get(workload, 0)) < wanted
+        and not workload.startswith(("Job/", "CronJob/"))
+    ]
     verdict = decide_verdict(findings, request.fail_on, bool(reasons))
     return Result(
         verdict=verdict.value,
@@ -79,7 +98,7 @@ def result_of(
         workloads=workloads(session.booted, done._replace(examples=()), manifests),
         findings=tuple(findings),
         faults=faults(done, etcd_catalog()),
-        notes=tuple(msgspec.convert(one, NoteResult, from_attributes=True) for one in notes),
+        notes=note_results(notes),
         not_modelled=tuple(not_modelled(loaded, request.settings.webhooks)),
         assumptions=assumptions(system, session.booted, request.settings),
         command=request.command,
@@ -92,6 +111,13 @@ def result_of(
         properties=user_property_results(system.properties, done.examples),
         store=part,
     )
+
+
+def _without_faults(request: RunRequest, prepared: Prepared) -> CampaignRun:
+    """Simulate a run without faults. Only such a run tells that an application never comes up, and why."""
+    case = Case(CaseKind.LEVEL1, Scenario(seed=request.seed), prepared.system.topology.masters)
+    calm, _ = example(Variants(prepared.system, prepared.booted, request.seed), 0, case)
+    return CampaignRun((calm,), (0, 0), (0, 0), False)
 
 
 def without_remarks(found: Sequence[Found]) -> list[Found]:

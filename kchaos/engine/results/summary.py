@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 import msgspec
@@ -12,10 +13,11 @@ from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.results.recovery import recoveries
-from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, WorkloadResult
+from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, NoteResult, WorkloadResult
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.manifests.notes import Note
 from kchaos.nemesis.fault import Catalog
 
 
@@ -110,6 +112,13 @@ def faults(done: CampaignRun, kinds: Catalog[Cluster] | None = None) -> tuple[Fa
         FaultResult(name=kind.name, summary=kind.summary, exercised=row[0], bit=row[1], inert=row[2])
         for kind in kinds or catalog()
         if (row := found.get(kind.name, []))
+    )
+
+
+def note_results(notes: Sequence[Note]) -> tuple[NoteResult, ...]:
+    """Return the notes about the input as a result has them."""
+    return tuple(
+        NoteResult(rule=n.rule, level=n.level, file=n.file, line=n.line, message=n.message, hint=n.hint) for n in notes
     )
 
 
