@@ -20,7 +20,8 @@ from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.scenario_checks import scope_of
 from kchaos.engine.simulation.session import Session
-from kchaos.engine.statemachine.stores import Choice, Store, store_of
+from kchaos.engine.statemachine.memory_store import Store
+from kchaos.engine.statemachine.stores import Choice, store_of
 from kchaos.engine.story.sentences import story
 from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import HarnessError, InvalidScenario

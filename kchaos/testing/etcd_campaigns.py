@@ -23,8 +23,9 @@ from kchaos.engine.results.saved_failure import FailureToSave, write
 from kchaos.engine.statemachine.definition import accepted_by
 from kchaos.engine.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
 from kchaos.engine.statemachine.etcd_store import EtcdStore, Histories
+from kchaos.engine.statemachine.memory_store import Store
 from kchaos.engine.statemachine.report import step_lines
-from kchaos.engine.statemachine.stores import RERUNS, Store
+from kchaos.engine.statemachine.stores import RERUNS
 from kchaos.errors import InvalidScenario
 from kchaos.history.record import Run
 from kchaos.properties import store as of_store

@@ -23,7 +23,8 @@ from kchaos.engine.request import RunRequest
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.session import ClusterCheck
-from kchaos.engine.statemachine.stores import CHOICES, Choice, Store, store_of
+from kchaos.engine.statemachine.memory_store import Store
+from kchaos.engine.statemachine.stores import CHOICES, Choice, store_of
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import DEFAULT

@@ -27,7 +27,7 @@ from kchaos.engine.on_etcd.session import EtcdSession
 from kchaos.engine.on_etcd.story import story_of
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import ClusterCheck, Outcome, Session
-from kchaos.engine.statemachine.stores import Store
+from kchaos.engine.statemachine.memory_store import Store
 from kchaos.engine.support.output import write_all
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario

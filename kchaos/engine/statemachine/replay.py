@@ -19,7 +19,8 @@ from kchaos.engine.simulation.session import ClusterCheck, run
 from kchaos.engine.simulation.system import PROPERTIES, inputs_of
 from kchaos.engine.statemachine.definition import Definition, NotCheckable, accepted_by, definition_of, texts_of
 from kchaos.engine.statemachine.failure import Undecided
-from kchaos.engine.statemachine.stores import RERUNS, Choice, Store, check_reruns, store_of
+from kchaos.engine.statemachine.memory_store import Store
+from kchaos.engine.statemachine.stores import RERUNS, Choice, check_reruns, store_of
 from kchaos.engine.story.sentences import story
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.manifests.load import load
