@@ -26,7 +26,7 @@ from kchaos.engine.statemachine.definition import Definition, NotCheckable
 from kchaos.engine.statemachine.etcd_reruns import SHRINKS, Reruns, for_etcd, on_system, program_warnings, up_to
 from kchaos.engine.statemachine.etcd_store import EtcdStore, Trial
 from kchaos.engine.statemachine.failure import Broken, Undecided
-from kchaos.engine.statemachine.search import BudgetSpent, Failed, Overrides, Stopped, profile, search_with, size_of
+from kchaos.engine.statemachine.searching import BudgetSpent, Failed, Overrides, Stopped, profile, search_with, size_of
 from kchaos.engine.statemachine.stores import check_reruns
 from kchaos.errors import InvalidScenario, Location
 from kchaos.scenario import load

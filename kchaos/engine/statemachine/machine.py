@@ -33,7 +33,8 @@ from kchaos.engine.simulation.cluster_view import ClusterView
 from kchaos.engine.simulation.session import Outcome
 from kchaos.engine.statemachine.definition import Definition, definition_of
 from kchaos.engine.statemachine.failure import Broken, Undecided, type_for
-from kchaos.engine.statemachine.search import DEFAULT_CORPUS, DEFAULT_STEPS, explore
+from kchaos.engine.statemachine.search import DEFAULT_CORPUS, explore
+from kchaos.engine.statemachine.searching import DEFAULT_STEPS
 from kchaos.engine.statemachine.stores import RERUNS
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.models.api.tree import Obj

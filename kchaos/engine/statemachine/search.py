@@ -10,15 +10,14 @@ import os
 import re
 import time
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING
 
 import hypothesis
 import msgspec
 from hypothesis.errors import FlakyStrategyDefinition
-from hypothesis.stateful import run_state_machine_as_test
 
 from kchaos.check.property import Property, Violation
 from kchaos.engine.findings.shrink_system import ShrinkGoal, SystemCache, shrink_scenario
@@ -29,45 +28,25 @@ from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.statemachine.definition import Definition, NotCheckable, definition_of
 from kchaos.engine.statemachine.failure import Broken
 from kchaos.engine.statemachine.report import SUFFIX, current_test, file_of, key_of, step_lines, title, to_save
-from kchaos.engine.statemachine.stores import Choice
+from kchaos.engine.statemachine.searching import (
+    DEFAULT_STEPS,
+    BudgetSpent,
+    Failed,
+    Overrides,
+    Stopped,
+    profile,
+    search_with,
+    size_of,
+)
 from kchaos.engine.story.sentences import story
 from kchaos.engine.support.signals import handling_signals
 from kchaos.errors import HarnessError, InvalidScenario, Location
-from kchaos.scenario import Scenario, load
+from kchaos.scenario import load
 
 if TYPE_CHECKING:
     from kchaos.engine.statemachine.machine import ClusterMachine
 
 DEFAULT_CORPUS = "kchaos-corpus"
-DEFAULT_STEPS = 20
-
-
-class Overrides(NamedTuple):
-    """Options of a test run that override those of the class. None keeps the class's value."""
-
-    seed: int | None = None
-    """Seed for generating examples."""
-    examples: int | None = None
-    seconds: float | None = None
-    """No new example starts after this many seconds of real time."""
-    corpus: Path | None = None
-    replay: Path | None = None
-    """Run only this saved failure."""
-    store: Choice | None = None
-    out: Path = Path(".kchaos")
-    """Where the histories of failures on etcd are kept."""
-
-
-class Failed(AssertionError):
-    """A ClusterMachine found a violation. The message is the full report."""
-
-
-class Stopped(KeyboardInterrupt):
-    """A search was interrupted after it found a violation. The failure is saved, and the message reports it."""
-
-
-class BudgetSpent(BaseException):
-    """The time or the shrinking tries are spent. Not an Exception, which Hypothesis would count as a failure."""
 
 
 class _Search:
@@ -107,17 +86,6 @@ class _Search:
             self.best = broken
         elif broken.property.id == self.best.property.id and size_of(broken.scenario) < size_of(self.best.scenario):
             self.best = broken
-
-
-def size_of(scenario: Scenario) -> tuple[int, float]:
-    """Return what makes one scenario smaller than another."""
-    return len(scenario.steps), scenario.budget.chaos_at_least_s
-
-
-def search_with(make: Callable[[], ClusterMachine], settings: hypothesis.settings) -> None:
-    """Run the state machine with at least half of its steps. Hypothesis often stops too early to find anything."""
-    least = settings.stateful_step_count // 2
-    run_state_machine_as_test(make, settings=settings, _min_steps=least)  # type: ignore[arg-type]  # any factory will do
 
 
 def explore(
@@ -305,24 +273,3 @@ def _input_options(machine: type[ClusterMachine], subject: Definition) -> str:
 
 def _identifier(scenario: Path) -> str:
     return re.sub(r"\W+", "_", scenario.name.removesuffix(SUFFIX))
-
-
-def profile(machine: type[ClusterMachine], base: hypothesis.settings | None) -> hypothesis.settings:
-    """Return the Hypothesis settings for a run, independent of the loaded profile.
-
-    Under CI=1, Hypothesis loads a profile that generates the same examples every time, but a chaos test should keep
-    trying new ones. ``base`` is the user's ``TestShop.settings``; it supplies the number of examples and steps, the
-    phases and the verbosity.
-    """
-    fixed: dict[str, Any] = {
-        "derandomize": False,
-        "database": None,
-        "deadline": None,
-        "print_blob": False,
-        "report_multiple_bugs": False,
-        "suppress_health_check": list(hypothesis.HealthCheck),
-    }
-    if base is not None:
-        return hypothesis.settings(base, **fixed)
-    phases = (hypothesis.Phase.generate, hypothesis.Phase.shrink)
-    return hypothesis.settings(max_examples=machine.examples, stateful_step_count=machine.steps, phases=phases, **fixed)

@@ -22,7 +22,8 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build
-from kchaos.engine.statemachine.search import Failed, explore
+from kchaos.engine.statemachine.search import explore
+from kchaos.engine.statemachine.searching import Failed
 from kchaos.history.record import Mark, Write
 from kchaos.models.manifests.load import Text
 from kchaos.properties.user.declared import Declared, property_of

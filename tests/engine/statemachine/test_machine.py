@@ -20,7 +20,8 @@ from kchaos import ClusterMachine, eventually, invariant, replay
 from kchaos.engine.simulation.session import Outcome, run
 from kchaos.engine.statemachine.definition import definition_of
 from kchaos.engine.statemachine.failure import Broken
-from kchaos.engine.statemachine.search import Failed, Stopped, explore, profile, search_with
+from kchaos.engine.statemachine.search import explore
+from kchaos.engine.statemachine.searching import Failed, Stopped, profile, search_with
 from kchaos.errors import InvalidScenario
 from kchaos.models.faults.catalog import catalog
 from kchaos.scenario import load
