@@ -14,20 +14,9 @@ from kchaos import __version__
 from kchaos.engine.support.output import discard_stdout
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
+from kchaos.options.etcd import etcd
+from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
 from kchaos.reports.formats import FORMATS
-
-
-class _NonEmptyPath(click.Path):
-    """A path that must not be empty: an unset shell variable would otherwise mean the current folder."""
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """Return the path (a callback of click)."""
-        if not str(value).strip():
-            self.fail("the name is empty; write `.` for this folder", param, ctx)
-        return super().convert(value, param, ctx)
-
-
-PATH = _NonEmptyPath(path_type=Path)
 
 
 APPLICATION = (
@@ -78,11 +67,6 @@ APPLICATION = (
 )
 """Options for an application's files, nodes and assumptions, shared by all commands that read them."""
 
-BACKENDS, MEMBERS = click.Choice(["process", "containers"]), click.Choice(["1", "3", "5"])
-_binary = click.option(
-    "--binary", type=_NonEmptyPath(), metavar="PATH", help="The etcd to run as processes. Default: etcd on PATH."
-)
-_image = click.option("--image", metavar="NAME", help="The etcd image to run in containers. Default: the official one.")
 _formats = click.option(
     "-o",
     "--output",
@@ -112,6 +96,9 @@ def cli() -> None:
       kchaos shrink FILE        reduce it to the smallest scenario
       kchaos explain FILE       show what happened (`kchaos explain KC202` describes a rule)
     """
+
+
+cli.add_command(etcd)
 
 
 @cli.command()
@@ -152,8 +139,8 @@ def cli() -> None:
 )
 @click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process.")
 @click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3.")
-@_binary
-@_image
+@binary_option
+@image_option
 @click.option("--speed", type=float, metavar="1..60", help="With --store etcd: shorten waits by this. Default: 10.")
 @click.option("--shard", metavar="1/4", help="Run this part only; `kchaos report` merges the results of all parts.")
 @click.option("--seed", type=click.IntRange(0), default=0, show_default=True, help="Seed for all random choices.")
@@ -203,8 +190,8 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
 )
 @_application
 @click.option("--backend", type=BACKENDS, help="For a scenario on etcd: how to run the members. Default: as saved.")
-@_binary
-@_image
+@binary_option
+@image_option
 @click.option("--json", "as_json", is_flag=True, help="Print digest and violations as JSON.")
 @click.option("--save", type=PATH, help="Write the run (JSON Lines) to this file.")
 def replay(file: Path, paths: tuple[str, ...], as_json: bool, save: Path | None, **options: Any) -> int:
@@ -242,89 +229,6 @@ def explain(what: str) -> int:
     from kchaos.commands.replay import explain as do
 
     return do(what)
-
-
-@cli.group(invoke_without_command=True)
-@click.pass_context
-@click.option(
-    "--backend",
-    type=BACKENDS,
-    default="process",
-    show_default=True,
-    help="Local processes (etcd and toxiproxy-server on PATH), or containers (Docker).",
-)
-@click.option("--members", type=MEMBERS, default="3", show_default=True, help="Members of the cluster.")
-@_binary
-@_image
-@click.option(
-    "--faults",
-    metavar="LIST",
-    help="Only these faults, separated by commas (`kchaos faults --of etcd`; `none` for none); "
-    "if one never has an effect, the verdict is unknown. Default: all.",
-)
-@click.option(
-    "--budget",
-    default="60s",
-    show_default=True,
-    metavar="60s|10m",
-    help="How long to inject faults. Startup, settling and final reads take extra time.",
-)
-@click.option(
-    "--seed",
-    type=click.IntRange(0),
-    default=0,
-    show_default=True,
-    help="Seed for operations and faults. The real cluster's behaviour still varies.",
-)
-@click.option(
-    "--clients", type=click.IntRange(1, 1000), default=24, show_default=True, help="Number of concurrent clients."
-)
-@click.option(
-    "--rate",
-    type=click.FloatRange(0, min_open=True),
-    help="Maximum operations per second over all clients. Default: unlimited.",
-)
-@click.option("--keep", is_flag=True, help="Keep the members' logs even when nothing is wrong.")
-@click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd.md).")
-@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
-def etcd(context: click.Context, /, **options: Any) -> int:
-    """Run a real etcd cluster under faults. Check linearizability, durability, watches and that members agree.
-
-    \b
-    kchaos etcd --budget 30s          three local processes, Toxiproxy between them
-    kchaos etcd --backend containers  the same with the official images
-    kchaos etcd check RUN             check a saved run again
-
-    \b
-    Exit codes: 0 pass, 1 a property is violated, 2 wrong usage, 3 unknown, 4 kchaos could not run.
-    """
-    if context.invoked_subcommand is not None:
-        given = [
-            name for name in options if context.get_parameter_source(name) is not click.core.ParameterSource.DEFAULT
-        ]
-        if given:
-            flag = f"--{given[0].replace('_', '-')}"
-            raise click.UsageError(
-                f"{flag} has no effect before {context.invoked_subcommand}: "
-                "put it after, if the subcommand has that option"
-            )
-        return 0
-    from kchaos.commands.etcd import etcd as do
-
-    return do(options)
-
-
-@etcd.command()
-@click.argument("file", type=PATH, metavar="RUN")
-@click.option("--out", type=PATH, help="Folder for the report. Default: beside RUN.")
-@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
-@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
-def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
-    """Check a saved run again: etcd.run.jsonl, or the cluster.run.jsonl of `kchaos run --store etcd`."""
-    from kchaos.commands.etcd import check as do
-
-    return do(file, out, as_json, quiet)
 
 
 @cli.command()

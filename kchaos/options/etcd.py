@@ -1,0 +1,93 @@
+"""Declares `kchaos etcd` and its subcommands."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
+
+
+@click.group(invoke_without_command=True)
+@click.pass_context
+@click.option(
+    "--backend",
+    type=BACKENDS,
+    default="process",
+    show_default=True,
+    help="Local processes (etcd and toxiproxy-server on PATH), or containers (Docker).",
+)
+@click.option("--members", type=MEMBERS, default="3", show_default=True, help="Members of the cluster.")
+@binary_option
+@image_option
+@click.option(
+    "--faults",
+    metavar="LIST",
+    help="Only these faults, separated by commas (`kchaos faults --of etcd`; `none` for none); "
+    "if one never has an effect, the verdict is unknown. Default: all.",
+)
+@click.option(
+    "--budget",
+    default="60s",
+    show_default=True,
+    metavar="60s|10m",
+    help="How long to inject faults. Startup, settling and final reads take extra time.",
+)
+@click.option(
+    "--seed",
+    type=click.IntRange(0),
+    default=0,
+    show_default=True,
+    help="Seed for operations and faults. The real cluster's behaviour still varies.",
+)
+@click.option(
+    "--clients", type=click.IntRange(1, 1000), default=24, show_default=True, help="Number of concurrent clients."
+)
+@click.option(
+    "--rate",
+    type=click.FloatRange(0, min_open=True),
+    help="Maximum operations per second over all clients. Default: unlimited.",
+)
+@click.option("--keep", is_flag=True, help="Keep the members' logs even when nothing is wrong.")
+@click.option("--out", type=PATH, help="Folder for run, result and report. Default: .kchaos/etcd.")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document (docs/etcd.md).")
+@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
+def etcd(context: click.Context, /, **options: Any) -> int:
+    """Run a real etcd cluster under faults. Check linearizability, durability, watches and that members agree.
+
+    \b
+    kchaos etcd --budget 30s          three local processes, Toxiproxy between them
+    kchaos etcd --backend containers  the same with the official images
+    kchaos etcd check RUN             check a saved run again
+
+    \b
+    Exit codes: 0 pass, 1 a property is violated, 2 wrong usage, 3 unknown, 4 kchaos could not run.
+    """
+    if context.invoked_subcommand is not None:
+        given = [
+            name for name in options if context.get_parameter_source(name) is not click.core.ParameterSource.DEFAULT
+        ]
+        if given:
+            flag = f"--{given[0].replace('_', '-')}"
+            raise click.UsageError(
+                f"{flag} has no effect before {context.invoked_subcommand}: "
+                "put it after, if the subcommand has that option"
+            )
+        return 0
+    from kchaos.commands.etcd import etcd as do
+
+    return do(options)
+
+
+@etcd.command()
+@click.argument("file", type=PATH, metavar="RUN")
+@click.option("--out", type=PATH, help="Folder for the report. Default: beside RUN.")
+@click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON document.")
+@click.option("-q", "--quiet", is_flag=True, help="Print the verdict only.")
+def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
+    """Check a saved run again: etcd.run.jsonl, or the cluster.run.jsonl of `kchaos run --store etcd`."""
+    from kchaos.commands.etcd import check as do
+
+    return do(file, out, as_json, quiet)
