@@ -2,6 +2,7 @@
 
 import random
 
+from kchaos.models.api.errors import ApiError
 from kchaos.models.apiserver.registry import Registry
 from kchaos.models.apiserver.watchcache import WatchCache
 from kchaos.models.client.informer import Informer
@@ -89,7 +90,14 @@ def watch_resumes_one_late(patch):
 def watch_resumes_one_early(patch):
     """A resumed watch repeats nothing."""
     opened = WatchCache.open
-    patch.setattr(WatchCache, "open", lambda self, watcher, since: opened(self, watcher, max(0, since - 1)))
+
+    def early(self, watcher, since):
+        try:
+            return opened(self, watcher, max(0, since - 1))
+        except ApiError:  # before the server's start: informers would list and watch forever, and no time would pass
+            return opened(self, watcher, since)
+
+    patch.setattr(WatchCache, "open", early)
 
 
 @PLANTED.caught_by("KC414", WEB)
