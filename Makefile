@@ -31,6 +31,7 @@ help:
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
 	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian)"
 	@echo "                 with ALSO=kube-apiserver build that too, for make soak"
+	@echo "                 with ETCD='3.5.16 3.6.4' build those versions of etcd and etcdutl too"
 
 venv: $(STAMP)
 
@@ -96,7 +97,7 @@ screenshots: venv
 	$(BIN)/python tools/screenshots.py
 
 tools: venv
-	bash tools/install.sh
+	ETCD="$(ETCD)" bash tools/install.sh
 	$(if $(ALSO),bash tools/servers.sh "$(ALSO)")
 
 clean:

@@ -17,6 +17,15 @@ if ! command -v chromium >/dev/null && ! command -v google-chrome >/dev/null; th
   fi
 fi
 
+if ! command -v strace >/dev/null; then
+  if command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]; then
+    apt-get update -q
+    DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends strace
+  else
+    echo "not installed: strace (needs apt-get and root)" >&2
+  fi
+fi
+
 # Debian's own Python has `venv` in a package of its own
 if [ -x /usr/bin/python3 ] && ! /usr/bin/python3 -c 'import ensurepip' 2>/dev/null; then
   if command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]; then
@@ -64,5 +73,13 @@ fi
 for server in etcd-3.4 etcd-3.5.1 etcd-3.6 toxiproxy; do
   name="${server/#toxiproxy/toxiproxy-server}"
   if [ ! -x ".tools/bin/$name" ]; then bash tools/servers.sh "$server" || true; fi
+done
+newest="$(awk '$1 == "go.etcd.io/etcd/server/v3" { print substr($2, 2) }' tools/servers/go.mod)"
+if [ ! -x ".tools/bin/etcdutl-$newest" ]; then bash tools/servers.sh "etcdutl-$newest" || true; fi
+if [ -x ".tools/bin/etcdutl-$newest" ]; then ln -sfn "etcdutl-$newest" .tools/bin/etcdutl; fi
+for version in ${ETCD:-}; do # these were asked for, so a missing etcd is an error
+  version="${version#v}"
+  if [ ! -x ".tools/bin/etcd-$version" ]; then bash tools/servers.sh "etcd-$version"; fi
+  if [ ! -x ".tools/bin/etcdutl-$version" ]; then bash tools/servers.sh "etcdutl-$version" || true; fi
 done
 bash tools/docker.sh || true

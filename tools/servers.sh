@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.5.1|etcd-3.6|toxiproxy|kube-apiserver`. Says what it
-# lacks, and exits 1, where it can't. Several versions of etcd lie side by side as etcd-3.4, etcd-3.5.1, etcd-3.6; plain
-# etcd is the newest.
+# Put one real server into .tools/bin: `servers.sh etcd-3.4|etcd-3.6|etcd-X.Y.Z|etcdutl-X.Y.Z|toxiproxy|kube-apiserver`.
+# Says what it lacks, and exits 1, where it can't. Versions of etcd lie side by side; plain etcd is etcd-3.6.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bin="$PWD/.tools/bin"
@@ -44,6 +43,28 @@ case "$1" in
       || lacks "etcd 3.6 (the Go build failed; needs Go $(sed -n 's/^go //p' tools/servers/go.mod) or newer)"
     put "$work/etcd" etcd-3.6
     ln -sfn etcd-3.6 "$bin/etcd"
+    ;;
+  etcd-3.*.* | etcdutl-3.*.*) # any release, with the libraries that it names
+    program="${1%%-*}" version="${1#*-}"
+    command -v go >/dev/null || lacks "$program $version (needs Go)"
+    case "$version" in
+      3.[0-4].*) # before 3.5 a release's tag is no version of a Go module, so a proxy finds it only by its commit
+        [ "$program" = etcd ] || lacks "etcdutl $version (it exists since 3.5; etcdctl restores older snapshots)"
+        module=go.etcd.io/etcd
+        wanted="${ETCD_COMMIT:-$(git ls-remote https://github.com/etcd-io/etcd "refs/tags/v$version^{}" 2>/dev/null | cut -f1 || true)}"
+        [ -n "$wanted" ] || lacks "etcd $version (its commit could not be looked up; give it as ETCD_COMMIT)"
+        ;;
+      *)
+        [ "$program" = etcd ] && module=go.etcd.io/etcd/server/v3 || module=go.etcd.io/etcd/etcdutl/v3
+        wanted="v$version"
+        ;;
+    esac
+    cd "$work"
+    # `go install` refuses a module with replace directives, so etcd becomes a dependency of an empty one
+    go mod init build 2>/dev/null
+    { go get "$module@$wanted" && CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags="-s -w" -o built "$module"; } >log 2>&1 \
+      || { tail -n 5 log >&2; lacks "$program $version (the Go build failed; \`go list -m -versions $module\` lists the versions)"; }
+    put built "$1"
     ;;
   toxiproxy)
     version="$(.venv/bin/python -c 'from kchaos.real.images import TOXIPROXY; print(TOXIPROXY.rpartition(":")[2])')"
