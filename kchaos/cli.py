@@ -18,7 +18,6 @@ from kchaos.options.etcd import etcd
 from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
 from kchaos.reports.formats import FORMATS
 
-
 APPLICATION = (
     click.option(
         "--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: enough for the requests."

@@ -26,8 +26,9 @@ from kchaos.engine.support.output import command_line, discard_stdout, terminal_
 from kchaos.engine.support.signals import ignore_signals
 from kchaos.engine.support.workers import gc_paused
 from kchaos.errors import ExitCode, HarnessError, InvalidScenario, KchaosError
-from kchaos.history.record import Run, digest_of
+from kchaos.history.record import Mark, Run, digest_of
 from kchaos.history.record import load as load_run
+from kchaos.real.launch import Setup
 from kchaos.scenario import Budget, Scenario
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
 OUT = ".kchaos/etcd"
 SYSTEM = "etcd"
 SETTLE_S = 30.0
+BUDGET, UPGRADE_BUDGET = "60s", "4m"
 LIBRARIES = ("grpc", "google.protobuf", "psutil", "testcontainers", "toxiproxy")
 
 
@@ -70,8 +72,9 @@ def etcd(options: dict[str, Any]) -> int:
     from kchaos.real.backends import cluster_of
 
     count = int(options["members"])
-    kinds = _kinds(options["faults"], count)
-    chaos_s = _seconds(options["budget"])
+    programs = _programs(options)
+    kinds = _kinds(options["faults"], count, bool(programs))
+    chaos_s = _seconds(options["budget"] or (UPGRADE_BUDGET if programs else BUDGET))
     if options["rate"] is not None and not math.isfinite(options["rate"]):
         raise InvalidScenario(
             f"--rate {options['rate']} is not a rate", hint="write operations per second, such as 500"
@@ -89,11 +92,15 @@ def etcd(options: dict[str, Any]) -> int:
             "rate": options["rate"],
             "command": command_line(),
         },
-        steps=random_schedule(options["seed"], kinds, members, chaos_s),
+        steps=random_schedule(options["seed"], kinds, members, chaos_s, tuple(programs)),
         budget=Budget(chaos_s=chaos_s, chaos_at_least_s=chaos_s, settle_s=SETTLE_S),
     )
     out: Path = options["out"] or Path(OUT)
-    cluster = cluster_of(options["backend"], count, image=options["image"], binary=options["binary"])
+    first = {name: options[name] for name in ("image", "binary")}
+    if programs:
+        first["binary" if options["backend"] == "process" else "image"] = programs.pop(next(iter(programs)))
+    setup = Setup(programs, short_logs=bool(programs) or any(kind.operation for kind in kinds))
+    cluster = cluster_of(options["backend"], count, setup=setup, **first)
     with claimed(out):
         refuse_foreign(out)
         return _run(cluster, scenario, out, options)
@@ -108,13 +115,16 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
     line = _ProgressLine(errors) if not options["quiet"] else None
     try:
         cluster.start()
+        if scenario.inputs["named"] and "restore" in kinds and (missing := cluster.cannot_restore()):
+            raise HarnessError(missing)
+        upgrades = {"upgrade": "..".join(cluster.setup.upgrades)} if cluster.setup.upgrades else {}
         try:
             run = drive(
                 cluster,
                 scenario,
                 Load(options["clients"], options["rate"]),
                 line,
-                {"python": platform.python_version()},
+                {**upgrades, "python": platform.python_version()},
             )
         except Interrupted as stop:
             _line_off(line)
@@ -141,13 +151,17 @@ def _run(cluster: Cluster, scenario: Scenario, out: Path, options: dict[str, Any
         _line_off(line)
         where = _saved(run, out, errors)  # save first, so that the run survives a failure while checking
         result = _finish(run, where, options, kinds)
-        if options["keep"] or result.exit_code == ExitCode.VIOLATION:
+        if options["keep"] or result.exit_code == ExitCode.VIOLATION or _unfinished(run):
             _keep_logs(cluster, where.parent, errors)
     finally:
         _line_off(line)
         ignore_signals()  # ignore signals, so that the cleanup (about a second) leaves nothing behind
         _stop(cluster, errors)
     return result.exit_code
+
+
+def _unfinished(run: Run) -> bool:
+    return any(isinstance(one, Mark) and one.what in ("unfinished", "gave-up") for one in run.entries)
 
 
 def _stop(cluster: Cluster, errors: Console) -> None:
@@ -207,17 +221,34 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
     return result.exit_code
 
 
-def _kinds(names: str | None, members: int) -> tuple[Any, ...]:
+def _programs(options: dict[str, Any]) -> dict[str, str]:
+    """Return the binary or image of each version that --upgrade names."""
+    from kchaos.engine.etcd.upgrade_plan import programs
+
+    if options["upgrade"] is None:
+        return {}
+    for name in ("binary", "image"):
+        if options[name] is not None:
+            raise InvalidScenario(
+                f"--upgrade and --{name} both say which etcd runs", hint=f"write --upgrade {options[name]}..NEWER"
+            )
+    return programs(options["upgrade"], options["backend"])
+
+
+def _kinds(names: str | None, members: int, upgrading: bool) -> tuple[Any, ...]:
     """Return the requested fault kinds. Raises InvalidScenario if one is unknown or needs more members."""
     from kchaos.engine.etcd.schedule import applicable
     from kchaos.nemesis.etcd.catalog import catalog
 
     known = catalog()
     if names is None or not _named(names):
-        return applicable(tuple(known), members) if names is None or names.strip() == "all" else ()
+        usual = [kind for kind in known if upgrading or kind.klass != "upgrade"]
+        return applicable(usual, members) if names is None or names.strip() == "all" else ()
     requested = tuple(known.get(name.strip()) for name in names.split(",") if name.strip())
     if not requested:
         raise InvalidScenario("--faults names no fault", hint="write for example kill,isolate; `all`, or `none`")
+    if not upgrading and (changing := [kind.name for kind in requested if kind.klass == "upgrade"]):
+        raise InvalidScenario(f"{changing[0]} needs two versions", hint="add for example --upgrade 3.5.21..3.6.4")
     left_out = [kind.name for kind in requested if kind not in applicable(requested, members)]
     if left_out:
         raise InvalidScenario(

@@ -23,6 +23,12 @@ from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_
 @binary_option
 @image_option
 @click.option(
+    "--upgrade",
+    metavar="OLD..NEW",
+    help="Upgrade member after member under load, and go back where etcd allows it. "
+    "Two or more versions (3.5.21..3.6.4), binaries or images.",
+)
+@click.option(
     "--faults",
     metavar="LIST",
     help="Only these faults, separated by commas (`kchaos faults --of etcd`; `none` for none); "
@@ -30,10 +36,9 @@ from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_
 )
 @click.option(
     "--budget",
-    default="60s",
-    show_default=True,
     metavar="60s|10m",
-    help="How long to inject faults. Startup, settling and final reads take extra time.",
+    help="How long to inject faults. Startup, settling, final reads and an upgrade that is not finished take extra "
+    "time. Default: 60s, or 4m with --upgrade.",
 )
 @click.option(
     "--seed",
@@ -60,6 +65,9 @@ def etcd(context: click.Context, /, **options: Any) -> int:
     \b
     kchaos etcd --budget 30s          three local processes, Toxiproxy between them
     kchaos etcd --backend containers  the same with the official images
+    kchaos etcd --upgrade OLD..NEW    rehearse an upgrade
+    kchaos etcd wal DIR               will etcd start on this data, and what is lost?
+    kchaos etcd crash                 cut a member's power after each write
     kchaos etcd check RUN             check a saved run again
 
     \b

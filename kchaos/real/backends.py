@@ -4,13 +4,20 @@ from __future__ import annotations
 
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real.cluster import Clients, Cluster
+from kchaos.real.launch import Setup
 from kchaos.real.leases import CleanupDeferred
 
 BACKENDS = ("process", "containers")
 
 
 def cluster_of(
-    backend: str, size: int, *, binary: str | None = None, image: str | None = None, clients: Clients | None = None
+    backend: str,
+    size: int,
+    *,
+    binary: str | None = None,
+    image: str | None = None,
+    clients: Clients | None = None,
+    setup: Setup | None = None,
 ) -> Cluster:
     """Return a cluster that is not started yet.
 
@@ -24,7 +31,7 @@ def cluster_of(
             )
         from kchaos.real.processes import ProcessCluster
 
-        return ProcessCluster(size, binary or "etcd", hook=_remove_labelled, clients=clients)
+        return ProcessCluster(size, binary or "etcd", hook=_remove_labelled, clients=clients, setup=setup)
     if backend == "containers":
         if binary is not None:
             raise InvalidScenario(
@@ -33,7 +40,7 @@ def cluster_of(
         from kchaos.real import images
         from kchaos.real.containers import ContainerCluster
 
-        return ContainerCluster(size, image or images.ETCD, clients=clients)
+        return ContainerCluster(size, image or images.ETCD, clients=clients, setup=setup)
     raise InvalidScenario(f"there is no backend {backend!r}", hint=f"write {' or '.join(BACKENDS)}")
 
 

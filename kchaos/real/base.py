@@ -12,11 +12,15 @@ from typing import Self
 
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real.cluster import Clients
+from kchaos.real.launch import SNAPSHOT_EVERY, Launch, Setup, with_short_log
 from kchaos.real.links import Pair, ToxicLinks
 from kchaos.real.ports import HOST, Ports
+from kchaos.real.startup import FLAGS
 from kchaos.real.traffic import Traffic
 
 SIZES = (1, 3, 5)
+STOPS_WITHIN_S = 20.0
+"""How long a member may take to shut down. It waits up to 7 s for its clients, and as long for a new leader."""
 
 
 OUTSIDE = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
@@ -55,7 +59,7 @@ class Base(ABC):
     ``flags`` are passed to each etcd after those of kchaos. Raises InvalidScenario for an unsupported size or client.
     """
 
-    def __init__(self, size: int, flags: Sequence[str], clients: Clients | None) -> None:
+    def __init__(self, size: int, flags: Sequence[str], clients: Clients | None, setup: Setup | None = None) -> None:
         if size not in SIZES:
             raise InvalidScenario(f"a cluster of {size} members is not supported", hint="1, 3 or 5")
         self.members = tuple(f"m{index}" for index in range(1, size + 1))
@@ -65,6 +69,8 @@ class Base(ABC):
         self._link_ports: dict[Pair, int] = {}
         """The port on this host of each (client, member)."""
         self._flags = tuple(flags)
+        self.setup = setup or Setup()
+        self._launches: dict[str, Launch] = {}
         self._versions: dict[str, str] = {}
         self._links: ToxicLinks | None = None
         self._lock = threading.RLock()
@@ -94,6 +100,52 @@ class Base(ABC):
             raise HarnessError("the cluster is not started")
         return f"{HOST}:{self._link_ports[client, member]}"
 
+    def launch(self, member: str) -> Launch:
+        """Return how a member is started next."""
+        self._check_member(member)
+        return self._launches.get(member, Launch())
+
+    def configure(self, member: str, launch: Launch) -> None:
+        """Set how a member is started next."""
+        self._check_member(member)
+        self._launches[member] = launch
+
+    def version(self, member: str) -> str:
+        """Return the version of etcd that a member is started with next."""
+        return self.launch(member).version or self._versions["etcd"]
+
+    def peer_url(self, member: str, address: int | None = None) -> str:
+        """Return the URL that peers dial for one of a member's addresses, by default its present one."""
+        address = self.launch(member).address if address is None else address
+        return f"http://{self._peer_address(self.members.index(member) + 1, address)}"
+
+    @abstractmethod
+    def _peer_address(self, number: int, address: int) -> str:
+        """Return host:port of one address of the member with this number (from 1)."""
+
+    def _identity_flags(self, member: str, token: str) -> list[str]:
+        """Return the flags that place a member in its cluster. etcd and `snapshot restore` both take them."""
+        peers = self.launch(member).joins or self.members
+        return [
+            *("--name", member),
+            *("--initial-advertise-peer-urls", self.peer_url(member)),
+            *("--initial-cluster", ",".join(f"{one}={self.peer_url(one)}" for one in peers)),
+            *("--initial-cluster-token", token),
+        ]
+
+    def _launch_flags(self, member: str, token: str) -> list[str]:
+        """Return all flags of a member but its folder and where it listens."""
+        launch = self.launch(member)
+        short = self.setup.short_logs and member in with_short_log(self.members)
+        return [
+            *self._identity_flags(member, token),
+            *("--initial-cluster-state", "existing" if launch.joins else "new"),
+            *["--force-new-cluster"] * launch.force_new,
+            *[f"--snapshot-count={SNAPSHOT_EVERY}"] * short,
+            *FLAGS,
+            *self._flags,
+        ]
+
     def start(self) -> None:
         """Start the cluster, and wait until every member serves a linearizable read.
 
@@ -110,6 +162,7 @@ class Base(ABC):
         with self._lock:
             self._stopping.clear()
             self._clean()
+            self._launches.clear()
 
     @abstractmethod
     def _bring_up(self) -> None:

@@ -62,6 +62,14 @@ def _find(name: str, label: str, install_hint: str) -> str:
     return str(Path(path).absolute())
 
 
+def exists(name: str) -> bool:
+    """Return whether there is a program with this path, or with this name where etcd is looked for."""
+    try:
+        return bool(_find(name, "", ""))
+    except HarnessError:
+        return False
+
+
 def etcd(binary: str = "etcd") -> tuple[str, str]:
     """Return etcd's path and version.
 

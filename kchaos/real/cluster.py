@@ -1,8 +1,8 @@
 """The interface of a real etcd cluster, whether it runs as local processes or in containers.
 
-All calls are synchronous, so asyncio code makes them in a thread. Except for :meth:`Cluster.start` they take well under
-a second. A problem of the environment raises a one-sentence :class:`kchaos.errors.HarnessError` that says how to fix
-it.
+All calls are synchronous, so asyncio code makes them in a thread. Starting, shutting down and restoring take seconds,
+the rest well under one. A problem of the environment raises a one-sentence :class:`kchaos.errors.HarnessError` that
+says how to fix it.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from kchaos.errors import HarnessError
+from kchaos.real.launch import Launch, Setup
 
 Undo = Callable[[], None]
 Clients = Mapping[str, Sequence[str]]
@@ -85,6 +86,10 @@ class Cluster(Protocol):
     def versions(self) -> Mapping[str, str]:
         """Return etcd, toxiproxy and backend, and for containers docker and image. Empty before the start."""
 
+    @property
+    def setup(self) -> Setup:
+        """Return what it was given for upgrades and maintenance."""
+
     def start(self) -> None:
         """Start, and wait until every member serves a linearizable read. Raises HarnessError, after cleaning up."""
 
@@ -102,6 +107,30 @@ class Cluster(Protocol):
 
     def kill(self, member: str) -> None:
         """Send SIGKILL to a member, if it is running, and wait until it is gone."""
+
+    def shut_down(self, member: str) -> bool:
+        """Send SIGTERM to a member and wait until it is gone. Return False if it hung and had to be killed."""
+
+    def launch(self, member: str) -> Launch:
+        """Return how a member is started next."""
+
+    def configure(self, member: str, launch: Launch) -> None:
+        """Set how a member is started next. Its old address stops working at once."""
+
+    def version(self, member: str) -> str:
+        """Return the version of etcd that a member is started with next."""
+
+    def peer_url(self, member: str, address: int | None = None) -> str:
+        """Return the URL that peers dial for one of a member's addresses, by default its present one."""
+
+    def cannot_restore(self) -> str:
+        """Return what is missing to restore a snapshot with the members' version, or "" if nothing is."""
+
+    def restore(self, snapshot: bytes) -> None:
+        """Replace the data of all members, which must be down, by a new cluster made from a snapshot."""
+
+    def database_exists(self, member: str) -> bool | None:
+        """Return whether the database file that a member has open still exists. None if that can't be seen."""
 
     def restart(self, member: str) -> None:
         """Restart a killed member with its data, without waiting until it serves.

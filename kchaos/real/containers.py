@@ -31,6 +31,7 @@ from kchaos.real.base import Base, from_outside, paused_from_outside
 from kchaos.real.binaries import OLDEST, parse_version
 from kchaos.real.cluster import Clients
 from kchaos.real.daemon import RUN, ContainerSpec, Daemon, ryuk
+from kchaos.real.launch import Setup
 from kchaos.real.leases import Lease, sweep
 from kchaos.real.links import ToxicLinks
 from kchaos.real.logs import exited, reason
@@ -65,8 +66,9 @@ class ContainerCluster(Base):
         toxiproxy: str = images.TOXIPROXY,
         flags: Sequence[str] = (),
         clients: Clients | None = None,
+        setup: Setup | None = None,
     ) -> None:
-        super().__init__(size, flags, clients)
+        super().__init__(size, flags, clients, setup)
         self._image = image or images.ETCD
         self._toxiproxy = toxiproxy
         self._swap_lock = threading.Lock()
@@ -143,6 +145,9 @@ class ContainerCluster(Base):
         }
         if proxied:
             self._versions["toxiproxy"] = servers["m1"].version()
+
+    def _peer_address(self, number: int, address: int) -> str:
+        return f"etcd{number}:{FIRST_LISTEN + number}"
 
     def _start_member(self, member: str) -> DockerContainer:
         """Start a member's Toxiproxy and then its etcd, without waiting for those of the others."""

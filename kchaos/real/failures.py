@@ -30,14 +30,16 @@ REFUSED = frozenset(
         "etcdserver: too many requests",
         COMPACTED,
         "etcdserver: mvcc: required revision is a future revision",
+        "etcdserver: rpc not supported for learner",
     }
 )
 """Errors that etcd returns before it proposes anything, or only for reads.
 
 The first six come from request validation (etcdserver/api/v3rpc/key.go: checkPutRequest, checkTxnRequest,
 checkIntervals), the next two from the top of EtcdServer.processInternalRaftRequestOnce, before Propose
-(etcdserver/v3_server.go). The last two concern the revision of a range, which kchaos never combines with a write. They
-are matched by text because etcd 3.6 gives ``too many requests`` the code UNKNOWN.
+(etcdserver/v3_server.go). Two concern the revision of a range, which kchaos never combines with a write. A learner
+refuses before any handler runs (v3rpc/interceptor.go). They are matched by text because etcd 3.6 gives ``too many
+requests`` the code UNKNOWN.
 """
 
 NOT_CONNECTED = "failed to connect to all addresses"

@@ -29,6 +29,8 @@ _BENIGN = re.compile(
 )
 _LEADER = re.compile(r"^\S+ became leader at term (\d+)")
 _FULL = "no space left on device"
+_REMOVED = "the member has been permanently removed from the cluster"
+_BEGINS = ('"msg":"Running: "', '"msg":"configuring peer listeners"')
 TAKEN = "address already in use"
 _GOROUTINE = re.compile(r"^goroutine \d+ \[")
 _WRONG_FLAG = ("flag provided but not defined", "invalid value ", "flag needs an argument")
@@ -107,7 +109,7 @@ def reason(log: str) -> str:
     lines = log.strip().splitlines()
     if lines and (wrong := next((line for line in lines if line.startswith(_WRONG_FLAG)), "")):
         return wrong[:LONGEST]  # its whole usage follows
-    lines = lines[-60:]
+    removed, lines = _REMOVED in last_start(log), lines[-60:]
     for line in reversed(lines):
         if _FULL in line:
             return (
@@ -119,6 +121,8 @@ def reason(log: str) -> str:
             return f"{found[1] if found else 'its port'} is taken by another program"
     if found_alarms := list(_alarms(lines)):
         return _short(*found_alarms[-1])
+    if removed:
+        return _REMOVED
     messages = [line for line in lines if line and not line.startswith(("\t", "goroutine ", "main.", "runtime."))]
     return _short(messages[-1], _parse_line(messages[-1])) if messages else "it wrote nothing"
 
@@ -130,6 +134,16 @@ def _short(line: str, record: dict[str, Any] | None) -> str:
     return f"{record.get('msg', '')}{f': {error}' if error else ''}"[:LONGEST]
 
 
+def last_start(log: str) -> str:
+    """Return what a member has logged since it was last started."""
+    return log[max(0, *(log.rfind(one) for one in _BEGINS)) :]
+
+
+def snapshots_received(log: str) -> int:
+    """Return how often a member has replaced its database by a leader's."""
+    return log.count('"msg":"applied snapshot"')
+
+
 def outside(log: str) -> bool:
     """Return whether a member exited because of its environment: a full disk, or a port in use."""
     end = "\n".join(log.strip().splitlines()[-60:])
@@ -139,7 +153,8 @@ def outside(log: str) -> bool:
 def disturbed(cluster: Cluster, member: str) -> str:
     """Return a message if a member was ended or paused from outside, or hit a full disk or a used port; else ""."""
     if message := cluster.disturbed(member):
-        return message
+        # A member that believes it was removed stops with exit code 0, like one that was asked to.
+        return "" if _REMOVED in last_start(cluster.log(member)) else message
     if cluster.state(member) == "exited" and outside(log := cluster.log(member)):
         return f"etcd {member} has ended: {reason(log)}"
     return ""

@@ -1,4 +1,4 @@
-"""Lists, removes and adds members through etcd's JSON gateway.
+"""Lists and changes the members through etcd's JSON gateway. All calls raise NotNow.
 
 See https://etcd.io/docs/v3.6/op-guide/runtime-configuration/. A change that timed out may still happen, so only the
 members' lists tell whether it did.
@@ -6,18 +6,10 @@ members' lists tell whether it did.
 
 from __future__ import annotations
 
-import json
-import urllib.error
 from collections.abc import Sequence
-from http.client import HTTPException
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from kchaos.errors import HarnessError
-from kchaos.real.probe import post
-
-
-class NotNow(HarnessError):
-    """A member refused a request or did not answer. It may succeed later."""
+from kchaos.real.gateway import ask
 
 
 class Listed(NamedTuple):
@@ -26,30 +18,32 @@ class Listed(NamedTuple):
     id: int
     name: str
     peer_urls: tuple[str, ...]
+    learner: bool = False
 
 
 def listed(endpoint: str) -> list[Listed]:
-    """Return the members that the member at ``endpoint`` knows. Raises NotNow."""
-    members = _ask(endpoint, "list")["members"]
-    return [Listed(int(one["ID"]), one.get("name", ""), tuple(one["peerURLs"])) for one in members]
+    """Return the members that the voting member at ``endpoint`` knows."""
+    return [
+        Listed(int(one["ID"]), one.get("name", ""), tuple(one.get("peerURLs", ())), bool(one.get("isLearner")))
+        for one in ask(endpoint, "cluster/member/list").get("members", ())
+    ]
 
 
 def remove(endpoint: str, member_id: int) -> None:
-    """Remove a member from the cluster. Raises NotNow."""
-    _ask(endpoint, "remove", ID=str(member_id))
+    """Remove a member from the cluster."""
+    ask(endpoint, "cluster/member/remove", ID=str(member_id))
 
 
-def add(endpoint: str, peer_urls: Sequence[str]) -> None:
-    """Add a voting member. Raises NotNow, for one until ``endpoint`` has been connected to all its peers for 5 s."""
-    _ask(endpoint, "add", peerURLs=peer_urls)
+def add(endpoint: str, peer_urls: Sequence[str], learner: bool = False) -> None:
+    """Add a member. etcd refuses until ``endpoint`` has been connected to its peers for 5 s."""
+    ask(endpoint, "cluster/member/add", peerURLs=peer_urls, isLearner=learner)
 
 
-def _ask(endpoint: str, verb: str, **body: Any) -> Any:
-    try:
-        try:
-            return post(endpoint, f"cluster/member/{verb}", body)
-        except urllib.error.HTTPError as error:
-            with error:
-                raise NotNow(f"{endpoint} refused `member {verb}`: {json.load(error).get('message')}") from error
-    except (OSError, HTTPException, ValueError) as error:
-        raise NotNow(f"{endpoint} did not answer `member {verb}`: {error}") from error
+def promote(endpoint: str, member_id: int) -> None:
+    """Give a learner a vote. etcd refuses until it has caught up."""
+    ask(endpoint, "cluster/member/promote", ID=str(member_id))
+
+
+def update(endpoint: str, member_id: int, peer_urls: Sequence[str]) -> None:
+    """Change where the others reach a member."""
+    ask(endpoint, "cluster/member/update", ID=str(member_id), peerURLs=peer_urls)

@@ -23,19 +23,19 @@ PEER_TROUBLE = (
 """Counters that rise when a connection to a peer breaks, or a message to it can't be sent."""
 _SAMPLE = re.compile(r"^(\w+)(?:\{[^}]*\})? (\S+)$", re.MULTILINE)
 # members are local: ignore proxy settings
-_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def post(endpoint: str, path: str, body: Mapping[str, Any], timeout_s: float = TIMEOUT_S) -> Any:
     """Return the answer of etcd's JSON gateway to ``/v3/path``. Raises OSError, HTTPException or ValueError."""
-    with _OPENER.open(f"http://{endpoint}/v3/{path}", json.dumps(body).encode(), timeout_s) as response:
+    with DIRECT.open(f"http://{endpoint}/v3/{path}", json.dumps(body).encode(), timeout_s) as response:
         return json.load(response)
 
 
 def serves(endpoint: str, timeout_s: float = TIMEOUT_S) -> bool:
     """Return whether a member serves a linearizable read, which is what ``/health`` checks."""
     try:
-        with _OPENER.open(f"http://{endpoint}/health", timeout=timeout_s) as response:
+        with DIRECT.open(f"http://{endpoint}/health", timeout=timeout_s) as response:
             return bool(response.status == 200)
     except (OSError, HTTPException):  # refused, reset, timed out, truncated, or 503
         return False
@@ -53,7 +53,7 @@ def counters(text: str, names: tuple[str, ...] = PEER_TROUBLE) -> Mapping[str, f
 def peer_failures(endpoint: str, timeout_s: float = TIMEOUT_S) -> float | None:
     """Return how often a member's peer connections broke or failed since it started; None if it does not respond."""
     try:
-        with _OPENER.open(f"http://{endpoint}/metrics", timeout=timeout_s) as response:
+        with DIRECT.open(f"http://{endpoint}/metrics", timeout=timeout_s) as response:
             return sum(counters(response.read().decode()).values())
     except (OSError, HTTPException, ValueError):  # includes a page truncated because the member exited
         return None

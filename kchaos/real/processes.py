@@ -18,19 +18,23 @@ import subprocess
 import sys
 import tempfile
 import time
+import uuid
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from kchaos.errors import HarnessError
-from kchaos.real import binaries
-from kchaos.real.base import Base, from_outside, paused_from_outside
+from kchaos.real import binaries, restore_tool
+from kchaos.real.base import STOPS_WITHIN_S, Base, from_outside, paused_from_outside
 from kchaos.real.cluster import Clients
+from kchaos.real.database_file import database_exists
+from kchaos.real.launch import Launch, Setup
 from kchaos.real.leases import Hook, Lease, remove, sweep
 from kchaos.real.links import ToxicLinks
 from kchaos.real.logs import TAKEN, exited, reason
 from kchaos.real.ports import HOST, Ports
-from kchaos.real.startup import FLAGS, JOIN, STARTED, not_serving, reads
+from kchaos.real.startup import STARTED, not_serving, reads
 from kchaos.real.toxiproxy import Toxiproxy
 from kchaos.real.traffic import Traffic
 
@@ -43,27 +47,22 @@ TRIES = 3
 """Attempts to start, each with new ports, in case another program takes one first."""
 
 
-def address(index: int) -> str:
-    """Return the address that member number ``index`` (from 1) advertises to its peers."""
-    return f"192.0.2.{index}"
-
-
 class _PortTaken(HarnessError):
     """Another program has taken a port between its choice and its use."""
 
 
+@dataclass
 class Member:
-    """One etcd server: its command line, and its current process if it has one."""
+    """One etcd server: its ports, and its current process if it has one."""
 
-    def __init__(self, name: str, command: Sequence[str], environ: Mapping[str, str], log: Path, client: int) -> None:
-        self.name = name
-        self.command = tuple(command)
-        self.environ = dict(environ)
-        self.log = log
-        self.client = client
-        self.process: subprocess.Popen[bytes] | None = None
-        self.paused = False
-        self.killed = False
+    name: str
+    log: Path
+    client: int
+    peer: int
+    front: int
+    process: subprocess.Popen[bytes] | None = None
+    paused: bool = False
+    killed: bool = False
 
 
 class ProcessCluster(Base):
@@ -82,8 +81,9 @@ class ProcessCluster(Base):
         flags: Sequence[str] = (),
         hook: Hook | None = None,
         clients: Clients | None = None,
+        setup: Setup | None = None,
     ) -> None:
-        super().__init__(size, flags, clients)
+        super().__init__(size, flags, clients, setup)
         self._binary = binary
         self._toxiproxy = toxiproxy
         self._hook = hook
@@ -95,6 +95,8 @@ class ProcessCluster(Base):
         self._ports = Ports()
         self._parts: dict[str, subprocess.Popen[bytes]] = {}
         self._running: dict[str, Member] = {}
+        self._dialled: dict[tuple[str, str], int] = {}
+        """The local port behind what a member dials for a peer."""
         self._links = None
 
     # start and stop
@@ -102,14 +104,14 @@ class ProcessCluster(Base):
     def _bring_up(self) -> None:
         if self._lease is not None:
             raise HarnessError("the cluster is started already")
-        path, version = binaries.etcd(self._binary)
+        self._binary, version = binaries.etcd(self._binary)
         server = binaries.toxiproxy(self._toxiproxy)
         sweep(hook=self._hook)
         for attempt in range(TRIES):
             try:
                 atexit.register(self.stop)
-                self._start(path, server)
                 self._versions |= {"etcd": version, "backend": "process"}
+                self._start(server)
                 return
             except HarnessError as error:
                 self._clean()
@@ -152,7 +154,7 @@ class ProcessCluster(Base):
             self._reset()
             atexit.unregister(self.stop)
 
-    def _start(self, etcd: str, server: str) -> None:
+    def _start(self, server: str) -> None:
         lease = self._lease = Lease()
         folder = self._folder = Path(tempfile.gettempdir()).absolute() / f"kchaos-etcd-{lease.id}"
         lease.own_folder(folder)
@@ -178,47 +180,26 @@ class ProcessCluster(Base):
             self._traffic,
             lambda name: name in self._running and self._running[name].paused,
         )
-        routes = {
-            a: {
-                f"{address(index)}:{PEER_PORT}": peers[b] if a == b else int(proxies[a, b].listen.rpartition(":")[2])
-                for index, b in enumerate(self.members, 1)
-            }
-            for a in self.members
-        }
-        fronts = self._wait_for_front(front, routes)
-        everyone = ",".join(f"{name}=http://{address(index)}:{PEER_PORT}" for index, name in enumerate(self.members, 1))
-        for index, name in enumerate(self.members, 1):
-            command = [
-                etcd,
-                "--name",
-                name,
-                "--data-dir",
-                str(folder / name),
-                "--listen-peer-urls",
-                f"http://{HOST}:{peers[name]}",
-                "--initial-advertise-peer-urls",
-                f"http://{address(index)}:{PEER_PORT}",
-                "--listen-client-urls",
-                f"http://{HOST}:{clients[name]}",
-                "--advertise-client-urls",
-                f"http://{HOST}:{clients[name]}",
-                "--initial-cluster",
-                everyone,
-                "--initial-cluster-token",
-                lease.id,
-                "--initial-cluster-state",
-                "new",
-                *FLAGS,
-                *self._flags,
-            ]
-            # http only: etcd's own client connections, and gRPC, look at HTTPS_PROXY
-            environ = {**binaries.environment(), **lease.environment(), "HTTP_PROXY": f"socks5://{HOST}:{fronts[name]}"}
-            self._running[name] = Member(name, command, environ, folder / f"{name}.log", clients[name])
+        self._dialled = {pair: int(proxies[pair].listen.rpartition(":")[2]) for pair in pairs}
+        self._dialled |= {(name, name): port for name, port in peers.items()}
+        fronts = self._wait_for_front(front)
+        for name in self.members:
+            self._running[name] = Member(name, folder / f"{name}.log", clients[name], peers[name], fronts[name])
         for member in self._running.values():
             self._launch(member)
         self._wait_for_members(lambda member: STARTED in self._text(member.name))
         self._send_to_front(front, "open")  # no need to wait for the reply: members dial again
         self._wait_for_members(lambda member: reads(HOST, member.client))
+
+    def _peer_address(self, number: int, address: int) -> str:
+        return f"192.0.2.{10 * address + number}:{PEER_PORT}"
+
+    def _routes(self) -> str:
+        addresses = {name: self.peer_url(name).removeprefix("http://") for name in self.members}
+        return json.dumps({a: {addresses[b]: self._dialled[a, b] for b in self.members} for a in self.members})
+
+    def _program(self, member: str) -> str:
+        return self.setup.upgrades.get(self.launch(member).version, self._binary)
 
     def _run(
         self,
@@ -246,14 +227,24 @@ class ProcessCluster(Base):
 
     def _launch(self, member: Member) -> None:
         assert self._lease is not None and self._folder is not None
+        command = [
+            self._program(member.name),
+            *("--data-dir", str(self._folder / member.name)),
+            *("--listen-peer-urls", f"http://{HOST}:{member.peer}"),
+            *("--listen-client-urls", f"http://{HOST}:{member.client}"),
+            *("--advertise-client-urls", f"http://{HOST}:{member.client}"),
+            *self._launch_flags(member.name, self._lease.id),
+        ]
+        # http only: etcd's own client connections, and gRPC, look at HTTPS_PROXY
+        proxy = {"HTTP_PROXY": f"socks5://{HOST}:{member.front}"}
         with member.log.open("ab") as log:
             # a session of its own: Ctrl-C in a terminal is for kchaos, which then ends its members
             member.process = subprocess.Popen(
-                member.command,
+                command,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env=member.environ,
+                env=binaries.environment() | self._lease.environment() | proxy,
                 cwd=self._folder,
                 start_new_session=True,
             )
@@ -282,11 +273,9 @@ class ProcessCluster(Base):
         except BrokenPipeError:
             self._ended("the SOCKS front", "front")
 
-    def _wait_for_front(
-        self, front: subprocess.Popen[bytes], routes: Mapping[str, Mapping[str, int]]
-    ) -> Mapping[str, int]:
+    def _wait_for_front(self, front: subprocess.Popen[bytes]) -> Mapping[str, int]:
         assert front.stdout is not None
-        self._send_to_front(front, json.dumps(routes))
+        self._send_to_front(front, self._routes())
         line = front.stdout.readline()
         if not line:
             self._ended("the SOCKS front", "front")
@@ -329,6 +318,44 @@ class ProcessCluster(Base):
             process.kill()
             process.wait()
 
+    def shut_down(self, member: str) -> bool:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        with self._lock:
+            process = self._process(member)
+            self._member(member).killed |= process.poll() is None
+            process.terminate()
+        try:
+            process.wait(STOPS_WITHIN_S)
+        except subprocess.TimeoutExpired:
+            self.kill(member)
+            return False
+        return True
+
+    def configure(self, member: str, launch: Launch) -> None:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        super().configure(member, launch)
+        self._send_to_front(self._parts["front"], self._routes())
+
+    def cannot_restore(self) -> str:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        version = self.version("m1")
+        return "" if restore_tool.find(self._program("m1"), version) else restore_tool.missing(version)
+
+    def restore(self, snapshot: bytes) -> None:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        assert self._folder is not None
+        tool, file = restore_tool.find(self._program("m1"), self.version("m1")), self._folder / "snapshot.db"
+        file.write_bytes(snapshot)
+        token = uuid.uuid4().hex  # the members' ids follow from it
+        for member in self.members:
+            self.wipe(member)
+            restore_tool.run(tool, file, self._folder / member, self._identity_flags(member, token))
+
+    def database_exists(self, member: str) -> bool | None:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        process = self._process(member)
+        return database_exists(process.pid) if process.poll() is None else None
+
     def restart(self, member: str) -> None:
         """Restart a stopped member, and wait until it has read its data. Raises HarnessError if it exits at once."""
         with self._lock:
@@ -357,9 +384,7 @@ class ProcessCluster(Base):
             self.kill(member)
             assert self._folder is not None
             remove(self._folder / member)
-            found = self._member(member)
-            if JOIN not in found.command:
-                found.command += (JOIN,)
+            self.configure(member, self.launch(member)._replace(joins=self.members))
         self._traffic.replaced(member)
 
     def pause(self, member: str) -> None:

@@ -5,8 +5,8 @@ One listener per member identifies the source, the requested address identifies 
 Toxiproxy proxy. Nothing after the handshake (RFC 1928: no authentication, CONNECT) is inspected.
 
 The front reads one line of JSON, ``{source: {"address:port": local port}}``, and replies with ``{source: port it
-listens on}``. It refuses all connections until it reads a second line, to which it replies ``open``. It exits when its
-standard input closes, so it never outlives its parent.
+listens on}``. It refuses all connections until it reads a second line, to which it replies ``open``. Each later line
+replaces the routes. It exits when its standard input closes, so it never outlives its parent.
 
 It must start fast, so it imports only the standard library.
 """
@@ -146,7 +146,10 @@ async def serve() -> None:
         opened.set()
         sys.stdout.write("open\n")
         sys.stdout.flush()
-        await loop.run_in_executor(None, sys.stdin.read)
+        while line := await loop.run_in_executor(None, sys.stdin.readline):
+            for source, routes in json.loads(line).items():
+                config[source].clear()
+                config[source].update(routes)
 
 
 if __name__ == "__main__":

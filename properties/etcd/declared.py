@@ -1,4 +1,4 @@
-"""The ten etcd properties: nine must hold under any faults, and one must hold once they are healed."""
+"""The etcd properties. Most must hold under any faults, the others once they are healed."""
 
 from __future__ import annotations
 
@@ -6,10 +6,13 @@ from kchaos.check.property import Guarantee
 from kchaos.history.etcd.anomaly import Judgement, is_write
 from kchaos.history.etcd.durability import durable, is_final_read
 from kchaos.history.etcd.linearize import linearizable
+from kchaos.history.etcd.member_lists import same_members
 from kchaos.history.etcd.members import kept_running, members_agree, recovered
 from kchaos.history.etcd.operations import Operation, Outcome
+from kchaos.history.etcd.operator_marks import MemberList
 from kchaos.history.etcd.revisions import revisions_monotonic
 from kchaos.history.etcd.serializable import past_reads
+from kchaos.history.etcd.starts import databases_exist, new_members_answer, restarts, started_again
 from kchaos.properties.common import declare
 from kchaos.properties.etcd.monitor import EtcdMonitor, RunData
 
@@ -92,9 +95,35 @@ class _NoPanic(EtcdMonitor):
 
 class _Recovers(EtcdMonitor):
     def judge(self, data: RunData) -> Judgement:
-        finals = data.collected.finals
+        absent = data.collected.operator.absent
+        finals = [one for one in data.collected.finals if one.member not in absent]
+        members = [one for one in data.collected.members if one not in absent]
         self.exercised = bool(finals)
-        return recovered(finals, list(data.collected.members), data.activity) if finals else Judgement("ok")
+        return recovered(finals, members, data.activity) if finals else Judgement("ok")
+
+
+class _StartsAgain(EtcdMonitor):
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = any(restarts(data.collected.process_events))
+        return started_again(data.activity, data.collected.operator)
+
+
+class _SameMembers(EtcdMonitor):
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = any(isinstance(one, MemberList) for one in data.collected.operator.membership)
+        return same_members(data.collected.operator)
+
+
+class _NewMemberAnswers(EtcdMonitor):
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = any(one.new for one in data.collected.operator.starts)
+        return new_members_answer(data.collected.operator.starts, data.activity)
+
+
+class _DatabaseExists(EtcdMonitor):
+    def judge(self, data: RunData) -> Judgement:
+        self.exercised = bool(data.collected.operator.databases)
+        return databases_exist(data.collected.operator.databases, data.activity)
 
 
 DOCS = "https://etcd.io/docs/v3.6/"
@@ -181,5 +210,39 @@ PROPERTIES = (
         _Recovers,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
+    ),
+    declare(
+        "KC416",
+        "62",
+        "starts-again",
+        "A member that was stopped cleanly, or lost its power, starts again with every write that it had confirmed.",
+        GUARANTEES + "#durability",
+        _StartsAgain,
+    ),
+    declare(
+        "KC417",
+        "60",
+        "same-members",
+        "All members name the same ids and roles, and a role changes only by a promotion.",
+        DOCS + "learning/design-learner/",
+        _SameMembers,
+    ),
+    declare(
+        "KC418",
+        "",
+        "new-member-answers",
+        "A new member answers within 10 s, also when nobody writes.",
+        DOCS + "op-guide/runtime-configuration/#add-a-new-member",
+        _NewMemberAnswers,
+        Guarantee.WITHOUT_FAULTS,
+        liveness=True,
+    ),
+    declare(
+        "KC419",
+        "66",
+        "database-exists",
+        "No member works on a database file that is gone.",
+        DOCS + "learning/persistent-storage-files/",
+        _DatabaseExists,
     ),
 )

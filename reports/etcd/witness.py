@@ -34,7 +34,7 @@ MAX_WITNESSES = 8
 """The maximum number of witnesses drawn. Two to four are usual."""
 EVENTS = 3
 """The maximum number of process events drawn."""
-BREAKS = ("killed", "paused", "exited", "restarted")
+BREAKS = ("killed", "stopped", "paused", "exited", "restarted")
 
 
 class NumberedOperation(NamedTuple):

@@ -55,4 +55,4 @@ def test_clients_are_targets_only_in_their_own_catalog(target: Target) -> None:
     kind = catalog_with_clients().get("client-cut")
     assert resolve(target, kind, "client", "api", "").names == ("api",)
     assert resolve(target, kind, "client", "m1", "").names == ()
-    assert "client-cut" not in catalog() and "replace" not in catalog()
+    assert "client-cut" not in catalog()

@@ -7,10 +7,11 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from kchaos.errors import HarnessError
-from kchaos.nemesis.etcd import replace
+from kchaos.nemesis.etcd import changes, replace
 from kchaos.nemesis.etcd.target import Target
 from kchaos.nemesis.fault import had_effect
-from kchaos.real.membership import Listed, NotNow
+from kchaos.real.gateway import NotNow
+from kchaos.real.membership import Listed
 from tests.nemesis.etcd_fakes import FakeCluster, inject
 
 
@@ -24,7 +25,8 @@ class Etcd:
         self.members = [Listed(n, name, (name,)) for n, name in enumerate(self.cluster.members, 1)]
         self.before_add: Callable[[], None] = lambda: None
         patch.setattr(replace, "membership", self)
-        patch.setattr(replace, "RETRY_S", 0.001)
+        patch.setattr(changes, "membership", self)
+        patch.setattr(changes, "RETRY_S", 0.001)
         patch.setattr(replace, "serves", lambda _: True)
         patch.setattr("kchaos.nemesis.etcd.target.serves", lambda _: True)
         patch.setattr("kchaos.nemesis.etcd.target.peer_failures", lambda _: 0.0)
@@ -36,7 +38,7 @@ class Etcd:
         self.members = [one for one in self.members if one.id != member_id]
         raise NotNow("timed out")
 
-    def add(self, _endpoint: str, peer_urls: Sequence[str]) -> None:
+    def add(self, _endpoint: str, peer_urls: Sequence[str], _learner: bool) -> None:
         self.before_add()
         self.members.append(Listed(9, "", tuple(peer_urls)))
         raise NotNow("timed out")

@@ -20,6 +20,10 @@ class Elections:
         self._highest: int | None = None
         self.seen = 0
 
+    def forget(self) -> None:
+        """Take note that the cluster was restored from a snapshot, and counts its terms anew."""
+        self._highest = None
+
     def see(self, term: int) -> None:
         """Process the term of one status. Call this in the order the statuses were recorded."""
         if self._highest is not None and term > self._highest:

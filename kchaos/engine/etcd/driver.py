@@ -17,10 +17,10 @@ from typing import Any, NamedTuple, Protocol
 import msgspec
 
 from kchaos import __version__
-from kchaos.engine.etcd.final_reads import final_reads
+from kchaos.engine.etcd.final_reads import compare_hashes, final_reads
 from kchaos.engine.etcd.members import Members
 from kchaos.engine.etcd.requests import Mix
-from kchaos.engine.etcd.schedule import BLOCKING, LASTS_S, estimate_s
+from kchaos.engine.etcd.schedule import BLOCKING, LASTS_S, OPERATION_S, estimate_s, required
 from kchaos.engine.etcd.status_poller import Poller
 from kchaos.engine.etcd.tasks import freeze_gc
 from kchaos.engine.etcd.watchers import Watchers
@@ -30,6 +30,7 @@ from kchaos.errors import KchaosError
 from kchaos.history.record import Entry, Header, Mark, Run
 from kchaos.history.recorder import Recorder
 from kchaos.nemesis.etcd.catalog import catalog
+from kchaos.nemesis.etcd.operator import Operator
 from kchaos.nemesis.etcd.target import CALM_S, Target
 from kchaos.nemesis.fault import had_effect
 from kchaos.nemesis.schedule import Nemesis
@@ -40,6 +41,8 @@ from kchaos.scenario import At, Scenario
 AFTER_S = 1.0
 """How long the workload goes on once the cluster has settled, so that there are reads after the last fault."""
 PROGRESS_S = 0.25
+GIVEN_UP_S = 5.0
+"""How long the end of a run waits for a cluster that an operation has already waited for in vain."""
 
 
 class Load(NamedTuple):
@@ -184,6 +187,8 @@ class _Driver:
         self.recorder.mark("versions", kchaos=__version__, **self._cluster.versions, **self._facts)
         for member in self._cluster.members:
             self.recorder.mark("member", member=member, event="started")
+        if any(step.do in OPERATION_S for step in self._scenario.steps):
+            await asyncio.to_thread(Operator(self._target).found)
         async with AsyncExitStack() as stack:
             clients = {
                 member: await stack.enter_async_context(Client(self._cluster.endpoint(member)))
@@ -198,9 +203,13 @@ class _Driver:
                 count=self._load.clients,
                 mix=mix,
                 rate=self._load.rate or 0.0,
+                gate=self._target.gate,
             )
             poller = Poller(clients, self.recorder)
-            watchers = Watchers(clients, self.recorder, seed=self._scenario.seed, keys=mix.names())
+            watchers = Watchers(
+                clients, self.recorder, seed=self._scenario.seed, keys=mix.names(), down=self._target.down
+            )
+            self._target.watched_to = watchers.recorded_to
             stop_workload, stop_polling = asyncio.Event(), asyncio.Event()
             async with watchers, asyncio.TaskGroup() as group:
                 try:
@@ -209,25 +218,27 @@ class _Driver:
                     workload_task = group.create_task(workload.run(stop_workload))
                     group.create_task(watchers.watch_from_past(stop_workload))
                     group.create_task(self.members.monitor(stop_polling))
+                    group.create_task(self.members.follow_databases(stop_polling))
                     group.create_task(self._report_progress(workload, poller, stop_polling))
                     with ThreadPoolExecutor(1, "nemesis") as pool:
                         try:
-                            await self._chaos(pool)
+                            await self._chaos(pool, clients)
                             await self._heal(pool)
                         finally:
                             self._target.ended.set()
                     self._begin("settle")
-                    await self.members.await_agreement(self._scenario.budget.settle_s)
+                    within_s = GIVEN_UP_S if self._target.gave_up else self._scenario.budget.settle_s
+                    await self.members.await_agreement(within_s)
                     await asyncio.sleep(AFTER_S)
                     stop_workload.set()
                     await workload_task
                     self._begin("final")
                     self._nemesis.report()
-                    within_s = self._scenario.budget.settle_s
                     held = await final_reads(
                         clients, self.recorder, workload, poller, keys=mix.names(), within_s=within_s
                     )
-                    for late, revision in await watchers.caught_up(held, within_s=within_s):
+                    behind = await watchers.caught_up(held, within_s=within_s)
+                    for late, revision in () if self._target.gave_up else behind:
                         self.recorder.mark("watch-late", watcher=late, revision=revision)
                     await asyncio.to_thread(self.members.check_environment)
                     await asyncio.to_thread(self.members.record_exits_and_panics)
@@ -235,7 +246,7 @@ class _Driver:
                     stop_workload.set()
                     stop_polling.set()
 
-    async def _chaos(self, pool: ThreadPoolExecutor) -> None:
+    async def _chaos(self, pool: ThreadPoolExecutor, clients: Mapping[str, Client]) -> None:
         """Fire each step at its time and undo it after its duration. A delayed step keeps its full duration.
 
         If no other fault is active, a fault first waits a few seconds at most for a calm cluster, and later faults are
@@ -249,30 +260,44 @@ class _Driver:
             for index, step in enumerate(self._scenario.steps)
         ]
         heapify(due)
-        while due:
+        owed = required(self._scenario.steps)
+        while due and not self._target.gave_up:
             at_s, index, act = heappop(due)
-            if max(at_s, self._now() - began_s) > chaos_s:
-                break
             step = self._scenario.steps[index]
-            if act == self._nemesis.fire and not self._target.watched:
+            firing = act == self._nemesis.fire
+            if max(at_s, self._now() - began_s) + firing * OPERATION_S.get(step.do, 0.0) > chaos_s:
+                if firing and index not in owed:
+                    continue
+                at_s = min(at_s, chaos_s)
+            if firing and step.do in OPERATION_S:
+                for _, active, _ in [one for one in due if one[2] == self._undo]:  # one that began late
+                    await loop.run_in_executor(pool, self._nemesis.undo, active)
+                await self._compare_hashes(clients)
+            if firing and not self._target.watched:
                 await asyncio.sleep(max(0.0, began_s + at_s - CALM_S - self._now()))
                 await loop.run_in_executor(pool, self._target.await_calm)
                 late_s = self._now() - began_s - at_s
                 if late_s > 0:
                     at_s, due = at_s + late_s, _delayed(due, self._nemesis.fire, late_s)
-                if at_s + min(step.for_s or 0.0, LASTS_S[0]) > chaos_s:
-                    break
+                if at_s + min(step.for_s or 0.0, LASTS_S[0]) > chaos_s and index not in owed:
+                    continue
             await asyncio.sleep(max(0.0, began_s + at_s - self._now()))
             await loop.run_in_executor(pool, act, index)
-            if step.do in BLOCKING and act == self._nemesis.fire:
+            if step.do in BLOCKING and firing:
                 # Delay the later steps too, because none was meant to overlap this one.
                 overrun_s = self._now() - began_s - at_s - estimate_s(step, self._cluster.members)
                 if overrun_s > 0:
                     due = _delayed(due, self._nemesis.fire, overrun_s)
-            if act == self._nemesis.fire and (step.for_s is not None or step.do in BLOCKING):
+            if firing and (step.for_s is not None or step.do in BLOCKING):
                 # Blocking faults are over when they return.
                 heappush(due, (self._now() - began_s + (step.for_s or 0.0), index, self._undo))
-        await asyncio.sleep(max(0.0, began_s + chaos_s - self._now()))
+        if not self._target.gave_up:
+            await asyncio.sleep(max(0.0, began_s + chaos_s - self._now()))
+
+    async def _compare_hashes(self, clients: Mapping[str, Client]) -> None:
+        """Record hashes before an operation drops a disk or history, and with it the proof that members differed."""
+        if len({self._cluster.version(name) for name in clients}) == 1:  # versions may hash differently
+            await compare_hashes(clients, self.recorder)
 
     def _undo(self, index: int) -> None:
         self._nemesis.undo(index)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 
 from kchaos.engine.etcd.calls import Call, Label
 from kchaos.engine.etcd.status_poller import Poller
@@ -128,6 +129,17 @@ async def _await_agreement(
         if (len(led) <= 1 and all(leader for leader, _ in led)) or asyncio.get_running_loop().time() > until:
             return found
         await asyncio.sleep(RETRY_S)
+
+
+async def compare_hashes(clients: Mapping[str, Client], recorder: Recorder) -> None:
+    """Record the members' hashes at a revision that all have, while clients write. Skipped if one does not answer."""
+    with suppress(CallError):
+        revision = min([(await client.status()).revision for client in clients.values()])
+        for member, client in clients.items():
+            got = await client.hash_kv(revision)
+            recorder.mark(
+                "hash", member=member, revision=revision, hash=got.hash, compact_revision=got.compact_revision
+            )
 
 
 async def _hash(recorder: Recorder, member: str, client: Client, revision: int) -> None:

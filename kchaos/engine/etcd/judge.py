@@ -14,6 +14,7 @@ from kchaos.check.property import Context, Monitors, Property, Severity, Violati
 from kchaos.check.verdict import Verdict, fingerprint
 from kchaos.engine.etcd.counters import Elections
 from kchaos.engine.etcd.result import Coverage, EtcdFinding, EtcdResult, FaultLine
+from kchaos.engine.etcd.schedule import OPERATION_S
 from kchaos.errors import InvalidScenario
 from kchaos.history.etcd.operations import OP, Outcome
 from kchaos.history.record import Mark, Run
@@ -23,13 +24,16 @@ from kchaos.properties.user.declared import undecided
 LOW_RATE = 100
 """Below this many acknowledged operations per second, the report remarks on it. A slow cluster does not fail."""
 MANY_UNKNOWN = 0.2
-PRIORITY = ("KC402", "KC401", "KC407", "KC409", "KC403", "KC408")
+PRIORITY = ("KC402", "KC401", "KC407", "KC419", "KC416", "KC417", "KC418", "KC409", "KC403", "KC408")
 """The order of findings when one cause violates several properties: lost data, wrong data, then watches."""
 NEEDED = ("KC401", "KC402")
 """Properties that must be exercised for a run to pass."""
 RECOVERS = "KC410"
 NEED_FULL_RUN = ("KC409", RECOVERS)
 """Properties that can be confirmed only by a run that was not aborted."""
+OF_OPERATIONS = ("KC416", "KC417", "KC418", "KC419")
+"""Properties that a run without operations lists only if it exercised them."""
+HARMLESS_PANIC = "a removed member panicked instead of stopping; that is no finding, since it had left the cluster"
 HINTS = {
     "slow-close": (
         "slow-close breaks only connections that carry traffic, "
@@ -38,9 +42,8 @@ HINTS = {
 }
 """Why a fault often has no effect, where that is not obvious."""
 NOT_MODELLED = (
-    "leases, authentication, compaction, defragmentation, snapshots and membership changes "
-    "are not part of the workload",
-    "disks are not disturbed: a killed member keeps what it wrote, synced or not (SIGKILL spares the page cache)",
+    "leases, authentication and TLS are not part of the workload",
+    "disks are not disturbed: a killed member keeps what it wrote, synced or not (see `kchaos etcd crash`)",
     "clocks are not disturbed",
     "two network faults never overlap (that can hang Toxiproxy 2.12)",
 )
@@ -93,6 +96,8 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
     for mark in marks:
         if mark.what == "status" and "error" not in mark.data:
             elections.see(mark.data["raft_term"])
+        elif mark.what == "member" and mark.data["event"] == "restored":
+            elections.forget()
     seconds = _workload_s(marks)
     rate = counts[Outcome.OK] / seconds if seconds > 0 else 0.0
     exercised = monitors.exercised()
@@ -100,18 +105,26 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
     header = run.header.scenario
     inputs = header.get("inputs", {})
     kubernetes = inputs.get("workload") == "kubernetes"
+    operated = any(name in OPERATION_S for name in kinds)
+    listed = [prop for prop in ETCD.values() if operated or prop.id in exercised or prop.id not in OF_OPERATIONS]
+    unfinished = list(_unfinished(marks))
     coverage = Coverage(
         properties={
             prop.id: _outcome(prop, broken, inconclusive, cut_short=bool(why))
             if prop.id in exercised or prop in wrong
             else "not exercised"
-            for prop in ETCD.values()
+            for prop in listed
         },
-        names={prop.id: prop.name for prop in ETCD.values()},
+        names={prop.id: prop.name for prop in listed},
         faults_bit=_names(one.name for one in faults if one.bit),
         faults_inert=_names(one.name for one in faults if not one.bit),
         faults_never=tuple(name for name in kinds if all(one.name != name for one in faults)),
-        remarks=tuple(_remarks(counts, rate, coverage_of=exercised, low_rate=0 if kubernetes else LOW_RATE)),
+        remarks=(
+            *unfinished,
+            *[HARMLESS_PANIC] * any(mark.what == "panic-after-removal" for mark in marks),
+            *_remarks(counts, rate, low_rate=0 if kubernetes else LOW_RATE),
+            *(f"{prop.id} {prop.name} was not exercised" for prop in listed if prop.id not in exercised),
+        ),
     )
     ended = any(mark.what == "phase" and mark.data["name"] == "final" for mark in marks)
     verdict, reasons = _verdict(
@@ -122,6 +135,7 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
             *([f"the run was aborted: {why}"] if why else []),
             *(["the run was aborted before its final reads: what each member holds is not known"] if not ended else []),
             *(f"{ident} {ETCD[ident].name} was not exercised" for ident in NEEDED if ident not in exercised),
+            *unfinished,
             *_without_effect(faults, kinds if inputs.get("named") else ()),
         ],
     )
@@ -277,11 +291,19 @@ def _without_effect(faults: Sequence[FaultLine], named: Sequence[str]) -> Iterab
     )
 
 
+def _unfinished(marks: Sequence[Mark]) -> Iterable[str]:
+    for mark in marks:
+        if mark.what == "unfinished":
+            yield f"{mark.data['name']} was not finished at {mark.t:.0f} s: {mark.data['reason']}"
+        elif mark.what == "gave-up":
+            yield f"no faults were injected after {mark.t:.0f} s: {mark.data['reason']}"
+
+
 def _names(names: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(names))
 
 
-def _remarks(counts: Counter[str], rate: float, coverage_of: Sequence[str], low_rate: float) -> Iterable[str]:
+def _remarks(counts: Counter[str], rate: float, low_rate: float) -> Iterable[str]:
     total = sum(counts.values())
     if counts[Outcome.OK] and rate < low_rate:
         yield (
@@ -290,6 +312,3 @@ def _remarks(counts: Counter[str], rate: float, coverage_of: Sequence[str], low_
         )
     if total and counts[Outcome.UNKNOWN] / total > MANY_UNKNOWN:
         yield f"{counts[Outcome.UNKNOWN]} of {total} outcomes are unknown: such operations prove little"
-    for prop in ETCD.values():
-        if prop.id not in coverage_of:
-            yield f"{prop.id} {prop.name} was not exercised"

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from contextlib import suppress
 
 from kchaos.engine.etcd.tasks import sleep_or_stop
 from kchaos.errors import HarnessError, KchaosError
+from kchaos.nemesis.etcd.processes import note_exit, note_panics
 from kchaos.nemesis.etcd.target import FRESH_S, Target
-from kchaos.real.logs import alarms, disturbed
+from kchaos.real.logs import disturbed
 from kchaos.real.probe import serves
 
 TICK_S = 0.05
 MONITOR_S = 2.0
+FILES_S = 0.25
 
 
 class Members:
@@ -22,8 +23,6 @@ class Members:
     def __init__(self, target: Target) -> None:
         self._target = target
         self._cluster = target.cluster
-        self._alarms: Counter[str] = Counter()
-        """How many panic lines of each member's log are already recorded."""
 
     async def await_agreement(self, within_s: float) -> bool:
         """Wait until all members serve and follow one leader, and return whether they do. KC410 checks the outcome."""
@@ -40,16 +39,9 @@ class Members:
     def record_exits_and_panics(self) -> None:
         """Record exits that no fault has caused, and panics."""
         for member in self._cluster.members:
-            if (
-                self._cluster.state(member) == "exited"
-                and member not in self._target.down
-                and not disturbed(self._cluster, member)
-            ):
-                self._target.mark("member", member=member, event="exited")
-                self._target.down.add(member)
-            for line in list(alarms(self._cluster.log(member)))[self._alarms[member] :]:
-                self._target.mark("panic", member=member, line=line)
-                self._alarms[member] += 1
+            if not disturbed(self._cluster, member):
+                note_exit(self._target, member)
+            note_panics(self._target, member)
 
     def disturbed(self) -> HarnessError | None:
         """Return an error if another program is holding a member, or a member exited because of its environment."""
@@ -71,3 +63,18 @@ class Members:
         while not stop.is_set():
             await asyncio.to_thread(self.check_environment)
             await sleep_or_stop(stop, MONITOR_S)
+
+    async def follow_databases(self, stop: asyncio.Event) -> None:
+        """Record whether each member's database file exists: on each change, and all the time while it is gone."""
+        last: dict[str, bool] = {}
+
+        def look() -> None:
+            for member in self._cluster.members:
+                exists = self._cluster.database_exists(member)
+                if exists is not None and not (exists and last.get(member)):
+                    last[member] = exists
+                    self._target.mark("database", member=member, exists=exists)
+
+        while not stop.is_set():
+            await asyncio.to_thread(look)
+            await sleep_or_stop(stop, FILES_S)

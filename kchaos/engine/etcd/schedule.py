@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import random
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Any
 
 import msgspec
 
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.etcd.target import SYMBOLS, Target
+from kchaos.nemesis.etcd.upgrade import BY, can_downgrade
 from kchaos.nemesis.fault import Kind
 from kchaos.scenario import At, Step
 
@@ -28,12 +30,34 @@ TWO_AT_ONCE = 0.25
 
 Two network faults never overlap, because Toxiproxy 2.12 can hang or crash when toxics overlap on a connection.
 """
-BLOCKING = ("rolling-restart", "kill-loop")
+OPERATION_S = {
+    "stop-all": 2.0,
+    "compact": 2.0,
+    "defragment": 2.0,
+    "alarm": 2.0,
+    "fall-behind": 5.0,
+    "replace": 5.0,
+    "rejoin": 8.0,
+    "move-member": 10.0,
+    "move-leader": 0.5,
+    "restore": 3.0,
+    "force-new-cluster": 15.0,
+    "upgrade": 2.0,
+    "roll-back": 2.0,
+    "downgrade": 8.0,
+}
+"""How long each operation takes at least. One that takes longer delays the rest."""
+ON_OLD_VERSION = 0.3
+"""The share of a run that comes before its first upgrade, at most."""
+BLOCKING = ("rolling-restart", "kill-loop", *OPERATION_S)
 """Faults that run until they are finished. They need no undo, and no other fault overlaps them."""
 RESTART_S = 0.5
 """The estimated time for a restart, including an occasional election. It only affects when the next fault starts."""
-MIN_MEMBERS = {"partition-ring": 5, "partition-bridge": 3}
-"""The minimum number of members for these partitions."""
+MIN_MEMBERS = {
+    "partition-ring": 5,
+    **dict.fromkeys(("partition-bridge", "fall-behind", "replace", "rejoin", "move-leader", "roll-back"), 3),
+}
+"""The minimum number of members for these faults."""
 
 
 def applicable(kinds: Sequence[Kind[Target]], members: int) -> tuple[Kind[Target], ...]:
@@ -48,52 +72,137 @@ def applicable(kinds: Sequence[Kind[Target]], members: int) -> tuple[Kind[Target
 
 
 def random_schedule(
-    seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos_s: float
+    seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str], chaos_s: float, versions: Sequence[str] = ()
 ) -> tuple[Step, ...]:
-    """Return the fault steps in order of time. A fault is started only if its duration fits into ``chaos_s``."""
-    rng = random.Random(f"{seed}/etcd-faults")
-    deck: list[Kind[Target]] = []
-    steps: list[Step] = []
-    at_s = FIRST_S
-    while kinds:
-        if not deck:
-            deck = list(kinds)
-            rng.shuffle(deck)
-        kind = deck.pop()
-        lasts_s = round(rng.uniform(*LASTS_S), 2)
-        step = _fitted(_step(rng, kind, members, at_s, lasts_s), members, chaos_s - at_s)
-        lasts_s = estimate_s(step, members) if kind.name in BLOCKING else lasts_s
-        if at_s + lasts_s > chaos_s:
-            if deck and at_s + LASTS_S[0] < chaos_s:
-                continue  # another kind may still fit
+    """Return the fault steps in order of time. A fault is started only if its duration fits into ``chaos_s``.
+
+    With ``versions``, the cluster goes through them whatever the budget, and then back and forth while there is time.
+    """
+    dealer = _Dealer(seed, [kind for kind in kinds if kind.klass != "upgrade"], members)
+    if versions:
+        _upgrades(dealer, versions, chaos_s)
+    while dealer.deal(chaos_s):
+        pass
+    return tuple(dealer.steps)
+
+
+def required(steps: Sequence[Step]) -> set[int]:
+    """Return the indexes of the steps that run even when the budget is used up: those of the first way up."""
+    end = next((index for index, step in enumerate(steps) if step.do == "downgrade"), len(steps))
+    return {index for index in range(end) if steps[index].do == "upgrade"}
+
+
+def _upgrades(dealer: _Dealer, versions: Sequence[str], chaos_s: float) -> None:
+    # An upgrade fails on what the old version left on disk. Recoveries come first, as they erase earlier changes.
+    old_s = chaos_s * ON_OLD_VERSION
+    changes_s = sum(OPERATION_S[kind.name] + CALM_S[1] for kind in dealer.kinds if kind.klass == "membership")
+    dealer.deal_each("recovery", old_s - changes_s)
+    dealer.deal_each("membership", old_s)
+    for old, new in pairwise(versions):
+        _upgrade(dealer, old, new, chaos_s)
+    old, new = versions[-2:]
+    while can_downgrade(new, old):
+        for _ in range(4):
+            dealer.deal(chaos_s - OPERATION_S["downgrade"] - CALM_S[1])
+        if dealer.at_s + OPERATION_S["downgrade"] > chaos_s:
             break
-        steps.append(step)
+        dealer.put("downgrade", target="cluster", to=old)
+        for _ in range(4):
+            dealer.deal(chaos_s)
+        _upgrade(dealer, old, new, chaos_s)
+
+
+def _upgrade(dealer: _Dealer, old: str, new: str, chaos_s: float) -> None:
+    """Upgrade member after member, with a fault between them. The first goes back once."""
+    first, *rest = dealer.rng.sample(dealer.members, len(dealer.members))
+    dealer.put("upgrade", target=first, to=new, by="binary")
+    if rest:
+        dealer.put("roll-back", target=first, to=old)
+        for member in (first, *rest):
+            if member != first:
+                dealer.deal(chaos_s, without="recovery")  # etcd documents none for members of mixed versions
+            dealer.put("upgrade", target=member, to=new, by=dealer.choice("upgrade", BY))
+
+
+class _Dealer:
+    """Appends steps to a schedule. ``at_s`` is the time of the next."""
+
+    def __init__(self, seed: int, kinds: Sequence[Kind[Target]], members: Sequence[str]) -> None:
+        self.rng = random.Random(f"{seed}/etcd-faults")
+        self.kinds = kinds
+        self.members = members
+        self.steps: list[Step] = []
+        self.at_s = FIRST_S
+        self._deck = self._shuffled()
+        self._hands: dict[tuple[str, str], list[int | str]] = {}
+
+    def _shuffled(self) -> list[Kind[Target]]:
+        deck = list(self.kinds)
+        self.rng.shuffle(deck)
+        return deck
+
+    def deal(self, until_s: float, without: str = "") -> bool:
+        """Add the next kind that ends by ``until_s`` and is not of that class. Return whether there was one."""
+        self._deck = self._deck or self._shuffled()
+        return any(self._play(kind, until_s) for kind in self._deck[::-1] if kind.klass != without)
+
+    def deal_each(self, klass: str, until_s: float) -> None:
+        """Add each kind of a class that ends by ``until_s``."""
+        for kind in [kind for kind in self._deck if kind.klass == klass]:
+            self._play(kind, until_s)
+
+    def put(self, name: str, **args: Any) -> None:
+        """Add an operation that is not in the deck."""
+        self.steps.append(Step(do=name, args=args, when=At(self.at_s)))
+        self._advance(OPERATION_S[name])
+
+    def choice(self, klass: str, one: Argument) -> int | str:
+        """Deal a choice like a card too, since a run has time for few operations. The first hand is in order."""
+        hand = self._hands.setdefault((klass, one.name), list(one.choices))
+        if not hand:
+            hand += self.rng.sample(one.choices, len(one.choices))
+        return hand.pop(0)
+
+    def _play(self, kind: Kind[Target], until_s: float) -> bool:
+        rng, at_s = self.rng, self.at_s
+        if at_s + OPERATION_S.get(kind.name, 0.0) > until_s:
+            return False
+        lasts_s = round(rng.uniform(*LASTS_S), 2)
+        step = _fitted(self._step(kind, at_s, lasts_s), self.members, until_s - at_s)
+        lasts_s = estimate_s(step, self.members) if kind.name in BLOCKING else lasts_s
+        if at_s + lasts_s > until_s:
+            return False
+        self._deck.remove(kind)
+        self.steps.append(step)
         beside = [
             one
-            for one in deck
+            for one in self._deck
             if one.name not in BLOCKING and one.name != kind.name and "process" in (kind.klass, one.klass)
         ]
         if beside and kind.name not in BLOCKING and rng.random() < TWO_AT_ONCE:
             other = rng.choice(beside)
-            deck.remove(other)
+            self._deck.remove(other)
             later_s = round(at_s + rng.uniform(0.0, lasts_s / 2), 2)
-            steps.append(_step(rng, other, members, later_s, lasts_s))
+            self.steps.append(self._step(other, later_s, lasts_s))
             lasts_s += later_s - at_s
-        at_s = round(at_s + lasts_s + rng.uniform(*CALM_S), 2)
-    return tuple(steps)
+        self._advance(lasts_s)
+        return True
 
+    def _advance(self, lasts_s: float) -> None:
+        self.at_s = round(self.at_s + lasts_s + self.rng.uniform(*CALM_S), 2)
 
-def _step(rng: random.Random, kind: Kind[Target], members: Sequence[str], at_s: float, lasts_s: float) -> Step:
-    who = (
-        "cluster" if kind.target == "cluster" else rng.choice([*SYMBOLS, *members] if len(members) > 1 else [*members])
-    )
-    args: dict[str, Any] = {"target": who, **{one.name: draw_value(rng, one) for one in kind.arguments}}
-    return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in BLOCKING else lasts_s)
+    def _step(self, kind: Kind[Target], at_s: float, lasts_s: float) -> Step:
+        names = [*SYMBOLS, *self.members] if len(self.members) > 1 else [*self.members]
+        args: dict[str, Any] = {"target": "cluster" if kind.target == "cluster" else self.rng.choice(names)}
+        for one in kind.arguments:
+            dealt = kind.operation and one.choices
+            args[one.name] = self.choice(kind.klass, one) if dealt else draw_value(self.rng, one)
+        return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in BLOCKING else lasts_s)
 
 
 def _fitted(step: Step, members: Sequence[str], room_s: float) -> Step:
     """Reduce a loop's repetitions to fit into ``room_s``, to no fewer than one. Other steps are unchanged."""
-    if "times" not in step.args or estimate_s(step, members) <= room_s:
+    if step.do != "kill-loop" or estimate_s(step, members) <= room_s:
         return step
     turn_s = estimate_s(step, members) / step.args["times"]
     return msgspec.structs.replace(step, args={**step.args, "times": max(1, int(room_s / turn_s))})
@@ -101,6 +210,8 @@ def _fitted(step: Step, members: Sequence[str], room_s: float) -> Step:
 
 def estimate_s(step: Step, members: Sequence[str]) -> float:
     """Return the estimated duration of a blocking fault, in seconds."""
+    if step.do in OPERATION_S:
+        return OPERATION_S[step.do]
     if step.do == "rolling-restart":
         return RESTART_S * len(members)
     return round(float(step.args["times"]) * (RESTART_S + float(step.args["serving_ms"]) / 1000), 2)

@@ -14,14 +14,14 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 
 from kchaos.engine.etcd.requests import PREFIX
 from kchaos.engine.etcd.tasks import cancel_all, sleep_or_stop
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client, Watch
 from kchaos.real.failures import CallError
-from kchaos.real.messages import WatchResponse, prefix_end
+from kchaos.real.messages import EVERYTHING_AFTER, FIRST, WatchResponse, prefix_end
 
 PAUSE_S = 0.2
 """The delay before a broken watch is retried."""
@@ -37,9 +37,22 @@ class Watcher:
     """One watch of one member, resumed for as long as :meth:`run` runs."""
 
     def __init__(
-        self, name: str, member: str, client: Client, recorder: Recorder, key: str, *, single: bool, from_revision: int
+        self,
+        name: str,
+        member: str,
+        client: Client,
+        recorder: Recorder,
+        key: str,
+        *,
+        single: bool,
+        from_revision: int,
+        down: Container[str] = (),
     ) -> None:
-        """Set up a watch of ``key`` or, unless ``single``, of that prefix. ``from_revision`` 0 means from now on."""
+        """Set up a watch of ``key`` or, unless ``single``, of that prefix. ``from_revision`` 0 means from now on.
+
+        The watch is ended while its member is in ``down``, because a member that shuts down waits 7 s for open streams.
+        """
+        self._down = down
         self.name = name
         self.member = member
         self.next_revision = from_revision
@@ -47,7 +60,7 @@ class Watcher:
         self._client = client
         self._recorder = recorder
         self._key = key
-        self._end = "" if single else prefix_end(key)
+        self._end = "" if single else prefix_end(key) if key else EVERYTHING_AFTER
 
     async def run(self) -> None:
         """Watch until cancelled."""
@@ -60,18 +73,29 @@ class Watcher:
             )
             reason, compacted = "cancelled", 0
             try:
-                async with self._client.watch(self._key, self._end, from_revision=asked) as watch:
+                async with (
+                    self._client.watch(self._key or FIRST, self._end, from_revision=asked) as watch,
+                    asyncio.timeout(None) as end,
+                ):
                     asking = asyncio.create_task(_ask_progress(watch))
+                    leaving = asyncio.create_task(self._leave(end))
                     try:
                         reason, compacted = await self._read(watch, reached)
                     finally:
-                        await cancel_all((asking,))
+                        await cancel_all((asking, leaving))
             except CallError as error:
                 reason = str(error)
+            except TimeoutError:
+                reason = "its member is shutting down"
             finally:
                 self._recorder.mark("watch-ended", watcher=self.name, reason=reason, compact_revision=compacted)
             self.next_revision = max(self.next_revision, compacted)
             await asyncio.sleep(PAUSE_S)
+
+    async def _leave(self, end: asyncio.Timeout) -> None:
+        while self.member not in self._down:
+            await asyncio.sleep(PAUSE_S)
+        end.reschedule(asyncio.get_running_loop().time() + PAUSE_S)
 
     async def _reached(self) -> int:
         """Return a revision that the member has reached; 0 if it does not answer."""
@@ -118,16 +142,25 @@ class Watchers:
     on each member in turn. At the end, :meth:`caught_up` waits for the other watchers.
     """
 
-    def __init__(self, clients: Mapping[str, Client], recorder: Recorder, *, seed: int, keys: Sequence[str]) -> None:
+    def __init__(
+        self,
+        clients: Mapping[str, Client],
+        recorder: Recorder,
+        *,
+        seed: int,
+        keys: Sequence[str],
+        down: Container[str] = (),
+    ) -> None:
         """Create the permanent watchers. Each member gets one for a random key out of ``keys``."""
         self._clients = clients
+        self._down = down
         self._recorder = recorder
         self._rng = random.Random(f"{seed}/watchers")
         self._tasks: list[asyncio.Task[None]] = []
         members = list(clients)
         self._watchers = [
-            self._new("all-from-now", members[0], PREFIX, from_revision=0),
-            self._new("all-from-1", members[1 % len(members)], PREFIX, from_revision=1),
+            self._new("all-from-now", members[0], "", from_revision=0),
+            self._new("all-from-1", members[1 % len(members)], "", from_revision=1),
         ]
         for member in members:
             key = self._rng.choice(keys)
@@ -135,8 +168,19 @@ class Watchers:
 
     def _new(self, name: str, member: str, key: str, *, from_revision: int, single: bool = False) -> Watcher:
         return Watcher(
-            name, member, self._clients[member], self._recorder, key, single=single, from_revision=from_revision
+            name,
+            member,
+            self._clients[member],
+            self._recorder,
+            key,
+            single=single,
+            from_revision=from_revision,
+            down=self._down,
         )
+
+    def recorded_to(self) -> int:
+        """Return a revision up to which every change has been recorded."""
+        return self._watchers[1].next_revision - 1
 
     async def __aenter__(self) -> Watchers:
         self._tasks = [asyncio.create_task(watcher.run()) for watcher in self._watchers]

@@ -17,6 +17,7 @@ from kchaos.engine.etcd.requests import Mix, RequestGenerator
 from kchaos.engine.etcd.tasks import sleep_or_stop
 from kchaos.history.etcd.operations import OP, Operation, Outcome, mark_data
 from kchaos.history.recorder import Recorder
+from kchaos.nemesis.etcd.target import Gate
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
 
@@ -37,6 +38,7 @@ class Workload:
         count: int = 24,
         mix: Mix | None = None,
         rate: float = 0.0,
+        gate: Gate | None = None,
     ) -> None:
         """Set up the workload. ``now`` is the run's monotonic clock, in seconds since its start.
 
@@ -51,6 +53,7 @@ class Workload:
         self._mix = mix or Mix()
         self._between_s = 1 / rate if rate else 0.0
         self._slot_s = 0.0
+        self._gate = gate or Gate()
         self._processes = 0
 
     async def run(self, stop: asyncio.Event) -> None:
@@ -77,9 +80,15 @@ class Workload:
         while not stop.is_set():
             if self._between_s and not await self._turn(stop):
                 return
+            self._gate.passing += 1
+            if self._gate.closed:
+                self._gate.passing -= 1
+                await sleep_or_stop(stop, PAUSE_S)
+                continue
             call = build_call(generator.next(retry), known, process, count)
             count += len(call.writes)
             operation = await self.do(process, member, call)
+            self._gate.passing -= 1
             update_revisions(known, operation)
             failed_cas = operation.kind == "cas" and operation.outcome is Outcome.OK and not operation.succeeded
             retry = call.reads[0] if failed_cas else ""

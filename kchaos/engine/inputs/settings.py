@@ -58,7 +58,7 @@ CUSTOM = r"[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Z][A-Za-z0-9]*"
 """A key of ``custom_resources``: group/Kind, without a version."""
 UNLIMITED_S = 1e9
 """An ``outage_s`` that tolerates any outage."""
-ON_ETCD = tuple(f"KC{number}" for number in range(401, 416))
+ON_ETCD = tuple(f"KC{number}" for number in range(401, 420))
 """By number, so that a simulation need not import their checkers."""
 IDS = tuple(sorted((*CATALOG, *BY_ID, *ON_ETCD)))
 """The ids of all built-in rules and properties."""

@@ -18,7 +18,7 @@ from kchaos.nemesis.schedule import Nemesis
 from kchaos.nemesis.targets import Resolved
 from kchaos.scenario import At, Step
 
-SELF_ENDING = (*BLOCKING, "replace")
+SELF_ENDING = BLOCKING
 """Faults that take their own time and need no undo."""
 
 

@@ -15,6 +15,8 @@ STATE_AFTER = {
     "resumed": "running",
     "killed": "down",
     "exited": "down",
+    "stopped": "down",
+    "restored": "down",
     "paused": "paused",
 }
 """A member's state after each process event."""

@@ -80,6 +80,11 @@ def witness(index: int, operation: Operation) -> Witness:
     return Witness(index, operation, describe_operation(operation))
 
 
+def fact(text: str) -> Witness:
+    """Return a witness that is no operation."""
+    return Witness(-1, None, text)
+
+
 def seconds(t: float) -> str:
     """Format a time in the run with milliseconds, which often decide what came first."""
     return f"{t:.3f} s"

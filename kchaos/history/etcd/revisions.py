@@ -25,7 +25,7 @@ from kchaos.history.etcd.operations import Operation, Outcome
 from kchaos.history.etcd.run_marks import ProcessEvent, Response, Status, WatchStream
 from kchaos.history.etcd.watch_witnesses import response_witness
 
-ENDS = ("killed", "restarted", "exited", "started", "replaced")
+ENDS = ("killed", "restarted", "exited", "started", "replaced", "stopped", "restored")
 
 Source = int | Status | tuple[WatchStream, Response]
 """Where a number was reported: an operation (by index), a status, or a watch response."""

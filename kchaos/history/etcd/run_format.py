@@ -30,9 +30,9 @@ MARKS: tuple[MarkFormat, ...] = (
     MarkFormat("phase", ("name",), "A phase begins: `boot`, `chaos`, `heal`, `settle` or `final`."),
     MarkFormat(
         "versions",
-        ("kchaos", "etcd", "toxiproxy", "backend", "python", "docker", "image"),
+        ("kchaos", "etcd", "toxiproxy", "backend", "python", "docker", "image", "upgrade"),
         "The software in use. Recorded once. `docker` and `image` are present only with containers, "
-        "and `toxiproxy` only if it is used.",
+        "and `toxiproxy` only if it is used. `upgrade` lists the later versions of `--upgrade`.",
     ),
     MarkFormat(
         OP,
@@ -85,9 +85,40 @@ MARKS: tuple[MarkFormat, ...] = (
     ),
     MarkFormat(
         "member",
-        ("member", "event"),
+        ("member", "event", "why"),
         "A member's process changed state: `started`, `killed`, `restarted`, `paused`, `resumed` or `exited`. "
-        "`replaced` means that it starts again with a new id and an empty disk.",
+        "`replaced` means that it starts again with a new id and an empty disk, `restored` with a disk made from a "
+        "snapshot. `stopped` is a clean stop, or the end of a removed member. `why` is the logged cause of an exit.",
+    ),
+    MarkFormat(
+        "start",
+        ("member", "new", "answered", "waited_s", "idle", "version"),
+        "An operation started a member, and waited for a linearizable read or a learner's status. "
+        "`new` is true if it had a new disk, and `idle` if the clients were held back.",
+    ),
+    MarkFormat("version", ("member", "before", "version"), "A member that is down gets another version of etcd."),
+    MarkFormat(
+        "membership",
+        ("member", "change", "id", "learner"),
+        "etcd confirmed a `change`: `founded` (a member of a new cluster), `added`, `promoted`, `moved` or `removed`. "
+        "`id` is in hex, and `learner` is the role that the member should now have.",
+    ),
+    MarkFormat(
+        "member-list",
+        ("member", "roles", "whole"),
+        "What a member that has caught up lists: `voter` or `learner` by id. "
+        "A learner tells only its own role; then `whole` is false.",
+    ),
+    MarkFormat(
+        "database",
+        ("member", "exists"),
+        "Whether the database file that a member has open exists. Recorded on a change, and repeated while false.",
+    ),
+    MarkFormat("unfinished", ("name", "reason"), "An operation could not be finished. The cluster is repaired next."),
+    MarkFormat(
+        "gave-up",
+        ("name", "reason", "absent"),
+        "The cluster could not be repaired, so no more faults follow. The members in `absent` need not answer.",
     ),
     MarkFormat(
         "fault",
@@ -106,7 +137,7 @@ MARKS: tuple[MarkFormat, ...] = (
         "hash",
         ("member", "revision", "hash", "compact_revision"),
         "After settling: each member's HashKV at the newest revision, "
-        "and at the last revision of any member that is behind.",
+        "and at the last revision of any member that is behind. Also before each operation.",
     ),
     MarkFormat(
         "log",
@@ -136,4 +167,5 @@ MARKS: tuple[MarkFormat, ...] = (
     MarkFormat("api-link", ("server", "member"), "An API server now watches this member, or none if it is empty."),
     MarkFormat("clock", ("cluster_time",), "The control plane's own time in seconds, recorded ten times a second."),
     MarkFormat("panic", ("member", "line"), "A member's log contains a panic or a fatal error."),
+    MarkFormat("panic-after-removal", ("member", "line"), "The same from a removed member, which had to end anyway."),
 )

@@ -15,6 +15,7 @@ import msgspec
 
 from kchaos.history.etcd.events import Event, Log, events_of, log_of
 from kchaos.history.etcd.operations import OP, Operation, Outcome, operation_of
+from kchaos.history.etcd.operator_marks import OperatorMarks
 from kchaos.history.record import Mark
 
 _CONFIRMS_LATE: Mapping[tuple[int, ...], tuple[int, ...]] = {(3, 4): (3, 4, 38), (3, 5): (3, 5, 22), (3, 6): (3, 6, 2)}
@@ -124,6 +125,8 @@ class ProcessEvent(NamedTuple):
     t: float
     member: str
     event: str
+    why: str = ""
+    """For an exit, what its log gives as the cause."""
 
 
 class LateWatcher(NamedTuple):
@@ -169,6 +172,7 @@ class ParsedMarks:
         """Member names, in order of first appearance."""
         self.leased: tuple[str, ...] = ()
         """Prefixes of the keys that etcd may delete by itself."""
+        self.operator = OperatorMarks()
         self._current: dict[str, WatchStream] = {}
         self._parts: dict[str, list[tuple[int, int, list[Event]]]] = {}
         self._same: dict[str, str] = {}
@@ -199,6 +203,7 @@ class ParsedMarks:
             "unread": self._unread,
             "versions": self._versions,
             "leased": self._leased,
+            **self.operator.handlers(),
         }
 
     def _leased(self, mark: Mark) -> None:
@@ -302,7 +307,9 @@ class ParsedMarks:
 
     def _member(self, mark: Mark) -> None:
         self.members.setdefault(mark.data["member"])
-        self.process_events.append(ProcessEvent(mark.t, mark.data["member"], mark.data["event"]))
+        self.process_events.append(
+            ProcessEvent(mark.t, mark.data["member"], mark.data["event"], mark.data.get("why", ""))
+        )
         # A restarted member may serve requests before it has reapplied everything.
         self._reached.pop(mark.data["member"], None)
 

@@ -2,22 +2,23 @@
 
 from __future__ import annotations
 
-from kchaos.nemesis.etcd import clients, links, processes, replace
+from kchaos.nemesis.etcd import clients, links, processes, reconfigure, replace, upgrade, upkeep
 from kchaos.nemesis.etcd.target import Target, resolve
-from kchaos.nemesis.fault import Catalog
+from kchaos.nemesis.fault import Catalog, Kind
 
 
 def catalog() -> Catalog[Target]:
-    """Return the catalog of fault kinds, network faults first."""
-    found: Catalog[Target] = Catalog(resolve)
-    for kind in (*links.KINDS, *processes.KINDS):
-        found.add(kind)
-    return found
+    """Return the faults and operations of `kchaos etcd`, network faults first."""
+    return _with(*upkeep.KINDS, *reconfigure.KINDS, *upgrade.KINDS)
 
 
 def catalog_with_clients() -> Catalog[Target]:
-    """Return :func:`catalog` plus the faults of clients' links and the replacement of a member."""
-    found = catalog()
-    for kind in (*clients.KINDS, *replace.KINDS):
+    """Return the faults of an etcd under API servers. They may overlap, so there are no operations among them."""
+    return _with(*clients.KINDS, *replace.KINDS)
+
+
+def _with(*more: Kind[Target]) -> Catalog[Target]:
+    found: Catalog[Target] = Catalog(resolve)
+    for kind in (*links.KINDS, *processes.KINDS, *more):
         found.add(kind)
     return found

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from kchaos.errors import HarnessError
@@ -12,7 +13,46 @@ from kchaos.nemesis.etcd.evidence import EvidenceCollector
 from kchaos.nemesis.etcd.target import Target
 from kchaos.nemesis.fault import Active, Evidence, Kind, Once
 from kchaos.real.cluster import MemberExited
-from kchaos.real.logs import disturbed
+from kchaos.real.logs import alarms, disturbed, last_start, reason
+
+
+def note_exit(target: Target, member: str) -> bool:
+    """Record an exit that no fault has caused, and return whether there was one. Raises HarnessError if not etcd's."""
+    with target.process_lock:
+        if target.cluster.state(member) != "exited" or member in target.down:
+            return False
+        if why := disturbed(target.cluster, member):
+            raise HarnessError(why)
+        _exited(target, member)
+        return True
+
+
+def _exited(target: Target, member: str) -> None:
+    target.down.add(member)
+    target.mark("member", member=member, event="exited", why=reason(last_start(target.cluster.log(member))))
+    note_panics(target, member)
+
+
+def note_panics(target: Target, member: str, what: str = "panic") -> None:
+    """Record the panics in a member's log that are not recorded yet."""
+    with target.process_lock:
+        for line in list(alarms(target.cluster.log(member)))[target.panics[member] :]:
+            target.mark(what, member=member, line=line)
+            target.panics[member] += 1
+
+
+def stop_members(target: Target, members: Sequence[str]) -> list[str]:
+    """Stop members cleanly and at once, and record that. Return those that were up."""
+
+    def stop(member: str) -> None:
+        target.mark("member", member=member, event="stopped" if target.cluster.shut_down(member) else "killed")
+        note_panics(target, member)
+
+    up = [member for member in members if not note_exit(target, member) and member not in target.down]
+    target.down.update(up)
+    with ThreadPoolExecutor(thread_name_prefix="stop") as pool:
+        list(pool.map(stop, up))
+    return up
 
 
 # Faults may overlap on a member, so a member is killed only if it is up, and started only if it is down.
@@ -20,11 +60,7 @@ def kill_member(target: Target, member: str) -> bool:
     """Kill a member and record that. Return False if it was down already."""
     with target.process_lock:
         if target.cluster.state(member) == "exited":
-            if member not in target.down:  # no fault killed it
-                if reason := disturbed(target.cluster, member):
-                    raise HarnessError(reason)
-                target.mark("member", member=member, event="exited")
-                target.down.add(member)
+            note_exit(target, member)
             return False
         target.down.add(member)
         target.cluster.kill(member)
@@ -39,8 +75,8 @@ def restart_member(target: Target, member: str) -> None:
             return
         try:
             target.cluster.restart(member)
-        except MemberExited:  # it stays down; the cause is in its log, which is checked later
-            target.mark("member", member=member, event="exited")
+        except MemberExited:  # it stays down
+            _exited(target, member)
             return
         target.down.discard(member)
         target.mark("member", member=member, event="restarted")

@@ -1,4 +1,4 @@
-"""Replaces a member, as an operator does after its disk is lost.
+"""Replaces a member whose disk is lost while other faults come and go, as they do under API servers.
 
 The member is killed before it is removed, because a removed member exits by itself. There is no way back from the
 removal, etcd adds a member only while all others are connected, and a new member that can't reach them exits with a
@@ -12,12 +12,14 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from kchaos.errors import HarnessError
+from kchaos.nemesis.etcd import changes
 from kchaos.nemesis.etcd.evidence import EvidenceCollector
 from kchaos.nemesis.etcd.processes import kill_member, restart_member
 from kchaos.nemesis.etcd.target import Target
 from kchaos.nemesis.fault import Active, Kind, Once
 from kchaos.real import membership
-from kchaos.real.membership import Listed, NotNow
+from kchaos.real.gateway import NotNow
+from kchaos.real.membership import Listed
 from kchaos.real.probe import serves
 
 MIN_MEMBERS = 3
@@ -25,7 +27,6 @@ BEGINS_WITHIN_S = 8.0
 """How long to wait for other faults to end, and for the election after them."""
 CHANGES_WITHIN_S = 60.0
 """How long a cluster without faults may take to change its members. It usually needs an election and 5 s at most."""
-RETRY_S = 0.1
 
 
 def _replace(target: Target, args: dict[str, Any]) -> Active:
@@ -42,8 +43,8 @@ def _replace(target: Target, args: dict[str, Any]) -> Active:
         with target.process_lock:
             target.replacing.add(member)
             kill_member(target, member)
-        replaced = _change(target, member, lambda: _remove(endpoints, old)) and _change(
-            target, member, lambda: _add(endpoints, old)
+        replaced = _change(target, member, lambda: changes.remove(endpoints, old.id)) and _change(
+            target, member, lambda: changes.add(endpoints, old.peer_urls[0])
         )
         if replaced:
             cluster.wipe(member)
@@ -72,56 +73,24 @@ def _await_start(target: Target, others: Sequence[str]) -> Listed | None:
             raise NotNow("the member list is not up to date")
         return rest[0]
 
-    until = time.monotonic() + BEGINS_WITHIN_S
-    while not target.ended.is_set() and time.monotonic() < until:
-        try:
-            return old_member()
-        except NotNow:
-            target.ended.wait(RETRY_S)
-    return None
+    try:
+        return None if target.ended.is_set() else changes.insist(target, old_member, BEGINS_WITHIN_S)
+    except NotNow:
+        return None
 
 
-def _change(target: Target, member: str, attempt: Callable[[], None]) -> bool:
+def _change(target: Target, member: str, attempt: Callable[[], object]) -> bool:
     """Repeat a change until it is done. Return False if the run is aborted first."""
-    until = time.monotonic() + CHANGES_WITHIN_S
-    while True:
-        try:
-            attempt()
-        except NotNow as error:
-            if time.monotonic() > until:
-                raise HarnessError(
-                    f"etcd {member} could not be replaced within {CHANGES_WITHIN_S:g} s ({error}): "
-                    f"look at the logs of the other members, or run without the fault replace"
-                ) from error
-            if target.ended.wait(RETRY_S):
-                return False
-        else:
-            return True
-
-
-def _remove(endpoints: Sequence[str], old: Listed) -> None:
-    """Remove the old member. Raises NotNow until all know, so that none sends its messages to the new one."""
-
-    def done(endpoint: str) -> bool:
-        return all(one.id != old.id for one in membership.listed(endpoint))
-
-    _ask_once(endpoints, done, lambda endpoint: membership.remove(endpoint, old.id))
-
-
-def _add(endpoints: Sequence[str], old: Listed) -> None:
-    """Add the new member. Raises NotNow until all know, since it exits if the peer that it asks does not list it."""
-
-    def done(endpoint: str) -> bool:
-        return any(one.peer_urls == old.peer_urls for one in membership.listed(endpoint))
-
-    _ask_once(endpoints, done, lambda endpoint: membership.add(endpoint, old.peer_urls))
-
-
-def _ask_once(endpoints: Sequence[str], done: Callable[[str], bool], ask: Callable[[str], None]) -> None:
-    if not any(map(done, endpoints)):
-        ask(endpoints[0])
-    if behind := [one for one in endpoints if not done(one)]:
-        raise NotNow(f"{behind[0]} has not applied the change")
+    try:
+        changes.insist(target, attempt, CHANGES_WITHIN_S)
+    except NotNow as error:
+        if target.ended.is_set():
+            return False
+        raise HarnessError(
+            f"etcd {member} could not be replaced within {CHANGES_WITHIN_S:g} s ({error}): "
+            f"look at the logs of the other members, or run without the fault replace"
+        ) from error
+    return True
 
 
 KINDS: tuple[Kind[Target], ...] = (

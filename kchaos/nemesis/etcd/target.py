@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 from kchaos.nemesis.fault import Kind
@@ -50,6 +52,21 @@ class CallCounts(NamedTuple):
     took_s: float = 0.0
 
 
+class Seat(NamedTuple):
+    """A member's id and role."""
+
+    id: int
+    learner: bool
+
+
+@dataclass
+class Gate:
+    """Lets a fault hold back the clients. A client counts itself as passing before it looks whether it may."""
+
+    closed: bool = False
+    passing: int = 0
+
+
 class FaultObserver(Protocol):
     """Observes the cluster while a fault is active."""
 
@@ -80,6 +97,18 @@ class Target:
         """Keeps the change of a member's state and its mark together, as an undo may run beside another fault."""
         self.down: set[str] = set()
         """Members that a fault has killed and not restarted, or whose exit is already recorded."""
+        self.panics: Counter[str] = Counter()
+        """How many panic lines of each member's log are already recorded."""
+        self.seats: dict[str, Seat] = {}
+        """The member list as operations have made it."""
+        self.promoted_at = 0
+        """A Raft index at or after the last promotion."""
+        self.compacted_at = 0
+        self.watched_to: Callable[[], int] = lambda: 0
+        """Returns the revision up to which watchers have recorded every change."""
+        self.gate = Gate()
+        self.gave_up = False
+        """Whether an operation has left a cluster that can't be repaired."""
         self.watched: tuple[FaultObserver, ...] = ()
         """The observers of the active faults."""
         self.unsettled: frozenset[str] = frozenset()
@@ -164,6 +193,7 @@ class Target:
         self.watched = tuple(other for other in self.watched if other is not one)
         self.unsettled |= one.touched
         self._healed_at = self.now()
+        self._fronts = ()  # a restored cluster counts its entries anew
 
     def await_calm(self, within_s: float = CALM_WITHIN_S) -> bool:
         """Wait until the effects of earlier faults are over. Return whether the cluster became calm in time."""
@@ -216,6 +246,11 @@ def resolve(target: Target, kind: Kind[Target], target_type: str, text: str, _of
         if text in target.cluster.clients:
             return Resolved((text,))
         return Resolved((), f"there is no client {text}: {', '.join(target.cluster.clients) or 'the cluster has none'}")
+    if target_type == "version":
+        known = text in (target.cluster.versions["etcd"], *target.cluster.setup.upgrades)
+        return Resolved((text,)) if known else Resolved((), f"--upgrade does not name {text}")
+    if kind.name == "restore" and (missing := target.cluster.cannot_restore()):
+        return Resolved((), missing)
     call = Call.of(text)
     if call is None:
         known = text in target.cluster.members
