@@ -27,10 +27,11 @@ from testcontainers.core.container import DockerContainer
 
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real import images
-from kchaos.real.base import Base, from_outside, paused_from_outside
+from kchaos.real.base import STOPS_WITHIN_S, Base, from_outside, paused_from_outside
 from kchaos.real.binaries import OLDEST, parse_version
 from kchaos.real.cluster import Clients
 from kchaos.real.daemon import RUN, ContainerSpec, Daemon, ryuk
+from kchaos.real.database_file import database_exists
 from kchaos.real.launch import Setup
 from kchaos.real.leases import Lease, sweep
 from kchaos.real.links import ToxicLinks
@@ -294,6 +295,30 @@ class ContainerCluster(Base):
             self._docker().ask(f"kill {member}", kill)
             self._paused.discard(member)
 
+    def shut_down(self, member: str) -> bool:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        with self._lock:
+            if self.state(member) == "exited":
+                return True
+            daemon, container = self._docker(), self._container(member)
+            self._killed.add(member)
+            daemon.signal(container, "SIGTERM", f"stop {member}")
+        until = time.monotonic() + STOPS_WITHIN_S
+        while self.state(member) != "exited":
+            if time.monotonic() > until:
+                self.kill(member)
+                return False
+            time.sleep(POLL_S)
+        return True
+
+    def database_exists(self, member: str) -> bool | None:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        with self._swap_lock:
+            container = self._container(member)
+            self._docker().ask(f"inspect {member}", container.reload)
+        pid = int(container.attrs["State"]["Pid"])
+        return database_exists(pid) if _runs(pid, self._network) else None
+
     def restart(self, member: str) -> None:
         """Restart a stopped member with its data, and wait for its container.
 
@@ -435,3 +460,10 @@ def _number(member: str) -> int:
 
 def _text(container: Any) -> str:
     return bytes(container.logs()).decode(errors="replace")
+
+
+def _runs(pid: int, argument: str) -> bool:
+    try:
+        return argument.encode() in Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:  # it has ended, or this /proc is not that of the daemon's host
+        return False

@@ -155,6 +155,18 @@ class Daemon:
         )
         return container.start()
 
+    def signal(self, container: Any, name: str, doing: str) -> None:
+        """Send a signal to a container's process, unless it has just ended by itself."""
+
+        def send() -> None:
+            try:
+                container.kill(name)
+            except APIError as error:
+                if "is not running" not in str(error):
+                    raise
+
+        self._do(doing, send)
+
     def remove(self, label: str) -> None:
         """Remove all that carries a label, ``key=value``: containers with their volumes, then networks.
 
