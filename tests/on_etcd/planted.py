@@ -2,7 +2,6 @@
 
 import random
 
-from kchaos.models.api.errors import ApiError
 from kchaos.models.apiserver.registry import Registry
 from kchaos.models.apiserver.watchcache import WatchCache
 from kchaos.models.client.informer import Informer
@@ -94,7 +93,7 @@ def watch_resumes_one_early(patch):
     def early(self, watcher, since):
         try:
             return opened(self, watcher, max(0, since - 1))
-        except ApiError:  # before the server's start: informers would list and watch forever, and no time would pass
+        except LookupError:  # compacted: informers would list and watch forever, and no time would pass
             return opened(self, watcher, since)
 
     patch.setattr(WatchCache, "open", early)
