@@ -31,8 +31,6 @@ FLAGS = (
     "--log-level",
     "info",
 )
-JOIN = "--initial-cluster-state=existing"
-"""Makes a member without data join the running cluster. It goes last, where it overrides the earlier flag."""
 
 
 def reads(host: str, port: int, timeout_s: float = READ_TIMEOUT_S) -> bool:

@@ -37,6 +37,7 @@ OPERATION_S = {
     "alarm": 2.0,
     "fall-behind": 5.0,
     "replace": 5.0,
+    "replace-all": 15.0,
     "rejoin": 8.0,
     "move-member": 10.0,
     "move-leader": 0.5,
@@ -47,6 +48,9 @@ OPERATION_S = {
     "downgrade": 8.0,
 }
 """How long each operation takes at least. One that takes longer delays the rest."""
+BUSY_S = 60.0
+"""Until then, clients go on while members change: a short run needs its time for writes."""
+ALWAYS_IDLE = "replace-all"
 ON_OLD_VERSION = 0.3
 """The share of a run that comes before its first upgrade, at most."""
 BLOCKING = ("rolling-restart", "kill-loop", *OPERATION_S)
@@ -55,7 +59,9 @@ RESTART_S = 0.5
 """The estimated time for a restart, including an occasional election. It only affects when the next fault starts."""
 MIN_MEMBERS = {
     "partition-ring": 5,
-    **dict.fromkeys(("partition-bridge", "fall-behind", "replace", "rejoin", "move-leader", "roll-back"), 3),
+    **dict.fromkeys(
+        ("partition-bridge", "fall-behind", "replace", "replace-all", "rejoin", "move-leader", "roll-back"), 3
+    ),
 }
 """The minimum number of members for these faults."""
 
@@ -95,9 +101,10 @@ def required(steps: Sequence[Step]) -> set[int]:
 def _upgrades(dealer: _Dealer, versions: Sequence[str], chaos_s: float) -> None:
     # An upgrade fails on what the old version left on disk. Recoveries come first, as they erase earlier changes.
     old_s = chaos_s * ON_OLD_VERSION
-    changes_s = sum(OPERATION_S[kind.name] + CALM_S[1] for kind in dealer.kinds if kind.klass == "membership")
-    dealer.deal_each("recovery", old_s - changes_s)
-    dealer.deal_each("membership", old_s)
+    changes = [kind for kind in dealer.kinds if kind.klass == "membership" and kind.name != ALWAYS_IDLE]
+    changes_s = sum(OPERATION_S[kind.name] + CALM_S[1] for kind in changes)
+    dealer.deal_each([kind for kind in dealer.kinds if kind.klass == "recovery"], old_s - changes_s)
+    dealer.deal_each(changes, old_s)
     for old, new in pairwise(versions):
         _upgrade(dealer, old, new, chaos_s)
     old, new = versions[-2:]
@@ -116,12 +123,18 @@ def _upgrade(dealer: _Dealer, old: str, new: str, chaos_s: float) -> None:
     """Upgrade member after member, with a fault between them. The first goes back once."""
     first, *rest = dealer.rng.sample(dealer.members, len(dealer.members))
     dealer.put("upgrade", target=first, to=new, by="binary")
-    if rest:
-        dealer.put("roll-back", target=first, to=old)
-        for member in (first, *rest):
-            if member != first:
-                dealer.deal(chaos_s, without="recovery")  # etcd documents none for members of mixed versions
-            dealer.put("upgrade", target=member, to=new, by=dealer.choice("upgrade", BY))
+    if not rest:
+        return
+    dealer.put("roll-back", target=first, to=old)
+    for member in (first, *rest):
+        if member != first:
+            dealer.deal(chaos_s, without="recovery")  # etcd documents none for members of mixed versions
+        # A member that is the only one of its version falls behind, so that snapshots cross over both ways.
+        if member == rest[-1]:
+            dealer.put_if_enabled("fall-behind", target=member, times=1)
+        dealer.put("upgrade", target=member, to=new, by=dealer.choice("upgrade", BY))
+        if member == first:
+            dealer.put_if_enabled("fall-behind", target=member, times=1)
 
 
 class _Dealer:
@@ -144,17 +157,23 @@ class _Dealer:
     def deal(self, until_s: float, without: str = "") -> bool:
         """Add the next kind that ends by ``until_s`` and is not of that class. Return whether there was one."""
         self._deck = self._deck or self._shuffled()
-        return any(self._play(kind, until_s) for kind in self._deck[::-1] if kind.klass != without)
+        order = sorted(self._deck[::-1], key=lambda kind: kind.name == ALWAYS_IDLE and self.at_s < BUSY_S)
+        return any(self._play(kind, until_s) for kind in order if kind.klass != without)
 
-    def deal_each(self, klass: str, until_s: float) -> None:
-        """Add each kind of a class that ends by ``until_s``."""
-        for kind in [kind for kind in self._deck if kind.klass == klass]:
+    def deal_each(self, kinds: Sequence[Kind[Target]], until_s: float) -> None:
+        """Add each of these kinds that ends by ``until_s``."""
+        for kind in [kind for kind in self._deck if kind in kinds]:
             self._play(kind, until_s)
 
     def put(self, name: str, **args: Any) -> None:
         """Add an operation that is not in the deck."""
         self.steps.append(Step(do=name, args=args, when=At(self.at_s)))
         self._advance(OPERATION_S[name])
+
+    def put_if_enabled(self, name: str, **args: Any) -> None:
+        """Add an operation out of turn, unless the user has left it out."""
+        if any(kind.name == name for kind in self.kinds):
+            self.put(name, **args)
 
     def choice(self, klass: str, one: Argument) -> int | str:
         """Deal a choice like a card too, since a run has time for few operations. The first hand is in order."""
@@ -195,8 +214,12 @@ class _Dealer:
         names = [*SYMBOLS, *self.members] if len(self.members) > 1 else [*self.members]
         args: dict[str, Any] = {"target": "cluster" if kind.target == "cluster" else self.rng.choice(names)}
         for one in kind.arguments:
-            dealt = kind.operation and one.choices
-            args[one.name] = self.choice(kind.klass, one) if dealt else draw_value(self.rng, one)
+            if not (kind.operation and one.choices):
+                args[one.name] = draw_value(self.rng, one)
+            elif "idle" in one.choices and kind.klass != "maintenance" and at_s < BUSY_S:
+                args[one.name] = "busy"
+            else:
+                args[one.name] = self.choice(kind.klass, one)
         return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in BLOCKING else lasts_s)
 
 

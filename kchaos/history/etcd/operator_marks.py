@@ -26,6 +26,7 @@ class Start(About, frozen=True):
     waited_s: float
     idle: bool
     version: str
+    woken: bool = False
 
 
 class NewVersion(About, frozen=True):

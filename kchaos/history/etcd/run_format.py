@@ -92,9 +92,10 @@ MARKS: tuple[MarkFormat, ...] = (
     ),
     MarkFormat(
         "start",
-        ("member", "new", "answered", "waited_s", "idle", "version"),
+        ("member", "new", "answered", "waited_s", "idle", "woken", "version"),
         "An operation started a member, and waited for a linearizable read or a learner's status. "
-        "`new` is true if it had a new disk, and `idle` if the clients were held back.",
+        "`new` is true if it had a new disk, `idle` if the clients were held back, "
+        "and `woken` if it answered only after kchaos had sent one write.",
     ),
     MarkFormat("version", ("member", "before", "version"), "A member that is down gets another version of etcd."),
     MarkFormat(

@@ -89,7 +89,11 @@ def new_members_answer(starts: Sequence[Start], activity: MemberActivity) -> Jud
         if not one.new or (one.answered and one.waited_s <= ANSWERS_WITHIN_S):
             continue
         last = [each for each in activity.process_events if each.member == one.member and each.t <= one.t][-1:]
-        if one.answered:
+        advice = ""
+        if one.woken:
+            rule, symptom = "needs-write", f"was silent for {one.waited_s:.0f} s, until kchaos sent one write"
+            advice = "; after adding a member to an idle cluster, write any key"
+        elif one.answered:
             rule, symptom = "late", f"answered only after {one.waited_s:.1f} s"
         elif last and last[0].event == "exited":
             rule, symptom = "exits", f"exited before it answered: {last[0].why}"
@@ -100,7 +104,7 @@ def new_members_answer(starts: Sequence[Start], activity: MemberActivity) -> Jud
             fact(f"{one.member} was started as a new member at {seconds(one.t - one.waited_s)}, with no fault active"),
             fact(f"at {seconds(one.t)}, {one.member} {symptom}"),
         )
-        message = f"while {clients}, the new member {one.member} (etcd {one.version}) {symptom}"
+        message = f"while {clients}, the new member {one.member} (etcd {one.version}) {symptom}{advice}"
         anomalies.append(Anomaly(f"new-member-{rule}", message, one.t, shown))
     return judgement(anomalies)
 

@@ -31,7 +31,8 @@ def remove(endpoints: Sequence[str], member_id: int, through: str = "") -> None:
     _ask_once(
         endpoints,
         lambda listed: all(one.id != member_id for one in listed),
-        lambda: membership.remove(through or endpoints[0], member_id),
+        lambda endpoint: membership.remove(endpoint, member_id),
+        through,
     )
 
 
@@ -40,7 +41,7 @@ def add(endpoints: Sequence[str], url: str, learner: bool = False) -> int:
     listed = _ask_once(
         endpoints,
         lambda listed: any(one.peer_urls == (url,) for one in listed),
-        lambda: membership.add(endpoints[0], (url,), learner),
+        lambda endpoint: membership.add(endpoint, (url,), learner),
     )
     return next(one.id for one in listed if one.peer_urls == (url,))
 
@@ -50,7 +51,7 @@ def promote(endpoints: Sequence[str], member_id: int) -> None:
     _ask_once(
         endpoints,
         lambda listed: any(one.id == member_id and not one.learner for one in listed),
-        lambda: membership.promote(endpoints[0], member_id),
+        lambda endpoint: membership.promote(endpoint, member_id),
     )
 
 
@@ -59,13 +60,23 @@ def update(endpoints: Sequence[str], member_id: int, url: str) -> None:
     _ask_once(
         endpoints,
         lambda listed: any(one.id == member_id and one.peer_urls == (url,) for one in listed),
-        lambda: membership.update(endpoints[0], member_id, (url,)),
+        lambda endpoint: membership.update(endpoint, member_id, (url,)),
     )
 
 
-def _ask_once(endpoints: Sequence[str], done: Callable[[list[Listed]], bool], ask: Callable[[], None]) -> list[Listed]:
-    if not any(done(membership.listed(one)) for one in endpoints):
-        ask()
+def _ask_once(
+    endpoints: Sequence[str], done: Callable[[list[Listed]], bool], ask: Callable[[str], None], first: str = ""
+) -> list[Listed]:
+    """Ask one member after the other, since each decides by its own view whether a change is safe."""
+    for endpoint in filter(None, (first, *endpoints)):
+        if any(done(membership.listed(one)) for one in endpoints):
+            break
+        try:
+            ask(endpoint)
+            break
+        except NotNow:
+            if endpoint == endpoints[-1]:
+                raise
     lists = {one: membership.listed(one) for one in endpoints}
     if behind := [one for one, listed in lists.items() if not done(listed)]:
         raise NotNow(f"{behind[0]} has not applied the change")

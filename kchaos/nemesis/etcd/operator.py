@@ -18,11 +18,13 @@ from kchaos.nemesis.etcd.processes import kill_member, note_exit, note_panics, r
 from kchaos.nemesis.etcd.target import Seat, Target
 from kchaos.real import maintenance, membership
 from kchaos.real.gateway import NotNow
-from kchaos.real.launch import ADDRESSES, minor, numbers
+from kchaos.real.launch import ADDRESSES, minor, numbers, with_short_log
 
 T = TypeVar("T")
 PATIENCE_S = 30.0
 """How long a cluster without faults may refuse or stay silent. It usually needs an election and 5 s at most."""
+WRITES_AFTER_S = 16.0
+"""When to try whether a silent member only waits for a write: after two of its own attempts, which take 7 s each."""
 AGREES_WITHIN_S = 2.0
 """How long a member that has caught up is asked again before a list that differs is recorded."""
 LEAVES_WITHIN_S = 3.0
@@ -102,7 +104,9 @@ class Operator:
         began = time.monotonic()
         silent = []
         for name in members:
-            answered = self.answers(name, began + PATIENCE_S)
+            answered = self.answers(name, began + WRITES_AFTER_S)
+            woken = not answered and self.target.gate.closed and self._wake(name)
+            answered = answered or woken or self.answers(name, began + PATIENCE_S)
             # Without a quorum no member can answer, which is not this one's fault.
             if answered or name in self.target.down or self._has_quorum():
                 self.target.mark(
@@ -111,12 +115,21 @@ class Operator:
                     new=new,
                     answered=answered,
                     waited_s=round(time.monotonic() - began, 3),
+                    woken=woken,
                     idle=self.target.gate.closed,
                     version=self.cluster.version(name),
                 )
             silent += [] if answered else [name]
         if silent:
             raise Stuck(f"{', '.join(silent)} did not answer after the start")
+
+    def _wake(self, member: str) -> bool:
+        """Send one write through another member, and return whether a silent one answers right after it."""
+        for other in self.voters(but=member):
+            with suppress(NotNow):
+                maintenance.barrier(self.cluster.endpoint(other))
+                return self.answers(member, time.monotonic() + AGREES_WITHIN_S)
+        return False
 
     def _has_quorum(self) -> bool:
         return 2 * len(self.voters()) > sum(not seat.learner for seat in self.seats.values())
@@ -135,7 +148,8 @@ class Operator:
         return False
 
     def restart(self, member: str, how: str) -> None:
-        """``stop`` or ``kill`` a member, and start it again."""
+        """``stop`` or ``kill`` a member, and start it again. Lists are compared first, as a restart may mend one."""
+        self.compare_lists()
         self.halt([member], how)
         self.start([member])
 
@@ -162,6 +176,18 @@ class Operator:
                 self.done["leader_moves"] += 1
 
         self.insist(f"make {member} the leader", hand_over)
+
+    def donor(self, member: str) -> str:
+        """Return who should send a member its snapshot: one that takes them often, if possible of another version."""
+        cluster = self.cluster
+        short = [name for name in self.voters(but=member) if name in with_short_log(cluster.members)]
+        return min(short or self.voters(but=member), key=lambda name: cluster.version(name) == cluster.version(member))
+
+    def lead_afresh(self, member: str) -> None:
+        """Make a member lead that has forgotten its log up to its last snapshot, as it does when it is restarted."""
+        self.halt([member], "kill")
+        self.start([member])
+        self.lead(member)
 
     # the member list
 
@@ -207,6 +233,29 @@ class Operator:
             raise NotNow(f"{member} has not applied its promotion")
         return [Seat(own.id, learner=True)], False
 
+    def _change(self, doing: str, attempt: Callable[[], T]) -> T:
+        """Insist on a change of members.
+
+        etcd takes a member without a name for one that has not started, and some versions lose names in an upgrade.
+        A member tells its name again when it is restarted.
+        """
+        restarted: set[str] = set()
+
+        def with_names() -> T:
+            try:
+                return attempt()
+            except NotNow as error:
+                if "not enough started members" in str(error):
+                    nameless = {one.id for at in self._endpoints() for one in membership.listed(at) if not one.name}
+                    for name in self.voters():
+                        if self.seats[name].id in nameless and name not in restarted:
+                            restarted.add(name)
+                            self.halt([name], "kill")
+                            self.start([name])
+                raise
+
+        return self.insist(doing, with_names)
+
     def remove(self, member: str) -> None:
         """Remove a member. One that is up is asked to remove itself, and then stops by itself."""
         seat, others, running = self.seats[member], self._endpoints(member), member not in self.target.down
@@ -214,7 +263,7 @@ class Operator:
         note_panics(self.target, member)
         self.target.down.add(member)
         try:
-            self.insist(f"remove {member}", partial(changes.remove, others, seat.id, through))
+            self._change(f"remove {member}", partial(changes.remove, others, seat.id, through))
             self.record("removed", member, seat)
             until = time.monotonic() + LEAVES_WITHIN_S
             while self.cluster.state(member) != "exited" and time.monotonic() < until:
@@ -225,16 +274,18 @@ class Operator:
                 self.target.mark("member", member=member, event="stopped")
                 note_panics(self.target, member, "panic" if member in self.seats else "panic-after-removal")
 
-    def join(self, member: str, learner: bool, version: str = "") -> None:
+    def join(self, member: str, learner: bool) -> None:
         """Add a member with an empty disk and a new address in the place of one that was removed, and start it."""
         cluster = self.cluster
-        version, oldest = version or cluster.version(member), min(map(cluster.version, self.seats), key=numbers)
-        # With its last old member gone, the cluster moves up and takes no old one back.
-        self.install(member, oldest if minor(oldest) > minor(version) else version)
+        oldest = min(map(cluster.version, self.seats), key=numbers)
+        if minor(oldest) > minor(cluster.version(member)):  # without its last old member, the cluster has moved up
+            self.install(member, oldest)
         cluster.wipe(member)
         launch = cluster.launch(member)._replace(joins=(*self.seats, member), address=self._next_address(member))
         cluster.configure(member, launch)
-        added = self.insist(f"add {member}", partial(changes.add, self._endpoints(), cluster.peer_url(member), learner))
+        added = self._change(
+            f"add {member}", partial(changes.add, self._endpoints(), cluster.peer_url(member), learner)
+        )
         self.record("added", member, Seat(added, learner))
         self.target.mark("member", member=member, event="replaced")
         self.start([member], new=True)
@@ -244,7 +295,7 @@ class Operator:
         if self.compare_lists():
             raise Stuck(f"the members' lists are wrong, so {member} can't be promoted")
         endpoints, seat = self._endpoints(), self.seats[member]
-        self.insist(f"promote {member}", partial(changes.promote, endpoints, seat.id))
+        self._change(f"promote {member}", partial(changes.promote, endpoints, seat.id))
         self.record("promoted", member, seat._replace(learner=False))
         self.target.promoted_at = self.insist("return a status", partial(maintenance.status, endpoints[0])).applied
         self.compare_lists()
@@ -262,11 +313,11 @@ class Operator:
     def _next_address(self, member: str) -> int:
         return (self.cluster.launch(member).address + 1) % ADDRESSES
 
-    def replace(self, member: str, learner: bool, version: str = "") -> None:
+    def replace(self, member: str, learner: bool) -> None:
         """Put a new voting member in the place of an old one, as a ``learner`` first."""
         if member in self.seats:
             self.remove(member)
-        self.join(member, learner, version)
+        self.join(member, learner)
         if learner:
             self.promote(member)
 
@@ -286,5 +337,10 @@ class Operator:
             self.remove(name)
         for name in broken:
             self.replace(name, learner=True)
+        if not (differing := self.compare_lists()):
+            return
+        for name in differing:
+            self.halt([name], "kill")
+            self.start([name])
         if differing := self.compare_lists():
             raise Stuck(f"the member list of {', '.join(differing)} is wrong, so no further change is safe")

@@ -16,6 +16,8 @@ from kchaos.real import maintenance
 JOINS = Argument("joins", "voter", choices=("voter", "learner"))
 WITH_LEARNER = Argument("with_learner", "no", choices=("yes", "no"))
 """Whether the disaster strikes in the middle of a change of members."""
+REJOIN = Argument("rejoin", CLIENTS.default, choices=CLIENTS.choices)
+"""Whether the clients are back while the other members join."""
 WORKS_S = 1.5
 """How long a learner stays one, so that members take snapshots that name it."""
 
@@ -25,6 +27,12 @@ def _replace(operator: Operator, args: dict[str, Any]) -> None:
     operator.halt([member], "kill")
     operator.replace(member, learner=args["joins"] == "learner")
     operator.restart(member, args["restart"])
+
+
+def _replace_all(operator: Operator, args: dict[str, Any]) -> None:
+    with operator.idle():
+        for member in operator.cluster.members:
+            operator.replace(member, learner=args["joins"] == "learner")
 
 
 def _rejoin(operator: Operator, args: dict[str, Any]) -> None:
@@ -99,8 +107,9 @@ def _force_new_cluster(operator: Operator, args: dict[str, Any]) -> None:
     if operator.compare_lists():
         raise Stuck(f"{survivor} is not alone after --force-new-cluster")
     operator.restart(survivor, args["restart"])
-    for name in others:
-        operator.replace(name, learner=True)
+    with operator.idle(args["rejoin"] == "idle"):
+        for name in others:
+            operator.replace(name, learner=True)
 
 
 _CHANGES = "members removed, added, promoted and moved"
@@ -111,6 +120,13 @@ KINDS = (
         "a member loses its disk; a new one takes its place and is restarted",
         _replace,
         *(JOINS, CLIENTS, RESTART),
+    ),
+    _change(
+        "replace-all",
+        "while nobody writes, each member in turn is replaced by a new one",
+        _replace_all,
+        JOINS,
+        target="cluster",
     ),
     _change(
         "rejoin",
@@ -137,7 +153,7 @@ KINDS = (
         "force-new-cluster",
         "only one member keeps its disk; it starts with --force-new-cluster, and the others join it",
         _force_new_cluster,
-        *(WITH_LEARNER, RESTART),
+        *(WITH_LEARNER, REJOIN, RESTART),
         klass="recovery",
     ),
 )

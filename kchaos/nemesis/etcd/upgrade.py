@@ -13,7 +13,7 @@ from kchaos.real.gateway import NotNow
 from kchaos.real.launch import minor
 
 TO = Argument("to", "3.6.4", target="version", required=True)
-BY = Argument("by", "binary", choices=("binary", "replacement"))
+BY = Argument("by", "binary", choices=("replacement", "binary"))
 
 
 def can_downgrade(version: str, to: str) -> bool:
@@ -30,7 +30,10 @@ def _swap(operator: Operator, member: str, version: str) -> None:
 def _upgrade(operator: Operator, args: dict[str, Any]) -> None:
     cluster, member, to = operator.cluster, args["target"], args["to"]
     if args["by"] == "replacement":
-        operator.replace(member, learner=True, version=to)
+        operator.remove(member)
+        operator.install(member, to)
+        operator.lead_afresh(operator.donor(member))
+        operator.replace(member, learner=True)
     else:
         _swap(operator, member, to)
     if all(cluster.version(name) == to for name in cluster.members):

@@ -18,13 +18,13 @@ from kchaos.nemesis.etcd.operation import CLIENTS, RESTART, operation
 from kchaos.nemesis.etcd.operator import PATIENCE_S, Operator
 from kchaos.real import maintenance
 from kchaos.real.gateway import NotNow
-from kchaos.real.launch import SNAPSHOT_EVERY, with_short_log
+from kchaos.real.launch import SNAPSHOT_EVERY
 from kchaos.real.logs import snapshots_received
 
 Chore = Callable[[Operator, str], None]
 REPEATS_S = 1.0
 """How long a chore is repeated."""
-FALLS_BEHIND_WITHIN_S = 15.0
+FALLS_BEHIND_WITHIN_S = 25.0
 KEPT_REVISIONS = 50
 """What a compaction leaves, so that watchers of healthy members go on."""
 
@@ -109,7 +109,7 @@ def _alarm(operator: Operator, args: dict[str, Any]) -> None:
 
 def _fall_behind(operator: Operator, args: dict[str, Any]) -> None:
     cluster, member = operator.cluster, args["target"]
-    leader = next(name for name in with_short_log(cluster.members) if name != member)
+    leader = operator.donor(member)
     before, until = snapshots_received(cluster.log(member)), time.monotonic() + FALLS_BEHIND_WITHIN_S
     for turn in range(args["times"]):
         if time.monotonic() > until or member in operator.target.down:
@@ -118,8 +118,7 @@ def _fall_behind(operator: Operator, args: dict[str, Any]) -> None:
         heal = cluster.links.cut([pair for one in operator.voters(member) for pair in ((one, member), (member, one))])
         try:
             _outrun(operator, leader, until)
-            operator.restart(leader, "kill")  # it forgets its log up to that snapshot
-            operator.lead(leader)
+            operator.lead_afresh(leader)
             # Chores take turns with each other, so every second time the heaviest has the member to itself.
             with _meanwhile(operator, member, [_defragment, _back_up, _compact] if turn % 2 else [_defragment]):
                 heal()
