@@ -1,0 +1,85 @@
+"""`kchaos etcd crash` starts etcd on the disk states that power cuts may leave."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+from rich.console import Console
+
+from kchaos.commands.extras import require_extra
+from kchaos.commands.printing import warn
+from kchaos.engine.crash.result import CrashResult
+from kchaos.engine.support.folder_lock import claimed
+from kchaos.engine.support.output import terminal_safe, unwritable
+from kchaos.engine.support.signals import handling_signals
+from kchaos.errors import HarnessError, InvalidScenario
+from kchaos.real import binaries, strace
+from kchaos.reports.etcd.power_cuts import report, verdict_line
+
+if TYPE_CHECKING:
+    from kchaos.engine.crash.search import Case
+
+OUT = ".kchaos/etcd-crash"
+FILLS_FROM = 50
+"""With fewer points, filling a WAL file would take longer than trying them."""
+
+
+def crash(points: int | None, binary: str, seed: int, out: Path | None, as_json: bool, quiet: bool) -> int:
+    """Run `kchaos etcd crash` and return the exit code."""
+    strace.require()
+    require_extra("etcd", ("psutil",))
+    from kchaos.engine.crash.keeping import keep
+
+    program, version = binaries.etcd(binary)
+    out = out or Path(OUT)
+    if why := unwritable(out):
+        raise InvalidScenario(f"{out} can't be written: {why}", hint="choose another folder with --out")
+    errors, file = Console(stderr=True), None
+    with claimed(out):
+        try:
+            with _progress(errors, quiet) as progress:
+                result, cases = _run(program, version, points, seed, progress)
+        except OSError as error:
+            raise HarnessError(
+                f"the run's temporary files can't be used ({error}): free some space, or set TMPDIR to another folder"
+            ) from error
+        try:
+            result, file = keep(result, cases, program, out)
+        except OSError as error:  # the verdict still stands
+            warn(errors, f"nothing could be kept in {out}: {error.strerror}; choose another folder with --out")
+    if as_json:
+        click.echo(result.to_json().decode(), nl=False)
+    else:
+        click.echo(terminal_safe(verdict_line(result) if quiet else report(result, file)))
+    return result.exit_code
+
+
+def _run(
+    program: str, version: str, points: int | None, seed: int, progress: Callable[[str], None]
+) -> tuple[CrashResult, dict[str, Case]]:
+    from kchaos.engine.crash.recorder import record_learner, record_single
+    from kchaos.engine.crash.search import LEARNER_SHARE, search
+    from kchaos.real.single import Workspace
+
+    space = Workspace(program, version)
+    try:
+        recordings = [record_single(space, seed, progress, fill=points is None or points >= FILLS_FROM)]
+        if points is None or points >= LEARNER_SHARE:
+            recordings.append(record_learner(space, seed, progress))
+        return search(space, recordings, points, seed, progress)
+    finally:
+        with handling_signals([]):  # the run is ending anyway, and must leave nothing behind
+            space.close()
+
+
+@contextmanager
+def _progress(errors: Console, quiet: bool) -> Iterator[Callable[[str], None]]:
+    if quiet or not errors.is_terminal:
+        yield lambda _: None
+    else:
+        with errors.status("starting etcd") as status:
+            yield status.update
