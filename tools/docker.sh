@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Docker Engine, a daemon that answers, and the images that kchaos runs: `docker.sh`. Says what it lacks, and exits 1,
-# where it can't. An image that is there already stays as it is; one that is absent is made, under its official name and
-# with the label io.kchaos.built, of the same program from .tools/bin and nothing else, laid out as the official one
-# (both are static programs on an empty file system).
+# where it can't. An image that is absent is made, under its official name, of the same programs from .tools/bin and
+# nothing else, laid out as the official one (both are static programs on an empty file system). Its label
+# io.kchaos.built holds a checksum, by which it is made again when outdated. An image without that label stays as it is.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bin="$PWD/.tools/bin"
@@ -48,33 +48,60 @@ fi
 made="$(mktemp -d)"
 trap 'rm -rf "$made"' EXIT
 
-image() { # NAME PROGRAM PATH-IN-IMAGE CHANGES...: PROGRAM alone, plus the folders that the official image has
-  local name="$1" program="$2" path="$3" changes=()
-  shift 3
-  if docker image inspect "$name" >/dev/null 2>&1; then return 0; fi
-  if [ ! -x "$program" ]; then
-    echo "not made: image $name (there is no ${program#"$PWD/"})" >&2
+image() { # NAME PATH-IN-IMAGE PROGRAM [PATH-IN-IMAGE PROGRAM]... -- CHANGES...
+  local name="$1" paths=() programs=() changes=() old built sum one
+  shift
+  while [ "$1" != -- ]; do
+    paths+=("$1")
+    programs+=("$2")
+    shift 2
+  done
+  shift
+  read -r old built <<<"$(docker image inspect "$name" \
+    --format '{{.Id}} {{with index .Config "Labels"}}{{with index . "io.kchaos.built"}}{{.}}{{end}}{{end}}' 2>/dev/null)"
+  if [ -z "$built" ] && docker image inspect "$name" >/dev/null 2>&1; then return 0; fi
+  if [ ! -x "${programs[0]}" ]; then
+    if [ -n "$old" ]; then return 0; fi
+    echo "not made: image $name (there is no ${programs[0]#"$PWD/"})" >&2
     return 1
   fi
+  sum="$(echo "${paths[@]}" "$@" | cat - "${programs[@]}" | cksum | tr ' ' -)"
+  if [ "$built" = "$sum" ]; then return 0; fi
   rm -rf "$made/rootfs"
-  mkdir -p "$made/rootfs/$(dirname "$path")" "$made/rootfs/var/lib/etcd" "$made/rootfs/tmp"
-  cp "$program" "$made/rootfs/$path"
-  for one in "$@" "LABEL io.kchaos.built=1"; do changes+=(--change "$one"); done
-  tar -C "$made/rootfs" --owner=0 --group=0 --numeric-owner -c . | docker import "${changes[@]}" - "$name" >/dev/null
+  mkdir -p "$made/rootfs/var/lib/etcd" "$made/rootfs/tmp" # the official image has them
+  for one in "${!paths[@]}"; do install -D "${programs[one]}" "$made/rootfs/${paths[one]}" || return 1; done
+  for one in "$@" "LABEL io.kchaos.built=$sum"; do changes+=(--change "$one"); done
+  tar -C "$made/rootfs" --owner=0 --group=0 --numeric-owner -c . | docker import "${changes[@]}" - "$name" >/dev/null || return 1
   echo "made: image $name"
+  # removing by id would also take away a name that somebody else gave it
+  if [ -n "$old" ] && [ "$(docker image inspect --format '{{len .RepoTags}}' "$old" 2>/dev/null)" = 0 ]; then
+    docker rmi "$old" >/dev/null || echo "not removed: the outdated image $old" >&2
+  fi
 }
 
-etcd() { # BINARY...
-  local program version
+etcd() { # BINARY...: the first of each version
+  local program version tool files seen=" "
   for program in "$@"; do
-    version="$("$program" --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
-    image "quay.io/coreos/etcd:v${version:-?}" "$program" usr/local/bin/etcd "ENV PATH=/usr/local/bin:/usr/bin:/bin" "EXPOSE 2379 2380" \
+    version="$("$program" --version 2>/dev/null | sed -n 's/^etcd Version: //p' || true)"
+    if [ -z "$version" ]; then
+      echo "not made: the image of ${program#"$PWD/"} (it is missing, or does not run)" >&2
+      failed=1
+      continue
+    fi
+    if [[ "$seen" = *" $version "* ]]; then continue; fi
+    seen+="$version "
+    files=(usr/local/bin/etcd "$program")
+    for tool in etcdutl etcdctl; do
+      if [ -x "$bin/$tool-$version" ]; then files+=("usr/local/bin/$tool" "$bin/$tool-$version"); fi
+    done
+    image "quay.io/coreos/etcd:v$version" "${files[@]}" -- "ENV PATH=/usr/local/bin:/usr/bin:/bin" "EXPOSE 2379 2380" \
       'CMD ["/usr/local/bin/etcd"]' || failed=1
   done
 }
 
 failed=0
-etcd "$bin/etcd-3.6" "$bin/etcd-3.5.1"
+shopt -s nullglob
+etcd "$bin/etcd-3.6" "$bin"/etcd-[0-9]*.[0-9]*.*[0-9]
 toxiproxy="$(.venv/bin/python -c 'from kchaos.real.images import TOXIPROXY; print(TOXIPROXY)')"
-image "$toxiproxy" "$bin/toxiproxy-server" toxiproxy "EXPOSE 8474" 'ENTRYPOINT ["/toxiproxy"]' 'CMD ["-host=0.0.0.0"]' || failed=1
+image "$toxiproxy" toxiproxy "$bin/toxiproxy-server" -- "EXPOSE 8474" 'ENTRYPOINT ["/toxiproxy"]' 'CMD ["-host=0.0.0.0"]' || failed=1
 exit "$failed"

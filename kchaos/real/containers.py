@@ -3,55 +3,54 @@
 Cutting one listener does not isolate a member, since it also dials its peers. So each *source* member has a Toxiproxy
 container and shares its network namespace. Member j advertises ``http://etcd<j>:<2400+j>``. In member a, ``etcd<j>`` is
 an extra host that resolves to a's own Toxiproxy on 127.0.0.1. There the proxy ``a->j`` listens on 2400+j and forwards
-to ``node<j>:2380``, the network alias of j's Toxiproxy and therefore of j.
+to ``node<j>:2380``, the network alias of j's Toxiproxy and therefore of j. When j moves, these proxies move to
+another port.
 
-That address outlives the member, and refuses connections at once while the member is down. A member's own address would
+The alias outlives the member, and refuses connections at once while the member is down. A member's own address would
 disappear with it. Docker's name server takes many seconds to report that, and Toxiproxy removes no toxic or proxy while
 it is dialling.
 
-Data is stored on the container's own file system. It survives SIGKILL and restart (a tmpfs would not: Docker unmounts
-it when the process ends) and is removed with the container, so there are no volumes to clean up.
+Data is stored in a volume, so it outlives the member's container. A member that loses its data gets a new volume.
 """
 
 from __future__ import annotations
 
 import atexit
-import threading
 import time
+import uuid
 from collections.abc import Callable, Sequence
 from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
-from testcontainers.core.container import DockerContainer
-
-from kchaos.errors import HarnessError, InvalidScenario
-from kchaos.real import images
+from kchaos.errors import HarnessError
+from kchaos.real import images, restore_tool
 from kchaos.real.base import STOPS_WITHIN_S, Base, from_outside, paused_from_outside
-from kchaos.real.binaries import OLDEST, parse_version
 from kchaos.real.cluster import Clients
-from kchaos.real.daemon import RUN, ContainerSpec, Daemon, ryuk
-from kchaos.real.database_file import database_exists
-from kchaos.real.launch import Setup
+from kchaos.real.container_images import cannot_restore, check_upgrade, etcd_version, version_in
+from kchaos.real.container_links import PEER_PORT, MovableLinks, number_of, peer_proxy, port_of
+from kchaos.real.container_member import Member
+from kchaos.real.daemon import RUN, ContainerSpec, Daemon, output, ryuk
+from kchaos.real.launch import Launch, Setup
 from kchaos.real.leases import Lease, sweep
-from kchaos.real.links import ToxicLinks
-from kchaos.real.logs import exited, reason
+from kchaos.real.logs import exited, last_start, reason
 from kchaos.real.ports import HOST, Ports
 from kchaos.real.probe import post
-from kchaos.real.startup import FLAGS, JOIN, STARTED, not_serving, reads
+from kchaos.real.startup import STARTED, not_serving, reads
 from kchaos.real.toxiproxy import Toxiproxy
 from kchaos.real.traffic import Traffic
 
-CLIENT_PORT, PEER_PORT, API_PORT = 2379, 2380, 8474
-FIRST_LISTEN = 2400
-"""Proxies to member j listen on this port plus j."""
+CLIENT_PORT, API_PORT = 2379, 8474
 READY_WITHIN_S = 60.0
 POLL_S = 0.03
+STOP_POLL_S = 0.1
 GONE_WITHIN_S = 30.0
 """How long a killed container may take to exit; Docker is slow on a busy machine."""
 TRIES = 3
 """Attempts to start, each with new ports, in case another program takes one first."""
-DATA = "/kchaos-data"
+VOLUME = "/kchaos-data"
+DATA = f"{VOLUME}/etcd"
+"""Not the volume itself, because old versions restore only into a folder that does not exist."""
 _STATES = {"running": "running", "paused": "paused"}
 _TAKEN = "taken by another program"
 
@@ -72,8 +71,6 @@ class ContainerCluster(Base):
         super().__init__(size, flags, clients, setup)
         self._image = image or images.ETCD
         self._toxiproxy = toxiproxy
-        self._swap_lock = threading.Lock()
-        """Held while reading from a member's container, so that it is not replaced meanwhile."""
         self._reset()
 
     def _reset(self) -> None:
@@ -82,13 +79,14 @@ class ContainerCluster(Base):
         self._ports = Ports()
         self._clients: dict[str, int] = {}
         self._apis: dict[str, int] = {}
-        self._etcds: dict[str, DockerContainer] = {}
-        self._proxies: dict[str, DockerContainer] = {}
+        self._etcds: dict[str, Member] = {}
+        self._proxies: dict[str, Any] = {}
         self._paused: set[str] = set()
         self._killed: set[str] = set()
-        self._wiped: set[str] = set()
-        """Members whose next restart replaces their container."""
-        self._old_logs: dict[str, list[str]] = {member: [] for member in self.members}
+        self._disks = dict.fromkeys(self.members, 1)
+        """The number of the volume that each member is started with next."""
+        self._cannot_restore: dict[str, str] = {}
+        """The answer for each image that was asked."""
         self._network = ""
         self._ryuk_watches = False
         self._links = None
@@ -118,7 +116,9 @@ class ContainerCluster(Base):
         sweep(hook=daemon.remove)
         daemon.remove_orphans()
         proxied = len(self.members) > 1 or bool(self.clients)
-        daemon.ensure_images([self._image, *([self._toxiproxy] if proxied else [])])
+        daemon.ensure_images([self._image, *self.setup.upgrades.values(), *([self._toxiproxy] if proxied else [])])
+        if self.setup.upgrades:
+            check_upgrade(daemon, self._image, self.setup.upgrades)
         self._clients = {member: self._ports.take() for member in self.members}
         self._apis = {member: self._ports.take() for member in self.members if proxied}
         self._take_link_ports(self._ports)
@@ -131,7 +131,7 @@ class ContainerCluster(Base):
         self._wait_for_members(lambda member: STARTED in self.log(member))
         servers = dict(zip(self._apis, daemon.each("set up Toxiproxy", self._create_proxies, self._apis), strict=True))
         self._traffic = Traffic({member: self.endpoint(member) for member in self.members})
-        self._links = ToxicLinks(
+        self._links = MovableLinks(
             {(a, b): (servers[a], f"{a}-{b}") for a in servers for b in servers if a != b}
             | {(a, b): (servers[b], f"{a}-{b}") for a, b in self._link_ports},
             self._traffic,
@@ -148,14 +148,14 @@ class ContainerCluster(Base):
             self._versions["toxiproxy"] = servers["m1"].version()
 
     def _peer_address(self, number: int, address: int) -> str:
-        return f"etcd{number}:{FIRST_LISTEN + number}"
+        return f"etcd{number}:{port_of(number, address)}"
 
-    def _start_member(self, member: str) -> DockerContainer:
+    def _start_member(self, member: str) -> Member:
         """Start a member's Toxiproxy and then its etcd, without waiting for those of the others."""
         daemon = self._docker()
         if member in self._apis:
             self._proxies[member] = daemon.start(self._toxiproxy_spec(member, self._network))
-        return daemon.start(self._etcd_spec(member, self._network))
+        return Member(daemon, member, self._etcd_spec(member))
 
     def _toxiproxy_spec(self, member: str, network: str) -> ContainerSpec:
         """Return the spec of a member's Toxiproxy container, which also holds the member's names and ports."""
@@ -164,8 +164,8 @@ class ContainerCluster(Base):
             image=self._toxiproxy,
             command=["-host=0.0.0.0", "-proxy-metrics"],
             network=network,
-            aliases=[f"node{_number(member)}"],
-            hosts={f"etcd{_number(one)}": HOST for one in self.members},
+            aliases=[f"node{number_of(member)}"],
+            hosts={f"etcd{number_of(one)}": HOST for one in self.members},
             ports={API_PORT: self._apis[member], CLIENT_PORT: self._clients[member]}
             | {port: port for (_, target), port in self._link_ports.items() if target == member},
         )
@@ -175,7 +175,7 @@ class ContainerCluster(Base):
         server = self._wait_for_toxiproxy(source)
         for target in self.members:
             if target != source:
-                server.create(f"{source}-{target}", f"0.0.0.0:{listens(target)}", f"node{_number(target)}:{PEER_PORT}")
+                server.create(*peer_proxy(source, target, self.launch(target).address))
         for (client, member), port in self._link_ports.items():
             if member == source:
                 server.create(f"{client}-{member}", f"0.0.0.0:{port}", f"{HOST}:{CLIENT_PORT}")
@@ -183,7 +183,7 @@ class ContainerCluster(Base):
 
     def _wait_for_toxiproxy(self, member: str) -> Toxiproxy:
         server = Toxiproxy(HOST, self._apis[member])
-        container = self._proxies[member].get_wrapped_container()
+        container = self._proxies[member]
         until = time.monotonic() + READY_WITHIN_S
         while True:
             self._check_not_stopping()
@@ -193,7 +193,7 @@ class ContainerCluster(Base):
             except HarnessError as error:
                 container.reload()
                 if container.status == "exited":
-                    raise HarnessError(f"Toxiproxy of {member} has ended: {reason(_text(container))}") from None
+                    raise HarnessError(f"Toxiproxy of {member} has ended: {reason(output(container))}") from None
                 if time.monotonic() > until:
                     raise HarnessError(
                         f"{error}, {READY_WITHIN_S:g} s after the start of its container: "
@@ -201,29 +201,28 @@ class ContainerCluster(Base):
                     ) from error
                 time.sleep(POLL_S)
 
-    def _etcd_spec(self, member: str, network: str) -> ContainerSpec:
-        peers = {one: f"http://etcd{_number(one)}:{listens(one)}" for one in self.members}
-        flags = {
-            "name": member,
-            "data-dir": DATA,
-            "listen-client-urls": f"http://0.0.0.0:{CLIENT_PORT}",
-            "advertise-client-urls": f"http://{self.endpoint(member)}",
-            "listen-peer-urls": f"http://0.0.0.0:{PEER_PORT}",
-            "initial-advertise-peer-urls": peers[member],
-            "initial-cluster": ",".join(f"{one}={url}" for one, url in peers.items()),
-            "initial-cluster-token": network,
-            "initial-cluster-state": "new",
-        }
+    def _image_of(self, member: str) -> str:
+        return self.setup.upgrades.get(self.launch(member).version, self._image)
+
+    def _etcd_spec(self, member: str) -> ContainerSpec:
+        """Return the spec of a member's next start."""
         return ContainerSpec(
-            name=f"{network}-{member}",
-            image=self._image,
+            name=f"{self._network}-{member}",
+            image=self._image_of(member),
             entrypoint=["etcd"],
-            command=[*(f"--{name}={value}" for name, value in flags.items()), *FLAGS, *self._flags],
-            network=network,
+            command=[
+                *("--data-dir", DATA),
+                *("--listen-client-urls", f"http://0.0.0.0:{CLIENT_PORT}"),
+                *("--advertise-client-urls", f"http://{self.endpoint(member)}"),
+                *("--listen-peer-urls", f"http://0.0.0.0:{PEER_PORT}"),
+                *self._launch_flags(member, self._network),
+            ],
+            volumes={f"{self._network}-{member}-disk-{self._disks[member]}": VOLUME},
+            network=self._network,
             # a single member without clients has no Toxiproxy
-            hosts={f"etcd{_number(member)}": HOST},
+            hosts={f"etcd{number_of(member)}": HOST},
             ports={CLIENT_PORT: self._clients[member]},
-            beside=str(self._proxies[member].get_wrapped_container().id) if member in self._proxies else "",
+            beside=str(self._proxies[member].id) if member in self._proxies else "",
         )
 
     def _wait_for_members(self, good: Callable[[str], bool]) -> None:
@@ -236,7 +235,7 @@ class ContainerCluster(Base):
             for member in waiting:
                 if self.state(member) == "exited":
                     # an old etcd does not know our flags
-                    etcd_version(self._docker().run_program(self._image, "etcd", "--version"), self._image)
+                    version_in(self._docker(), self._image)
                     raise HarnessError(f"etcd {member} has ended: {reason(self.log(member))}")
             if not waiting:
                 return
@@ -284,15 +283,10 @@ class ContainerCluster(Base):
         with self._lock:
             if self.state(member) == "exited":
                 return
-            container = self._container(member)
-
+            daemon, container = self._docker(), self._container(member)
             self._killed.add(member)
-
-            def kill() -> None:
-                container.kill()
-                container.wait(timeout=GONE_WITHIN_S)
-
-            self._docker().ask(f"kill {member}", kill)
+            daemon.signal(container, "SIGKILL", f"kill {member}")
+            daemon.ask(f"kill {member}", lambda: container.wait(timeout=GONE_WITHIN_S))
             self._paused.discard(member)
 
     def shut_down(self, member: str) -> bool:
@@ -300,24 +294,58 @@ class ContainerCluster(Base):
         with self._lock:
             if self.state(member) == "exited":
                 return True
-            daemon, container = self._docker(), self._container(member)
+            self.resume(member)  # versions of Docker differ in what a signal does to a frozen container
             self._killed.add(member)
-            daemon.signal(container, "SIGTERM", f"stop {member}")
+            self._docker().signal(self._container(member), "SIGTERM", f"stop {member}")
         until = time.monotonic() + STOPS_WITHIN_S
-        while self.state(member) != "exited":
+        while self.state(member) != "exited" and member in self._killed:  # another thread may have restarted it
             if time.monotonic() > until:
                 self.kill(member)
                 return False
-            time.sleep(POLL_S)
+            time.sleep(STOP_POLL_S)
         return True
+
+    def configure(self, member: str, launch: Launch) -> None:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        with self._lock:
+            moves = launch.address != self.launch(member).address
+            super().configure(member, launch)
+            if moves and isinstance(self._links, MovableLinks):  # before the start there are none
+                for source in self.members:
+                    if source != member:
+                        self._links.move((source, member), launch.address)
+
+    def cannot_restore(self) -> str:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        with self._lock:
+            image = self._image_of("m1")
+            if image not in self._cannot_restore:
+                self._cannot_restore[image] = cannot_restore(self._docker(), image, self.version("m1"))
+            return self._cannot_restore[image]
+
+    def restore(self, snapshot: bytes) -> None:
+        """As in :class:`kchaos.real.cluster.Cluster`."""
+        token = uuid.uuid4().hex  # the members' ids follow from it
+
+        def restore_one(member: str) -> None:
+            tool = restore_tool.name_for(self.version(member))
+            command = ["snapshot", "restore", "/snapshot.db", "--data-dir", DATA, *self._identity_flags(member, token)]
+            # in the member's network, because old versions look up the name in its peer URL
+            spec = self._etcd_spec(member)._replace(entrypoint=[tool], command=command)
+            code, printed = self._docker().run(spec, {"snapshot.db": snapshot}, restore_tool.WITHIN_S)
+            if code:
+                raise HarnessError(f"{tool} of {spec.image} could not restore the snapshot: {reason(printed)}")
+
+        with self._lock:
+            if missing := self.cannot_restore():
+                raise HarnessError(missing)
+            for member in self.members:
+                self.wipe(member)
+            self._docker().each("restore a snapshot", restore_one, self.members)
 
     def database_exists(self, member: str) -> bool | None:
         """As in :class:`kchaos.real.cluster.Cluster`."""
-        with self._swap_lock:
-            container = self._container(member)
-            self._docker().ask(f"inspect {member}", container.reload)
-        pid = int(container.attrs["State"]["Pid"])
-        return database_exists(pid) if _runs(pid, self._network) else None
+        return self._member(member).database_exists()
 
     def restart(self, member: str) -> None:
         """Restart a stopped member with its data, and wait for its container.
@@ -327,34 +355,19 @@ class ContainerCluster(Base):
         with self._lock:
             if self.state(member) != "exited":
                 return
-            if member in self._wiped:
-                self._replace_container(member)
-            else:
-                self._docker().ask(f"start {member} again", self._container(member).start)
+            with ryuk(self._docker(), self._ryuk_watches):
+                self._member(member).restart(self._etcd_spec(member))
             self._killed.discard(member)
             if self.state(member) == "exited":
-                raise exited(member, self.log(member))
+                raise exited(member, last_start(self.log(member)))
 
     def wipe(self, member: str) -> None:
-        """As in :class:`kchaos.real.cluster.Cluster`. The data goes with the container, at the restart."""
+        """As in :class:`kchaos.real.cluster.Cluster`. The old volume is removed at the restart."""
         with self._lock:
             self.kill(member)
-            self._wiped.add(member)
+            self._disks[member] += 1
+            self.configure(member, self.launch(member)._replace(joins=self.members))
         self._traffic.replaced(member)
-
-    def _replace_container(self, member: str) -> None:
-        """Start a new container before removing the old one, so that the member has one even if that fails."""
-        daemon, old = self._docker(), self._container(member)
-        log = self._read(member, old)
-        spec = self._etcd_spec(member, self._network)
-        spec = spec._replace(name=f"{spec.name}-{len(self._old_logs[member]) + 2}", command=[*spec.command, JOIN])
-        with ryuk(daemon, self._ryuk_watches):
-            new = daemon.ask(f"start a new {member}", lambda: daemon.start(spec))
-        with self._swap_lock:
-            self._etcds[member] = new
-            self._old_logs[member].append(log)
-        self._wiped.discard(member)
-        daemon.ask(f"remove the old {member}", lambda: old.remove(v=True))
 
     def pause(self, member: str) -> None:
         """Freeze a member, if it is running."""
@@ -372,22 +385,18 @@ class ContainerCluster(Base):
 
     def state(self, member: str) -> str:
         """Return running, paused or exited. Raises HarnessError if a container was removed or a Toxiproxy has ended."""
-        with self._swap_lock:
-            container = self._container(member)
-            assert self._lease is not None
-            states = self._docker().states(self._lease.id)
-        for one in self._proxies:
-            proxy = self._proxies[one].get_wrapped_container()
+        own, states = self._member(member).states()
+        for one, proxy in self._proxies.items():
             if states.get(proxy.name) != "running":
                 detail = (
                     "was removed"
                     if proxy.name not in states
-                    else f"has ended by itself: {reason(self._read(f'toxiproxy-{one}', proxy))}"
+                    else f"has ended by itself: {reason(self._docker().log(proxy, f'toxiproxy-{one}'))}"
                 )
                 raise HarnessError(f"Toxiproxy of {one} {detail}")
-        if container.name not in states:
+        if own is None:
             raise HarnessError(f"the container of {member} was removed by someone else")
-        return _STATES.get(states[container.name], "exited")
+        return _STATES.get(own, "exited")
 
     def disturbed(self, member: str) -> str:
         """As in :class:`kchaos.real.cluster.Cluster`."""
@@ -397,30 +406,22 @@ class ContainerCluster(Base):
                 return paused_from_outside(member)
             if state != "exited" or member in self._killed:
                 return ""
-            container = self._container(member)
-            self._docker().ask(f"inspect {member}", container.reload)
-            code = int(container.attrs["State"]["ExitCode"])  # 128 plus the signal's number
-            return from_outside(member, 128 - code if code > 128 else code)
+            return from_outside(member, self._member(member).exit_code())
 
     def log(self, member: str) -> str:
         """Return a member's log, across all restarts."""
-        with self._swap_lock:
-            newest = self._read(member, self._container(member))
-            return "".join((*self._old_logs[member], newest))
-
-    def _read(self, name: str, container: Any) -> str:
-        return self._docker().ask(f"read the log of {name}", lambda: _text(container))
+        return self._member(member).log()
 
     def keep_logs(self, folder: Path) -> Sequence[Path]:
         """Write the logs of all members and proxies into a folder, creating it if needed."""
-        self._docker()
-        named = dict(self._etcds) | {f"toxiproxy-{member}": one for member, one in sorted(self._proxies.items())}
+        daemon = self._docker()
+        proxies = {f"toxiproxy-{member}": one for member, one in sorted(self._proxies.items())}
         kept = []
         try:
             folder.mkdir(parents=True, exist_ok=True)
-            for name, container in named.items():
+            for name in (*self._etcds, *proxies):
                 path = folder / f"{name}.log"
-                text = self.log(name) if name in self.members else self._read(name, container.get_wrapped_container())
+                text = self.log(name) if name in self.members else daemon.log(proxies[name], name)
                 path.write_text(text, encoding="utf-8")
                 kept.append(path)
         except OSError as error:
@@ -428,42 +429,15 @@ class ContainerCluster(Base):
         return kept
 
     def _container(self, member: str) -> Any:
+        return self._member(member).container
+
+    def _member(self, member: str) -> Member:
         self._check_member(member)
         if member not in self._etcds:
             raise HarnessError("the cluster is not started")
-        return self._etcds[member].get_wrapped_container()
+        return self._etcds[member]
 
     def _docker(self) -> Daemon:
         if self._daemon is None:
             raise HarnessError("the cluster is not started")
         return self._daemon
-
-
-def etcd_version(printed: str, image: str) -> str:
-    """Parse the output of an image's ``etcd --version``. Raises InvalidScenario if it is not etcd >= 3.4."""
-    found = parse_version(printed)
-    if found is None:
-        raise InvalidScenario(f"the image {image} holds no etcd server: `etcd --version` says {printed.strip()[:80]!r}")
-    if found.release < OLDEST:
-        raise InvalidScenario(f"the image {image} holds etcd {found.text}; kchaos needs 3.4 or newer", hint=images.ETCD)
-    return found.text
-
-
-def listens(member: str) -> int:
-    """Return the port of the proxies that lead to a member."""
-    return FIRST_LISTEN + _number(member)
-
-
-def _number(member: str) -> int:
-    return int(member.removeprefix("m"))
-
-
-def _text(container: Any) -> str:
-    return bytes(container.logs()).decode(errors="replace")
-
-
-def _runs(pid: int, argument: str) -> bool:
-    try:
-        return argument.encode() in Path(f"/proc/{pid}/cmdline").read_bytes()
-    except OSError:  # it has ended, or this /proc is not that of the daemon's host
-        return False

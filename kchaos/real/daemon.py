@@ -8,9 +8,11 @@ label, with or without Ryuk.
 from __future__ import annotations
 
 import contextlib
+import io
 import os
 import shutil
 import socket
+import tarfile
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -21,11 +23,11 @@ from typing import Any, NamedTuple, TypeVar
 import docker
 import requests
 from docker.errors import APIError, DockerException, ImageNotFound, NotFound
-from docker.types import LogConfig
+from docker.types import LogConfig, Mount
 from testcontainers.core.config import testcontainers_config
 from testcontainers.core.container import DockerContainer, Reaper
 from testcontainers.core.docker_client import DockerClient
-from testcontainers.core.labels import SESSION_ID
+from testcontainers.core.labels import LABEL_SESSION_ID, SESSION_ID
 
 from kchaos.errors import HarnessError, InvalidScenario, KchaosError
 from kchaos.real import orphans
@@ -48,17 +50,23 @@ _WHY = {
     "Name or service not known": "no such host",
     "timed out": "it took too long",
 }
+_NO_PROGRAM = "executable file not found"
 _ryuk_lock = threading.Lock()
 OTHERWISE = "--backend process needs no Docker"
+
+
+class NoProgram(HarnessError):
+    """An image lacks the program that it was to run."""
 
 
 class ContainerSpec(NamedTuple):
     """The settings of a container.
 
-    ``ports`` maps its ports to ports of 127.0.0.1, ``hosts`` maps names to addresses.
+    ``ports`` maps its ports to ports of 127.0.0.1, ``hosts`` maps names to addresses. ``volumes`` maps names of
+    volumes to paths; a volume is created with the first container that names it.
 
     ``entrypoint``, if given, replaces that of the image. ``beside`` names a container whose network namespace it
-    shares; its own network, aliases, hosts and ports are then ignored.
+    shares; its own network, aliases, hosts and ports are then ignored. With neither that nor a ``network`` it has none.
     """
 
     name: str
@@ -70,6 +78,7 @@ class ContainerSpec(NamedTuple):
     ports: Mapping[int, int] = {}
     entrypoint: Sequence[str] | None = None
     beside: str = ""
+    volumes: Mapping[str, str] = {}
 
 
 class Daemon:
@@ -83,7 +92,7 @@ class Daemon:
         if lease is not None:
             self.labels |= {orphans.LEASE: str(lease.absolute()), orphans.PLACE: orphans.place()}
         self._pool = ThreadPoolExecutor(_WORKERS, thread_name_prefix="kchaos-docker")
-        self._containers: list[DockerContainer] = []
+        self._containers: dict[str, DockerContainer] = {}
         try:
             self._tc = self._do("connect", lambda: _connect(TIMEOUT_S))
         except BaseException:
@@ -130,30 +139,59 @@ class Daemon:
         self._do("create a network", lambda: self.client.networks.create(name, driver="bridge", labels=self.labels))
         return name
 
-    def start(self, spec: ContainerSpec) -> DockerContainer:
-        """Start a container. Run it through :meth:`ask` or :meth:`each`."""
-        container = DockerContainer(spec.image, docker_client_kw={"timeout": TIMEOUT_S})
-        self._containers.append(container)
-        endpoint = self.client.api.create_endpoint_config(aliases=list(spec.aliases))
-        own_network = {
-            "network": spec.network,
-            "networking_config": {spec.network: endpoint},
-            "extra_hosts": dict(spec.hosts),
-        }
-        shared = {"network_mode": f"container:{spec.beside}"}
-        container.with_name(spec.name).with_command(list(spec.command)).with_kwargs(
-            **(shared if spec.beside else own_network),
-            labels=self.labels,
-            entrypoint=spec.entrypoint,
-            log_config=LogConfig(type="json-file"),  # the logs of the daemon's default driver may be unreadable
-            use_config_proxy=False,  # members must not reach each other through the user's proxy
-        )
+    def start(self, spec: ContainerSpec) -> Any:
+        """Start a container, and return docker-py's object for it. Run it through :meth:`ask` or :meth:`each`."""
+        container = self._containers[spec.name] = DockerContainer(spec.image, docker_client_kw={"timeout": TIMEOUT_S})
+        container.with_name(spec.name).with_command(list(spec.command))
+        container.with_kwargs(labels=self.labels, **self._settings(spec))
         # testcontainers declares None or a number, but passes an address on to docker-py too
         ports: dict[str, Any] = container.ports
         ports.update(
             {} if spec.beside else {f"{inner}/tcp": ("127.0.0.1", outer) for inner, outer in spec.ports.items()}
         )
-        return container.start()
+        return container.start().get_wrapped_container()
+
+    def run(self, spec: ContainerSpec, files: Mapping[str, bytes], within_s: float) -> tuple[int, str]:
+        """Run a container to its end with ``files`` in its root folder, remove it, and return exit code and output.
+
+        Docker chooses its name, and it publishes no ports. Run it through :meth:`ask` or :meth:`each`.
+        """
+        container = self.client.containers.create(
+            spec.image, list(spec.command), labels=self._labels_for_ryuk(), **self._settings(spec)
+        )
+        try:
+            if files:
+                container.put_archive("/", _archive(files))
+            container.start()
+            return int(container.wait(timeout=within_s)["StatusCode"]), output(container)
+        finally:
+            _remove_if_present(partial(container.remove, force=True, v=True))
+
+    def _settings(self, spec: ContainerSpec) -> dict[str, Any]:
+        settings = {
+            "entrypoint": spec.entrypoint,
+            "mounts": [Mount(path, name, labels=self._labels_for_ryuk()) for name, path in spec.volumes.items()],
+            "log_config": LogConfig(type="json-file"),  # the logs of the daemon's default driver may be unreadable
+            "use_config_proxy": False,  # members must not reach each other through the user's proxy
+        }
+        if spec.beside:
+            return {**settings, "network_mode": f"container:{spec.beside}"}
+        if not spec.network:
+            return {**settings, "network_disabled": True}
+        return {
+            **settings,
+            "network": spec.network,
+            "networking_config": {spec.network: self.client.api.create_endpoint_config(aliases=list(spec.aliases))},
+            "extra_hosts": dict(spec.hosts),
+        }
+
+    def _labels_for_ryuk(self) -> dict[str, str]:
+        """Return the labels of what is not created by testcontainers, which adds Ryuk's label itself."""
+        return {**self.labels, LABEL_SESSION_ID: SESSION_ID}
+
+    def log(self, container: Any, name: str) -> str:
+        """Return what a container has written; ``name`` is for errors."""
+        return self._do(f"read the log of {name}", partial(output, container))
 
     def signal(self, container: Any, name: str, doing: str) -> None:
         """Send a signal to a container's process, unless it has just ended by itself."""
@@ -167,8 +205,22 @@ class Daemon:
 
         self._do(doing, send)
 
+    def remove_container(self, name: str) -> None:
+        """Remove a container that :meth:`start` has made or tried to make. The volumes of its spec stay."""
+        remove = partial(self.client.api.remove_container, name, force=True, v=True)
+        self._do("remove a container", partial(_remove_if_present, remove))
+        if name in self._containers:
+            self._containers.pop(name).get_docker_client().client.close()
+
+    def remove_volume(self, name: str) -> None:
+        """Remove a volume that no container uses."""
+        self._do("remove a volume", partial(_remove_if_present, partial(self.client.api.remove_volume, name)))
+
+    def _volumes(self, label: str) -> list[dict[str, Any]]:
+        return self._do("list volumes", lambda: self.client.api.volumes(filters={"label": label}))["Volumes"] or []
+
     def remove(self, label: str) -> None:
-        """Remove all that carries a label, ``key=value``: containers with their volumes, then networks.
+        """Remove all that carries a label, ``key=value``: containers, then volumes and networks.
 
         One after another: while two containers leave one network, Docker before 20.10.27 may lock up for good (moby
         issue 46661).
@@ -178,6 +230,8 @@ class Daemon:
             "list containers", lambda: self.client.containers.list(all=True, filters=filters, ignore_removed=True)
         ):
             self._do("remove a container", partial(_remove_if_present, partial(container.remove, force=True, v=True)))
+        for volume in self._volumes(label):
+            self.remove_volume(volume["Name"])
         for network in self._do("list networks", lambda: self.client.networks.list(filters=filters)):
             self._do("remove a network", partial(_remove_if_present, network.remove))
 
@@ -186,35 +240,23 @@ class Daemon:
         filters = {"label": orphans.LEASE}
         containers = self._do("list containers", lambda: self.client.api.containers(all=True, filters=filters))
         networks = self._do("list networks", lambda: self.client.api.networks(filters=filters))
-        labels = [one["Labels"] for one in (*containers, *networks)]
+        labels = [one["Labels"] for one in (*containers, *networks, *self._volumes(orphans.LEASE))]
         for orphan in orphans.candidates(labels, RUN, OWNER, orphans.place()):
             with orphans.dead(orphan) as is_dead:
                 if is_dead:
                     self.remove(f"{RUN}={orphan.run}")
                     orphan.lease.unlink(missing_ok=True)
 
-    def states(self, run: str) -> Mapping[str, str]:
-        """Return the Docker state of a run's containers by name: created, running, paused, exited or dead."""
-        filters = {"label": f"{RUN}={run}"}
+    def states(self) -> dict[str, str]:
+        """Return the Docker state of the run's containers by name: created, running, paused, exited or dead."""
+        filters = {"label": f"{RUN}={self.labels[RUN]}"}
         found = self._do("list containers", lambda: self.client.api.containers(all=True, filters=filters))
         return {one["Names"][0].removeprefix("/"): str(one["State"]) for one in found}
 
     def run_program(self, image: str, program: str, argument: str) -> str:
         """Run a program in an image and return its output."""
-
-        def run() -> str:
-            written = self.client.containers.run(
-                image,
-                [argument],
-                entrypoint=[program],
-                remove=True,
-                stderr=True,
-                network_disabled=True,
-                labels=self.labels,
-            )
-            return bytes(written).decode(errors="replace")
-
-        return self._do(f"run {program} of {image}", run)
+        spec = ContainerSpec("", image, [argument], network="", entrypoint=[program])
+        return self._do(f"run {program} of {image}", lambda: self.run(spec, {}, TIMEOUT_S))[1]
 
     def settle(self) -> None:
         """Wait for interrupted requests to finish, so that what they created can be removed."""
@@ -224,7 +266,7 @@ class Daemon:
     def close(self) -> None:
         """End all connections; may be called twice."""
         self._pool.shutdown(wait=True, cancel_futures=True)
-        for container in self._containers:
+        for container in self._containers.values():
             container.get_docker_client().client.close()
         self.client.close()
 
@@ -238,6 +280,21 @@ class Daemon:
             return self._pool.submit(guarded, doing, function)
         except RuntimeError as error:  # another thread has stopped the cluster meanwhile
             raise HarnessError(f"Docker could not {doing}: the cluster is being stopped") from error
+
+
+def output(container: Any) -> str:
+    """Return what a container has written. Run it through :meth:`Daemon.ask`."""
+    return bytes(container.logs()).decode(errors="replace")
+
+
+def _archive(files: Mapping[str, bytes]) -> bytes:
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as archive:
+        for name, content in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(content)
+            archive.addfile(entry, io.BytesIO(content))
+    return packed.getvalue()
 
 
 def _pull(image: str) -> None:
@@ -271,7 +328,8 @@ def guarded(doing: str, function: Callable[[], T]) -> T:
             f"Docker could not {doing}: it was removed by someone else ({_error_text(error)})"
         ) from error
     except APIError as error:
-        raise HarnessError(f"Docker could not {doing}: {_reason(_error_text(error))}") from error
+        kind = NoProgram if _NO_PROGRAM in str(error) else HarnessError
+        raise kind(f"Docker could not {doing}: {_reason(_error_text(error))}") from error
     except (DockerException, requests.RequestException, OSError) as error:
         raise HarnessError(
             f"the Docker daemon no longer answers: it could not {doing} ({_error_text(error)})"
@@ -303,7 +361,7 @@ def _reason(message: str) -> str:
             f"the disk that holds Docker's data is full; free some space, "
             f"for example with `docker system prune` ({message})"
         )
-    if "executable file not found" in message or "no such file or directory" in message:
+    if _NO_PROGRAM in message or "no such file or directory" in message:
         return f"the image holds no such program; is it an image of etcd or Toxiproxy? ({message})"
     return message
 

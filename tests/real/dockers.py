@@ -51,7 +51,10 @@ def docker(*words: str) -> list[str]:
 
 def left(run: str) -> list[str]:
     """Return the ids of the containers, networks and volumes that a run has in Docker."""
-    label = f"label={RUN}={run}"
+    return _labelled(f"label={RUN}={run}")
+
+
+def _labelled(label: str) -> list[str]:
     return [
         *docker("ps", "-aq", "--filter", label),
         *docker("network", "ls", "-q", "--filter", label),
@@ -61,8 +64,7 @@ def left(run: str) -> list[str]:
 
 def owned() -> list[str]:
     """Return what this process has in Docker."""
-    label = f"label={OWNER}={owner()}"
-    return [*docker("ps", "-aq", "--filter", label), *docker("network", "ls", "-q", "--filter", label)]
+    return _labelled(f"label={OWNER}={owner()}")
 
 
 def runs(home: Path) -> list[str]:

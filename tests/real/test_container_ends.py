@@ -45,7 +45,7 @@ def killed(home: Path) -> str:
 @real
 def test_what_a_killed_run_left_is_removed_by_the_next(home: Path) -> None:
     run = killed(home)
-    assert len(left(run)) == 7
+    assert len(left(run)) == 10
     with ContainerCluster(1):
         assert left(run) == []
         assert run not in runs(home)
@@ -78,7 +78,7 @@ def test_a_process_run_removes_leftover_containers_if_docker_is_available(
         cluster = cluster_of("process", 1, binary=tool("etcd"))
         cluster.start()
         cluster.stop()
-    assert (len(left(run)), runs(home)) == (7, [run])
+    assert (len(left(run)), runs(home)) == (10, [run])
     cluster = cluster_of("process", 1, binary=tool("etcd"))
     cluster.start()
     cluster.stop()
@@ -102,7 +102,7 @@ def test_leftovers_are_removed_even_if_their_lease_is_elsewhere_or_gone(
             shutil.rmtree(home)
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "another"))
         with ContainerCluster(1):
-            assert (len(left(run)), len(left(other))) == (0, 7)
+            assert (len(left(run)), len(left(other))) == (0, 10)
         assert lies == "gone" or runs(home) == [other]
         living.send_signal(signal.SIGINT)  # it still knows what is its own
         living.wait(60)

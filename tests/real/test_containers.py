@@ -10,7 +10,8 @@ import pytest
 
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real import images
-from kchaos.real.containers import ContainerCluster, etcd_version
+from kchaos.real.container_images import etcd_version
+from kchaos.real.containers import ContainerCluster
 from kchaos.real.ports import HOST
 from tests.real.dockers import ABSENT, docker, left, owned, real, runs
 from tests.real.gateway import get, put, until, writes
@@ -21,7 +22,7 @@ def test_stop_leaves_nothing(home: Path) -> None:
     cluster = ContainerCluster(3)
     cluster.start()
     (run,) = runs(home)
-    assert len(left(run)) == 7  # three members, three proxies, one network
+    assert len(left(run)) == 10  # three members, their volumes, three proxies, one network
     assert dict(cluster.versions) == {
         "backend": "containers",
         "etcd": images.ETCD.rpartition(":v")[2],

@@ -40,7 +40,7 @@ def test_a_daemon_that_stops_in_the_middle_is_named_and_the_next_run_cleans_up(
             call()
     cluster.stop()  # nothing more to do
     monkeypatch.delenv("DOCKER_HOST")
-    assert len(left(run)) == 2
+    assert len(left(run)) == 3
     with ContainerCluster(1):
         assert left(run) == []
 
