@@ -10,7 +10,7 @@ from kchaos.engine.crash.states import State, general
 
 ASSUMPTIONS = {
     "first-start": "The member had never answered, so nothing is lost: empty its data directory and start it again.",
-    "synced-name": "etcd assumes that syncing a file also saves its name. ext4, XFS and Btrfs do; POSIX does not ask it.",
+    "synced-name": "etcd assumes that syncing a file also saves its name. ext4, XFS and Btrfs do; others need not.",
 }
 """Root -> why it is no violation. docs/adr/0010-disk-model.md has the sources."""
 
@@ -23,9 +23,9 @@ def root(failure: Failure, state: State, step: str) -> str:
         return "synced-name"
     if state.loss == "name":
         return f"lost {general(state.subject)}"
-    lost = "nothing" if state.loss == "nothing" else "unsynced data"
-    said = re.split(r"[:(\[/]", failure.said.removeprefix("panic: "))[0].strip() if failure.rule == "exits" else ""
-    return f"{failure.rule} with {lost} lost" + (f": {general(said)}" if said else "")
+    if failure.rule == "exits":
+        return "exits: " + general(re.split(r"[:(\[/]", failure.said.removeprefix("panic: "))[0].strip())
+    return failure.rule
 
 
 def simpler(state: State, others: tuple[State, ...]) -> list[State]:

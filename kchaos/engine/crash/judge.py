@@ -37,8 +37,10 @@ def judge(held: Held, promise: Promise, requests: Sequence[Request]) -> Failure 
     """Return the first broken promise, if there is one."""
     if held.revision < promise.revision:
         message = f"etcd had confirmed revision {promise.revision}, but came back at revision {held.revision}"
-        if held.keys == keys_at(requests, promise.revision) != keys_at(requests, held.revision):
+        if held.keys == keys_at(requests, promise.revision):
             return Failure("revision-went-back", f"{message}, though with the right keys")
+        if held.keys != keys_at(requests, held.revision):
+            return Failure("wrong-keys", f"{message}, with keys that it never had at that revision")
         return Failure("forgot", message)
     if held.revision > promise.at_most:
         return Failure(
@@ -47,15 +49,15 @@ def judge(held: Held, promise: Promise, requests: Sequence[Request]) -> Failure 
     for revision, keys in ((held.revision, held.keys), *held.past.items()):
         if keys is None:
             if revision >= promise.readable:
-                return Failure("forgot", f"revision {revision} is compacted, which nobody had asked for")
+                return Failure("wrong-keys", f"revision {revision} is compacted, which nobody had asked for")
         elif revision < promise.compacted:
-            return Failure("came-back", f"revision {revision} can be read again after its confirmed compaction")
+            return Failure("forgot", f"revision {revision} can be read again after its confirmed compaction")
         elif failure := _compare(keys, keys_at(requests, revision), revision):
             return failure
     if missing := promise.present - held.names:
         return Failure("forgot", f"{min(missing)} was confirmed, but is gone")
     if back := promise.absent & held.names:
-        return Failure("came-back", f"{min(back)} is back after its confirmed removal")
+        return Failure("forgot", f"{min(back)} is back after its confirmed removal")
     return None
 
 

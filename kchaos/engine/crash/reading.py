@@ -18,7 +18,7 @@ _LISTS = (
 )
 
 
-def read_keys(endpoint: str, revision: int = 0) -> Held:
+def _keys(endpoint: str, revision: int = 0) -> Held:
     """Return the member's own copy of the keys. A learner answers this too."""
     answer = ask(endpoint, "kv/range", key=_ALL, range_end=_ALL, revision=revision, serializable=True)
     keys = {
@@ -31,6 +31,14 @@ def read_keys(endpoint: str, revision: int = 0) -> Held:
     return Held(int(answer["header"]["revision"]), keys)
 
 
+def read_learner(endpoint: str, leader: str) -> Held:
+    """Return a learner's keys, once it has applied all that its leader has."""
+    goal, reached = (int(ask(one, "maintenance/status").get("raftAppliedIndex", 0)) for one in (leader, endpoint))
+    if reached < goal:
+        raise NotNow(f"it stays at entry {reached}, while its leader is at {goal}")
+    return _keys(endpoint)
+
+
 def read_all(endpoint: str, revisions: Sequence[int]) -> Held:
     """Return what a voting member holds, with its keys at those of the revisions that it has reached."""
     # Listing alarms goes through Raft. So the log takes writes, and all of it is applied before anything else is read.
@@ -39,13 +47,13 @@ def read_all(endpoint: str, revisions: Sequence[int]) -> Held:
         for kind, path, field in _LISTS
         for one in ask(endpoint, path).get(f"{kind}s", ())
     )
-    now = read_keys(endpoint)
+    now = _keys(endpoint)
     return now._replace(names=names, past={one: _past(endpoint, one) for one in revisions if one <= now.revision})
 
 
 def _past(endpoint: str, revision: int) -> dict[str, Key] | None:
     try:
-        return dict(read_keys(endpoint, revision).keys)
+        return dict(_keys(endpoint, revision).keys)
     except NotNow as error:
         if "has been compacted" in str(error):
             return None

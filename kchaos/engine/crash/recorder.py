@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 from kchaos.engine.crash import trace
 from kchaos.engine.crash.disk import Disk
-from kchaos.engine.crash.judge import Held, judge, past_revisions
+from kchaos.engine.crash.judge import judge, past_revisions
 from kchaos.engine.crash.load import LARGE, SNAPSHOT_EVERY, Load
 from kchaos.engine.crash.promises import FIRST_START, Request, Step, promised, with_answers
-from kchaos.engine.crash.reading import read_all, read_keys
+from kchaos.engine.crash.reading import read_all, read_learner
 from kchaos.engine.crash.states import Moment, moments
 from kchaos.errors import HarnessError, Unknown
 from kchaos.real import file_tree, strace
@@ -49,14 +49,6 @@ class Recording:
     leaders: Sequence[Leader] = ()
     stopped_early: str = ""
     """Why the load could not be finished."""
-
-
-def caught_up(member: Member, revision: int) -> Held:
-    """Return a learner's keys. Raises NotNow until it has reached the revision."""
-    held = read_keys(member.endpoint)
-    if held.revision < revision:
-        raise NotNow(f"it stays at revision {held.revision}, while its leader is at {revision}")
-    return held
 
 
 class _Recorder:
@@ -169,7 +161,8 @@ def record_learner(space: Workspace, seed: int, progress: Callable[[str], None])
 
     def follow() -> int:
         revision = load.put()
-        return member.wait(lambda: caught_up(member, revision)).revision
+        member.wait(lambda: read_learner(member.endpoint, leader.endpoint))
+        return revision
 
     for name in ("joining a cluster", "catching up with a leader"):
         with recorder.step(name):

@@ -41,7 +41,8 @@ def _kinds(moments: Sequence[Moment], step_of: Callable[[Moment], Step]) -> Iter
             if state.loss == "data" and following and "sync" in following.call.name and "wal" in following.call.path:
                 yield (2, "just before the log is synced", step), point
     for point in _last_chances(moments):
-        yield (0, general(point.state.subject), point.state.subject if "rename" in point.state.subject else ""), point
+        subject = point.state.subject  # renames are few and matter most, so each is a kind of its own
+        yield (0, subject) if subject.startswith("rename") else (2, general(subject)), point
     for one, group in groupby(moments, step_of):
         during = list(group)
         syncs = [Point(each, each.states[0]) for each in during if "sync" in each.call.name]

@@ -51,7 +51,7 @@ def search(
     chosen = [(trials, point) for _, trials, point in sorted(turns, key=lambda one: one[0])[:points]]
     tried, cases = _try_all(space, chosen, progress)
     shown: dict[str, Case] = {}
-    for case in sorted(cases, key=lambda one: (one.point.state.loss == "everything", one.point.moment.number)):
+    for case in sorted(cases, key=lambda one: (one.point.state.loss != "nothing", one.point.moment.number)):
         shown.setdefault(case.root, case)
     found = [_finding(case, sum(one.root == case.root for one in cases)) for case in shown.values()]
     findings = tuple(one for one in found if not one.assumption)

@@ -56,7 +56,7 @@ class Point(NamedTuple):
 
 def describe(call: Call) -> str:
     """Return a call in words, as in ``rename of a to b``."""
-    name = "creation" if call.name in ("open", "mkdir") else call.name
+    name = {"open": "creation", "mkdir": "creation", "allocate": "fallocate"}.get(call.name, call.name)
     return f"{name} of {call.path}" + (f" to {posixpath.basename(call.detail)}" if call.name == "rename" else "")
 
 

@@ -7,8 +7,8 @@ from contextlib import ExitStack
 
 from kchaos.engine.crash.judge import Failure, Held, judge, past_revisions
 from kchaos.engine.crash.promises import FIRST_START, Promise, promised, step_at
-from kchaos.engine.crash.reading import read_all
-from kchaos.engine.crash.recorder import Leader, Recording, caught_up
+from kchaos.engine.crash.reading import read_all, read_learner
+from kchaos.engine.crash.recorder import Leader, Recording
 from kchaos.engine.crash.states import Point
 from kchaos.real import file_tree
 from kchaos.real.single import STARTS_WITHIN_S, Member, NotStarted, Workspace
@@ -28,8 +28,9 @@ class Trials:
         self._own = threading.local()
 
     def step(self, point: Point) -> str:
-        """Return what the member was doing just before the power was cut."""
-        return step_at(self.recording.steps, point.moment.until - 1).name
+        """Return what the member was doing. A moment that outlasts the first start does not count as part of it."""
+        first, last = (step_at(self.recording.steps, at) for at in (point.moment.call.ended, point.moment.until - 1))
+        return last.name if first.name == FIRST_START else first.name
 
     def tree(self, point: Point) -> file_tree.Tree:
         """Return the files that a power cut leaves."""
@@ -66,7 +67,9 @@ class Trials:
             outcome: Held | Failure
             try:
                 outcome = member.wait(
-                    lambda: caught_up(member, leader.revision) if leader else read_all(member.endpoint, revisions),
+                    lambda: (
+                        read_learner(member.endpoint, peer.endpoint) if leader else read_all(member.endpoint, revisions)
+                    ),
                     within_s,
                 )
             except NotStarted as error:
