@@ -75,7 +75,13 @@ def tool(name: str) -> str | None:
 def _missing(mark: pytest.Mark) -> list[str]:
     """Return the tools of a ``needs`` mark that are not installed."""
     names = [name for name in mark.args if tool(name) is None]
-    return [f"{name} (make tools ALSO={name})" if name in ON_REQUEST else name for name in names]
+    return [f"{name} (make tools {how})" if (how := _on_request(name)) else name for name in names]
+
+
+def _on_request(name: str) -> str:
+    if name in ON_REQUEST:
+        return f"ALSO={name}"
+    return f"ETCD={name.removeprefix('etcd-')}" if name.startswith("etcd-") and name.count(".") == 2 else ""
 
 
 @cache

@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from kchaos.options.etcd_crash import crash
 from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
 
 
@@ -99,3 +100,6 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
     from kchaos.commands.etcd import check as do
 
     return do(file, out, as_json, quiet)
+
+
+etcd.add_command(crash)

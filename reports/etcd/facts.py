@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from bisect import bisect
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import groupby
 from math import ceil
 from typing import Any, NamedTuple
 
@@ -113,7 +115,7 @@ def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
         end_s=end_s,
         phases=tuple(intervals(phases, end_s)),
         lanes=tuple(lanes),
-        terms=tuple(terms_of(by["status"], names)),
+        terms=tuple(_terms(by, names)),
         width_s=width_s,
         load=load,
         kinds=kinds,
@@ -123,6 +125,13 @@ def _facts(by: dict[str, list[Mark]], end_s: float) -> Facts:
         panics=tuple((str(mark.data["member"]), str(mark.data["line"])) for mark in by["panic"]),
         events=tuple((mark.t, str(mark.data["member"]), str(mark.data["event"])) for mark in by["member"]),
     )
+
+
+def _terms(by: dict[str, list[Mark]], names: Sequence[str]) -> Iterator[Term]:
+    """Yield the terms in order. A cluster that is restored from a snapshot counts them anew."""
+    restores = [mark.t for mark in by["member"] if mark.data["event"] == "restored"]
+    for _, statuses in groupby(by["status"], lambda mark: bisect(restores, mark.t)):
+        yield from terms_of(statuses, names)
 
 
 def quantile(values: Sequence[float], share: float) -> float | None:

@@ -241,7 +241,10 @@ def test_a_member_that_exits_on_restart_is_recorded_and_stays_down(
 
     monkeypatch.setattr(target.cluster, "restart", ends)
     inject(target, "kill", target="m2").undo()
-    assert marks[-1] == {"what": "member", "member": "m2", "event": "exited"} and target.cluster.state("m2") == "exited"
+    assert (
+        marks[-1] == {"what": "member", "member": "m2", "event": "exited", "why": "it wrote nothing"}
+        and target.cluster.state("m2") == "exited"
+    )
 
 
 @pytest.mark.parametrize(
@@ -267,4 +270,4 @@ def test_a_fault_that_finds_a_dead_member_reports_the_cause(
                 inject(target, name, target="m2")
         else:
             inject(target, name, target="m2")
-    assert marks == ([] if says else [{"what": "member", "member": "m2", "event": "exited"}])
+    assert [one.get("event", one["what"]) for one in marks] == ([] if says else ["exited", "panic"])

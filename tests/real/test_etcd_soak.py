@@ -7,11 +7,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from kchaos.check.verdict import fingerprint
 from kchaos.cli import run_cli
 from kchaos.engine.etcd.result import EtcdResult
 from tests.conftest import TOOLS
 
 pytestmark = [pytest.mark.soak, pytest.mark.needs("etcd", "etcd-3.5.1", "toxiproxy")]
+NOT_FIXED = {fingerprint("KC418", "new-member-needs-write")}
+"""Proven faults of the newest etcd: see docs/upgrades.md."""
 KILLED = ("--members", "1", "--faults", "kill-loop", "--clients", "8")
 
 
@@ -33,11 +36,37 @@ def test_a_healthy_cluster_causes_no_false_alarms(seed: int) -> None:
     assert (result.verdict, result.findings) == ("pass", ())
 
 
+def roots(result: EtcdResult) -> set[str]:
+    return {one.fingerprint for one in result.findings}
+
+
 @pytest.mark.parametrize("seed", range(3))
 def test_the_newest_survives_ten_minutes_of_all_faults(seed: int) -> None:
     result = run_etcd("--budget", "10m", "--seed", str(seed))
-    assert (result.verdict, result.findings) == ("pass", ())
+    assert result.verdict != "unknown" and roots(result) <= NOT_FIXED, result.reasons
     assert len(result.faults) >= 30 and not result.coverage.faults_never
+
+
+@pytest.mark.needs("etcd-3.5.37")
+def test_half_an_hour_with_everything_on() -> None:
+    result = run_etcd("--upgrade", "3.5.37..etcd", "--budget", "30m", "--rate", "400")
+    assert result.verdict != "unknown" and roots(result) <= NOT_FIXED, result.reasons
+    assert not result.coverage.faults_never and "not exercised" not in result.coverage.properties.values()
+    assert not [one for one in result.coverage.remarks if "not finished" in one or "no faults" in one]
+
+
+@pytest.mark.needs("etcd-3.5.16", "etcd-3.6.4")
+@pytest.mark.parametrize(
+    "which, known",
+    [
+        ("--binary=etcd-3.6.4", [("KC419", "database-gone"), ("KC417", "promoted-unasked"), ("KC417", "extra-member")]),
+        ("--upgrade=3.5.16..3.6.4", [("KC417", "demoted")]),
+    ],
+)
+def test_the_default_schedule_finds_known_faults(which: str, known: list[tuple[str, str]]) -> None:
+    """docs/upgrades.md lists them."""
+    result = run_etcd(which, "--budget", "280s")
+    assert [one for one in known if fingerprint(*one) not in roots(result)] == [], result.reasons
 
 
 def test_a_version_that_loses_acknowledged_writes_is_caught() -> None:

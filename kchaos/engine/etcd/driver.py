@@ -206,6 +206,7 @@ class _Driver:
                 gate=self._target.gate,
             )
             poller = Poller(clients, self.recorder)
+            self.recorder.listeners.append(poller.on_entry)
             watchers = Watchers(
                 clients, self.recorder, seed=self._scenario.seed, keys=mix.names(), down=self._target.down
             )

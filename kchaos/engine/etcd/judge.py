@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import shlex
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from kchaos import __version__
 from kchaos.check.property import Context, Monitors, Property, Severity, Violation
 from kchaos.check.verdict import Verdict, fingerprint
 from kchaos.engine.etcd.counters import Elections
+from kchaos.engine.etcd.known_faults import with_pointer
 from kchaos.engine.etcd.result import Coverage, EtcdFinding, EtcdResult, FaultLine
 from kchaos.engine.etcd.schedule import OPERATION_S
 from kchaos.errors import InvalidScenario
@@ -48,6 +49,7 @@ NOT_MODELLED = (
     "two network faults never overlap (that can hang Toxiproxy 2.12)",
 )
 """What a run does not test."""
+NO_OPERATIONS = "compaction, defragmentation, snapshots and changes of members were not enabled"
 NOT_MODELLED_WITH_KUBERNETES = (
     "etcd's authentication and defragmentation are not part of the workload",
     "lists are not checked against etcd's history, and neither is the time at which a lease ends",
@@ -85,7 +87,8 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
     why = next((str(mark.data["reason"]) for mark in marks if mark.what == "broken-off"), "")
     if why:  # the faults were not healed, so recovery is not expected; panics and exits still count
         broken = [(prop, violation) for prop, violation in broken if prop.id != RECOVERS]
-    findings = tuple(_findings(broken, saved))
+    versions = {name: str(value) for mark in marks if mark.what == "versions" for name, value in mark.data.items()}
+    findings = tuple(_findings(broken, saved, versions))
     counts = Counter(mark.data["outcome"] for mark in marks if mark.what == OP)
     by_kind = {mark.data["kind"]: 0 for mark in marks if mark.what == OP}
     for mark in marks:
@@ -105,7 +108,7 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
     header = run.header.scenario
     inputs = header.get("inputs", {})
     kubernetes = inputs.get("workload") == "kubernetes"
-    operated = any(name in OPERATION_S for name in kinds)
+    operated = any(name in OPERATION_S for name in kinds) or "upgrade" in versions
     listed = [prop for prop in ETCD.values() if operated or prop.id in exercised or prop.id not in OF_OPERATIONS]
     unfinished = list(_unfinished(marks))
     coverage = Coverage(
@@ -159,12 +162,10 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
         faults=faults,
         findings=findings,
         coverage=coverage,
-        versions=next(
-            ({name: str(value) for name, value in mark.data.items()} for mark in marks if mark.what == "versions"), {}
-        ),
+        versions=versions,
         run=saved,
         digest=run.digest,
-        not_modelled=NOT_MODELLED_WITH_KUBERNETES if kubernetes else NOT_MODELLED,
+        not_modelled=NOT_MODELLED_WITH_KUBERNETES if kubernetes else NOT_MODELLED + (NO_OPERATIONS,) * (not operated),
     )
 
 
@@ -199,7 +200,9 @@ def _verdict(
     return (Verdict.UNKNOWN, reasons) if reasons else (Verdict.PASS, [])
 
 
-def _findings(found: Iterable[tuple[Property, Violation]], saved: str) -> Iterable[EtcdFinding]:
+def _findings(
+    found: Iterable[tuple[Property, Violation]], saved: str, versions: Mapping[str, str]
+) -> Iterable[EtcdFinding]:
     """Yield one finding for each property and root, with its first violation, the worst first."""
     groups: dict[tuple[str, str], list[tuple[Property, Violation]]] = {}
     for prop, violation in found:
@@ -222,7 +225,7 @@ def _findings(found: Iterable[tuple[Property, Violation]], saved: str) -> Iterab
             claim=prop.claim,
             source=prop.source,
             severity=violation.severity,
-            summary=violation.summary,
+            summary=with_pointer(violation.summary, violation.root, versions),
             witness=tuple(violation.figures.get("witness", ())),
             proof=tuple(violation.figures.get("witnesses", ())),
             t=violation.t,

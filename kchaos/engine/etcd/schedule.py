@@ -157,7 +157,8 @@ class _Dealer:
     def deal(self, until_s: float, without: str = "") -> bool:
         """Add the next kind that ends by ``until_s`` and is not of that class. Return whether there was one."""
         self._deck = self._deck or self._shuffled()
-        order = sorted(self._deck[::-1], key=lambda kind: kind.name == ALWAYS_IDLE and self.at_s < BUSY_S)
+        order = self._deck[::-1]
+        order.sort(key=lambda kind: kind.name == ALWAYS_IDLE and self.at_s < BUSY_S)
         return any(self._play(kind, until_s) for kind in order if kind.klass != without)
 
     def deal_each(self, kinds: Sequence[Kind[Target]], until_s: float) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 
 from kchaos.engine.etcd.counters import Elections
 from kchaos.engine.etcd.tasks import sleep_or_stop
+from kchaos.history.record import Entry, Mark
 from kchaos.history.recorder import Recorder
 from kchaos.real.client import Client
 from kchaos.real.failures import CallError
@@ -32,6 +33,11 @@ class Poller:
     def elections(self) -> int:
         """Return the number of new terms since the first response."""
         return self._elections.seen
+
+    def on_entry(self, entry: Entry) -> None:
+        """Count terms anew after a restore."""
+        if isinstance(entry, Mark) and entry.what == "member" and entry.data["event"] == "restored":
+            self._elections.forget()
 
     async def run(self, stop: asyncio.Event) -> None:
         """Poll each member independently until ``stop`` is set."""

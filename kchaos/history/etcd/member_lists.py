@@ -11,6 +11,9 @@ from collections.abc import Iterator, Mapping
 from kchaos.history.etcd.anomaly import Anomaly, Judgement, fact, judgement, seconds
 from kchaos.history.etcd.operator_marks import Change, MemberList, OperatorMarks
 
+_GONE = ("removed", "dropped")
+_AFTER = {"moved": "a change of address", "dropped": "--force-new-cluster"}
+
 
 def same_members(marks: OperatorMarks) -> Judgement:
     """Compare each list with the changes before it. A wrong entry is reported once."""
@@ -23,8 +26,8 @@ def same_members(marks: OperatorMarks) -> Judgement:
             changes.setdefault(one.id, []).append(one)
             seats[one.member] = one
             continue
-        wrong = list(_differences(one, {each.id: each for each in seats.values() if each.change != "removed"}))
-        if not wrong:
+        wrong = list(_differences(one, {each.id: each for each in seats.values() if each.change not in _GONE}))
+        if one.whole and not wrong:
             right_at[one.member] = one.t
         for rule, ident, text in wrong:
             known = changes.get(ident, [])
@@ -34,8 +37,8 @@ def same_members(marks: OperatorMarks) -> Judgement:
             if new := marks.version_change(one.member, since_s, one.t):
                 message = f"after the change from etcd {new.before} to {new.version}, {message}"
                 shown.append(fact(f"{one.member} got etcd {new.version} at {seconds(new.t)}"))
-            elif known and known[-1].change == "moved" and known[-1].t > since_s:
-                message = f"after a change of address, {message}"
+            elif known and known[-1].change in _AFTER and known[-1].t > since_s:
+                message = f"after {_AFTER[known[-1].change]}, {message}"
             listed = ", ".join(f"{each} ({role})" for each, role in one.roles.items())
             shown.append(fact(f"at {seconds(one.t)}, {one.member} named {'' if one.whole else 'itself '}{listed}"))
             anomalies.setdefault((rule, ident), Anomaly(rule, message, one.t, tuple(shown)))
@@ -60,6 +63,7 @@ def _describe(one: Change) -> str:
     did = {
         "founded": "began as a voter",
         "added": f"was added as a {'learner' if one.learner else 'voter'}",
+        "dropped": "was to be dropped by --force-new-cluster",
         "moved": "got another peer address",
     }.get(one.change, f"was {one.change}")
     return f"{one.member} ({one.id}) {did} at {seconds(one.t)}"

@@ -101,7 +101,8 @@ MARKS: tuple[MarkFormat, ...] = (
     MarkFormat(
         "membership",
         ("member", "change", "id", "learner"),
-        "etcd confirmed a `change`: `founded` (a member of a new cluster), `added`, `promoted`, `moved` or `removed`. "
+        "etcd confirmed a `change`: `founded` (a member of a new cluster), `added`, `promoted`, `moved`, `removed`, "
+        "or `dropped` (by `--force-new-cluster`). "
         "`id` is in hex, and `learner` is the role that the member should now have.",
     ),
     MarkFormat(

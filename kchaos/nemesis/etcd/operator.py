@@ -193,7 +193,7 @@ class Operator:
 
     def record(self, change: str, member: str, seat: Seat) -> None:
         """Take note of a change that etcd has confirmed."""
-        if change == "removed":
+        if change in ("removed", "dropped"):
             del self.seats[member]
         else:
             self.seats[member] = seat
@@ -272,7 +272,7 @@ class Operator:
             if running:
                 self.cluster.kill(member)
                 self.target.mark("member", member=member, event="stopped")
-                note_panics(self.target, member, "panic" if member in self.seats else "panic-after-removal")
+                note_panics(self.target, member, removed=member not in self.seats)
 
     def join(self, member: str, learner: bool) -> None:
         """Add a member with an empty disk and a new address in the place of one that was removed, and start it."""
@@ -335,6 +335,9 @@ class Operator:
         self.halt(broken, "kill")
         for name in [name for name in broken if name in self.seats]:
             self.remove(name)
+        listed, _ = self.insist("return its member list", partial(self._list, working[0])) if broken else ([], True)
+        for stranger in {one.id for one in listed} - {seat.id for seat in self.seats.values()}:
+            self._change(f"remove {stranger:x}", partial(changes.remove, self._endpoints(), stranger))
         for name in broken:
             self.replace(name, learner=True)
         if not (differing := self.compare_lists()):

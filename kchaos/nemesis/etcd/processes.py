@@ -33,11 +33,11 @@ def _exited(target: Target, member: str) -> None:
     note_panics(target, member)
 
 
-def note_panics(target: Target, member: str, what: str = "panic") -> None:
+def note_panics(target: Target, member: str, removed: bool = False) -> None:
     """Record the panics in a member's log that are not recorded yet."""
     with target.process_lock:
         for line in list(alarms(target.cluster.log(member)))[target.panics[member] :]:
-            target.mark(what, member=member, line=line)
+            target.mark("panic-after-removal" if removed else "panic", member=member, line=line)
             target.panics[member] += 1
 
 

@@ -98,7 +98,7 @@ def _force_new_cluster(operator: Operator, args: dict[str, Any]) -> None:
         _flush(operator, survivor)
         operator.halt(cluster.members, "kill")
     for name in others:
-        operator.record("removed", name, operator.seats[name])
+        operator.record("dropped", name, operator.seats[name])
     cluster.configure(survivor, launch._replace(force_new=True))
     try:
         operator.start([survivor])

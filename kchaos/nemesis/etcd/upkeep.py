@@ -97,14 +97,15 @@ def _alarm(operator: Operator, args: dict[str, Any]) -> None:
     seat = operator.seats[member]
 
     def switch(action: str) -> None:
-        maintenance.alarm(operator.cluster.endpoint(next(iter(operator.voters()), member)), action, seat.id)
+        maintenance.alarm(operator.cluster.endpoint(operator.voters()[0]), action, seat.id)
 
     operator.insist("raise an alarm", partial(switch, "ACTIVATE"))
     operator.done["alarms"] += 1
     try:
         _interrupted(_list_alarms, operator, args)
     finally:
-        operator.insist("disarm the alarm", partial(switch, "DEACTIVATE"))
+        if operator.voters():
+            operator.insist("disarm the alarm", partial(switch, "DEACTIVATE"))
 
 
 def _fall_behind(operator: Operator, args: dict[str, Any]) -> None:

@@ -11,6 +11,7 @@ import pytest
 from kchaos.check.verdict import Verdict
 from kchaos.engine.etcd.counters import Elections
 from kchaos.engine.etcd.judge import result_of
+from kchaos.engine.etcd.known_faults import with_pointer
 from kchaos.engine.etcd.result import EtcdResult
 from kchaos.engine.etcd.status_poller import Poller
 from kchaos.history.record import Header, Mark, Run
@@ -194,3 +195,16 @@ def test_api_servers_may_be_slow_and_do_compact(kubernetes: bool) -> None:
     result = result_of(Run(header, Story().run().entries, ""), command="", saved="")
     assert any("operations per second" in one for one in result.coverage.remarks) is not kubernetes
     assert any("compaction" in one for one in result.not_modelled) is not kubernetes
+
+
+@pytest.mark.parametrize(
+    "versions, pointed",
+    [
+        ({"etcd": "3.5.22"}, True),
+        ({"etcd": "3.5.23"}, False),
+        ({"etcd": "3.5.23", "upgrade": "3.6.4"}, True),
+        ({}, False),
+    ],
+)
+def test_a_fix_is_named_only_if_a_version_lacks_it(versions, pointed):
+    assert ("3.5.23 and 3.6.5" in with_pointer("gone", "database-gone", versions)) is pointed

@@ -73,9 +73,16 @@ class _DeclaredOnly(dict[str, Any]):
 
 def test_the_reader_uses_only_declared_marks_and_fields() -> None:
     handlers = ParsedMarks().handlers()
-    assert FIELDS.keys() - handlers.keys() == {"fault", "evidence", "broken-off", "compact", "api-link", "clock"}, (
-        "no checker needs these"
-    )
+    assert FIELDS.keys() - handlers.keys() == {
+        "fault",
+        "evidence",
+        "broken-off",
+        "compact",
+        "api-link",
+        "clock",
+        "unfinished",
+        "panic-after-removal",
+    }, "no checker needs these"
     story = Story()
     story.more += [
         (0.0, "versions", {"etcd": "3.6.2"}),

@@ -119,3 +119,31 @@ class Story:
             "asked_s": asked_s or t - 0.004,
         }
         self.more.append((t, "status", data))
+
+    def restart(self, t: float, member: str) -> None:
+        self.more.append((t, "member", {"member": member, "event": "stopped"}))
+        self.more.append((t + 0.01, "member", {"member": member, "event": "restarted"}))
+
+    def start(self, t: float, member: str, **fields: Any) -> None:
+        usual = {"member": member, "new": True, "answered": True, "idle": True, "version": "3.6.0"}
+        self.more.append((t, "start", usual | fields))
+
+    def lists(self, t: float, member: str, whole: bool = True, **roles: str) -> None:
+        self.more.append((t, "member-list", {"member": member, "roles": roles, "whole": whole}))
+
+    def operate(self) -> None:
+        """Replace m3 (id c) by a learner (id d), promote it, restart m2, and let a snapshot replace m1's file."""
+        for t, member, change, ident in (
+            *((0.1, member, "founded", ident) for member, ident in zip(MEMBERS, "abc", strict=True)),
+            (0.2, "m3", "removed", "c"),
+            (0.3, "m3", "added", "d"),
+            (0.6, "m3", "promoted", "d"),
+        ):
+            data = {"member": member, "change": change, "id": ident, "learner": change == "added"}
+            self.more.append((t, "membership", data))
+        self.start(0.4, "m3", waited_s=7.1)
+        self.lists(0.5, "m1", a="voter", b="voter", d="learner")
+        self.lists(0.5, "m3", whole=False, d="learner")
+        self.lists(0.7, "m3", a="voter", b="voter", d="voter")
+        self.restart(0.8, "m2")
+        self.more += [(t, "database", {"member": "m1", "exists": t > 1.6}) for t in (0.9, 1.6, 1.7)]

@@ -26,6 +26,7 @@ def bug(ident: str, root: str, severity: Severity = Severity.ERROR) -> Callable[
         def case(bad: bool, patch: pytest.MonkeyPatch) -> Found:
             story = Story()
             if not bad:
+                story.operate()
                 return story.judged(*ETCD)
             plant(story)
             return story.judged(ident)
@@ -385,6 +386,78 @@ def nobody_leads(story: Story) -> None:
     story.finals = {member: {"reachable": True, "leader": "", "raft_term": 3, "revision": 6} for member in MEMBERS}
 
 
+@bug("KC416", "exits")
+def a_member_does_not_start_after_an_upgrade(story: Story) -> None:
+    story.more += [
+        (1.91, "member", {"member": "m2", "event": "stopped"}),
+        (1.92, "version", {"member": "m2", "before": "3.5.1", "version": "3.6.0"}),
+        (1.93, "member", {"member": "m2", "event": "restarted"}),
+        (1.94, "member", {"member": "m2", "event": "exited", "why": "too many learners"}),
+    ]
+
+
+@bug("KC416", "hangs")
+def a_restarted_member_stays_silent(story: Story) -> None:
+    story.restart(1.91, "m2")
+    story.start(1.99, "m2", new=False, answered=False, waited_s=30)
+
+
+@bug("KC416", "forgot")
+def a_member_comes_back_without_what_it_confirmed(story: Story) -> None:
+    story.restart(1.91, "m1")
+    story.operations["after"] = op(1.95, "get", 5, reads=(K7,))
+
+
+@bug("KC417", "extra-member")
+def a_removed_member_comes_back(story: Story) -> None:
+    story.operate()
+    story.lists(1.9, "m2", a="voter", b="voter", c="voter", d="voter")
+
+
+@bug("KC417", "missing-member")
+def a_member_is_forgotten(story: Story) -> None:
+    story.operate()
+    story.lists(1.9, "m2", a="voter", b="voter")
+
+
+@bug("KC417", "demoted")
+def a_promotion_is_forgotten(story: Story) -> None:
+    story.operate()
+    story.lists(1.9, "m3", whole=False, d="learner")
+
+
+@bug("KC417", "promoted-unasked")
+def a_learner_votes_without_a_promotion(story: Story) -> None:
+    story.operate()
+    story.lists(0.55, "m1", a="voter", b="voter", d="voter")
+
+
+@bug("KC418", "new-member-late")
+def a_new_member_answers_late(story: Story) -> None:
+    story.start(1.9, "m3", waited_s=10.5)
+
+
+@bug("KC418", "new-member-needs-write")
+def a_new_member_waits_for_a_write(story: Story) -> None:
+    story.start(1.9, "m3", waited_s=16, woken=True)
+
+
+@bug("KC418", "new-member-silent")
+def a_new_member_never_answers(story: Story) -> None:
+    story.start(1.9, "m3", waited_s=30, answered=False)
+
+
+@bug("KC418", "new-member-exits")
+def a_new_member_exits(story: Story) -> None:
+    story.more.append((1.89, "member", {"member": "m3", "event": "exited", "why": "panic"}))
+    story.start(1.9, "m3", waited_s=0.1, answered=False)
+
+
+@bug("KC419", "database-gone")
+def a_member_writes_to_a_deleted_file(story: Story) -> None:
+    story.more += [(t, "database", {"member": "m1", "exists": False}) for t in (0.9, 1.8)]
+
+
 @pytest.mark.parametrize("case", CASES, ids=str)
 @pytest.mark.parametrize("bad", [True, False], ids=["bug", "twin"])
 def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -392,7 +465,9 @@ def test_planted(case: Case, bad: bool, monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def test_the_healthy_story_exercises_all_properties() -> None:
-    judged = judge(Story().run())
+    story = Story()
+    story.operate()
+    judged = judge(story.run())
     assert judged.found == () and set(judged.exercised) == set(ETCD)
 
 
