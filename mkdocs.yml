@@ -35,6 +35,9 @@ nav:
       - fault.md
       - network.md
       - etcd.md
+      - upgrades.md
+      - wal.md
+      - power-cuts.md
       - on-etcd.md
   - Output:
       - report.md
@@ -70,3 +73,5 @@ nav:
           - adr/0007-peer-proxies-of-processes.md
           - adr/0008-containers.md
           - adr/0009-control-plane-on-etcd.md
+          - adr/0010-disk-model.md
+          - adr/0011-operations-on-etcd.md

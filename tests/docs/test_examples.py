@@ -25,7 +25,7 @@ status: {allocatable: {cpu: "8", memory: 32Gi, pods: "110"}}
 """
 ANSWERS = re.findall(r"`kchaos run (.*?)`: \*\*(\w+)\*\*, (KC\d+)", PAGES["docs/sample-answers.md"])
 INSTALLING = ("README.md", "docs/install.md", "docs/tutorial.md", "CONTRIBUTING.md")
-RUNNING = ("docs/commands.md", "docs/etcd.md", "docs/on-etcd.md", "docs/conform.md")
+RUNNING = ("docs/commands.md", "docs/etcd.md", "docs/on-etcd.md", "docs/conform.md", "docs/upgrades.md")
 
 
 def shell(command, folder, codes=(0,), **env):
@@ -94,6 +94,13 @@ def test_etcd_commands(project):
 def test_commands_on_etcd(project):
     for command in commands("docs/on-etcd.md"):
         assert "etcd 3." in shell(re.sub(r"--budget \w+", "--budget 1s", command), project, (0, 3))
+
+
+@pytest.mark.soak
+@pytest.mark.needs("etcd", "etcd-3.5.16", "etcd-3.6.4", "toxiproxy")
+def test_upgrade_commands(project):
+    for command in commands("docs/upgrades.md"):
+        assert "had an effect" in shell(f"{command} --budget 20s", project, (0, 1, 3))
 
 
 def test_conform_command(project):

@@ -72,6 +72,7 @@ def _image(name: str) -> tuple[str, str]:
     found = _VERSION.fullmatch(tag)
     if found is None:
         raise InvalidScenario(f"--upgrade: {name} is neither a version nor an image tagged with one", hint=_EXAMPLE)
-    if repository:  # a suffix such as -0 counts builds of the image
-        return name, re.sub(r"-\d+$", "", found[1])
-    return f"{images.ETCD.rpartition(':')[0]}:v{found[1]}", found[1]
+    version = re.sub(r"-(?!alpha|beta|rc).*", "", found[1])  # -0 and -arm64 name a build of the image
+    if repository:
+        return name, version
+    return f"{images.ETCD.rpartition(':')[0]}:v{found[1]}", version

@@ -11,11 +11,14 @@ import pytest
 from kchaos.cli import run_cli
 from kchaos.engine.etcd import driver as driving
 from kchaos.errors import HarnessError
+from kchaos.real.launch import Setup
 from tests.engine.etcd.test_run_folder import run_of
 
 
 class _Stubborn:
     """A cluster that can't be removed."""
+
+    setup = Setup()
 
     def start(self) -> None: ...
 

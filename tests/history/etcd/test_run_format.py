@@ -84,7 +84,10 @@ def test_the_reader_uses_only_declared_marks_and_fields() -> None:
         "panic-after-removal",
     }, "no checker needs these"
     story = Story()
+    story.operate()
     story.more += [
+        (0.8, "version", {"member": "m2", "before": "3.6.2", "version": "3.6.3"}),
+        (1.9, "gave-up", {"absent": []}),
         (0.0, "versions", {"etcd": "3.6.2"}),
         (0.0, "leased", {"prefix": "k9"}),
         (1.9, "status", {"member": "m2", "error": "unavailable"}),
