@@ -50,7 +50,7 @@ class Load:
             "a compaction after a put": partial(self._compact, delete=False),
             "a compaction after a delete": partial(self._compact, delete=True),
             "a compaction under load": lambda: self.together(partial(self._compact, delete=False)),
-            "a defragmentation": self._defragment,
+            "a defragmentation at rest": self._defragment_at_rest,
             "a defragmentation under load": partial(self.together, self._defragment),
             "an alarm": self._alarm,
             "changes of roles": self._roles,
@@ -153,6 +153,11 @@ class Load:
     def _defragment(self) -> None:
         self.put()
         self._do("maintenance/defragment", {})
+
+    def _defragment_at_rest(self) -> None:
+        """Under load the new file soon grows, which syncs more of it than a plain commit does."""
+        self._defragment()
+        self._repeat(self.failing_transaction)
 
     def _alarm(self) -> None:
         alarm = {"memberID": self._number(), "alarm": "NOSPACE"}

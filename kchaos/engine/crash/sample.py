@@ -35,23 +35,26 @@ def _kinds(moments: Sequence[Moment], step_of: Callable[[Moment], Step]) -> Iter
         call, step = general(describe(moment.call)), step_of(moment).name
         for state in moment.states:
             point = Point(moment, state)
-            yield (1, state.loss, general(state.subject)), point
+            yield (2, state.loss, general(state.subject)), point
             if state.loss != "synced-name" and not call.endswith(".touch"):
-                yield (3, call), point
+                yield (4, call), point
             if state.loss == "data" and following and "sync" in following.call.name and "wal" in following.call.path:
-                yield (2, "just before the log is synced", step), point
+                yield (3, "just before the log is synced", step), point
     for point in _last_chances(moments):
         subject = point.state.subject  # renames are few and matter most, so each is a kind of its own
-        yield (0, subject) if subject.startswith("rename") else (2, general(subject)), point
+        yield (0, subject) if subject.startswith("rename") else (3, general(subject)), point
     for one, group in groupby(moments, step_of):
         during = list(group)
         syncs = [Point(each, each.states[0]) for each in during if "sync" in each.call.name]
         for distance, point in enumerate(syncs[::-1][:NEAR:2]):
-            yield (1, "before the end", one.name, distance), point
+            yield (2, "before the end", one.name, distance), point
         for rename in (each for each in during if each.call.name == "rename"):
+            earlier = [point for point in syncs if point.moment.number < rename.number]
+            for distance, point in enumerate(earlier[::-1][: NEAR - 1]):
+                yield (1, general(describe(rename.call)), distance), point
             later = [point for point in syncs if point.moment.number > rename.number]
             for distance, point in enumerate([Point(rename, rename.states[0]), *later[1:NEAR:2]]):
-                yield (2, general(describe(rename.call)), one.name, distance), point
+                yield (3, general(describe(rename.call)), one.name, distance), point
 
 
 def _last_chances(moments: Sequence[Moment]) -> list[Point]:
