@@ -1,0 +1,54 @@
+"""Finds the repair that keeps most, by deciding recovery again on the files as each repair would leave them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import NamedTuple
+
+from kchaos.wal.events import Disk, Mark
+from kchaos.wal.recovery import Recovery, first_needed, recover
+from kchaos.wal.result import Kept, RemedyKind
+from kchaos.wal.versions import Rules
+
+
+class Remedy(NamedTuple):
+    """What can be done with this member's files alone."""
+
+    kind: RemedyKind
+    kept: Kept | None = None
+    files: tuple[str, ...] = ()
+    offset: int = 0
+
+
+def kept_by(recovery: Recovery) -> Kept:
+    """Return what a member has once it has started."""
+    return Kept(max(recovery.last, recovery.applied), max(recovery.state.commit, recovery.applied), recovery.last)
+
+
+def best_remedy(disk: Disk, rules: Rules) -> Remedy:
+    """Return the remedy that keeps most, and among equals the one that changes least."""
+    found = []
+    for remedy, changed in _edits(disk):
+        if (recovery := recover(changed, rules)).works and (recovery.last or remedy.kind == "start"):
+            found.append(remedy._replace(kept=kept_by(recovery)))
+    for name, database in disk.databases.items():
+        if database.index and not database.damage:
+            found.append(Remedy("rebuild", Kept(database.index, database.index, 0), (name,)))
+    return max(found, key=lambda one: one.kept.last_index if one.kept else 0, default=Remedy("backup"))
+
+
+def _edits(disk: Disk) -> Iterator[tuple[Remedy, Disk]]:
+    yield Remedy("start"), disk
+    segments = disk.segments
+    for first in sorted({first_needed(segments, one.position) or 0 for one in disk.snapshots} - {0}):
+        old = tuple(one.name for one in segments[:first])
+        yield Remedy("move-segments", files=old), replace(disk, segments=segments[first:])
+    if segments and (broken := segments[-1].first_break) and segments[-1].events.index(broken) > 2:
+        last = segments[-1]
+        cut = replace(last, events=last.events[: last.events.index(broken)])
+        yield Remedy("cut", files=(last.name,), offset=broken.offset), replace(disk, segments=(*segments[:-1], cut))
+    # A restored cluster's log begins at entry 1 too, but lacks the restored keys. It has a snapshot in term 1.
+    restored = any(one.term == 1 for one in disk.all(Mark))
+    if not restored and not any(one.first_break for one in segments):
+        yield Remedy("replay"), replace(disk, snap_files=(), databases={})

@@ -1,0 +1,102 @@
+"""Damaged directories of real etcd: nothing is silent, and the verdict and content are those of the binary."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from random import Random
+
+import pytest
+
+from kchaos.real.single import Member, Workspace
+from kchaos.reports.etcd.wal import report
+from kchaos.wal.directory import examine
+from kchaos.wal.frames import records
+from tests.wal import real
+from tests.wal.mutations import KINDS, draw, frames
+
+
+def check_untouched(sample: real.Sample) -> None:
+    found = examine(sample.folder)
+    assert (found.exit_code, found.notes, found.advice) == (0, [], []), report(found)
+    assert len(found.members) == (1 if sample.single else 3)
+    assert bool(found.overwritten_entries) != sample.single
+    for file in sample.folder.glob("member/wal/*.wal"):
+        data = file.read_bytes()
+        equal = b"".join(record.frame() for _, record in records(data)).ljust(len(data), b"\0") == data
+        assert equal, file
+
+
+def silent(sample: real.Sample, kinds: Sequence[str], random: Random) -> Iterator[str]:
+    last = max(sample.folder.glob("member/wal/*.wal"))
+    edges = {one["length"].start for one in frames(last)}
+    for kind in kinds:
+        mutation = draw(kind, sample.folder, random)
+        with mutation.applied():
+            found = examine(sample.folder)
+            zeroed_end = kind.startswith("zero") and mutation.file == last and mutation.offset in edges
+        if zeroed_end and not found.damage:
+            told = found.segments[-1].readable_bytes == mutation.offset and "leaves no trace" in report(found)
+        else:
+            may_be_harmless = kind.startswith("remove") or (kind.startswith("cut") and mutation.offset in edges)
+            told = bool(found.exit_code or (may_be_harmless and found.notes))
+        if not told:
+            yield f"silent: {mutation}\n{report(found)}"
+
+
+def differences(space: Workspace, sample: real.Sample, kinds: Sequence[str], random: Random) -> Iterator[str]:
+    member = Member(space, space.address("one"))
+    for kind in kinds:
+        with real.copy_of(sample, member) as folder:
+            mutation = draw(kind, folder, random)
+            mutation.apply()
+            found = examine(folder, version=space.version)
+            if found.starts is None:
+                assert not found.segments or found.damage[0].kind == "type", report(found)
+                continue
+            kept = found.kept if found.starts else None
+            if sample.single and not (found.skipped_writes and space.version.startswith("3.6")):
+                served = real.served(member, within_s=60 if kept else 10)
+                same = served == (sample.keys(kept.last_index) if kept else None)
+            else:
+                same = real.campaigns(member) == found.starts
+            if same and kept:
+                raft = re.search(r"newRaft .*commit: (\d+), .*lastindex: (\d+)", member.log())
+                assert raft
+                commit = max(int(raft[1]), found.consistent_index or 0)
+                same = (commit, int(raft[2])) == (kept.committed_index, kept.log_index)
+            if not same:
+                yield f"differs: {mutation}\n{report(found)}\netcd: {member.reason()}"
+
+
+@pytest.mark.parametrize(
+    "binary", [pytest.param(one, marks=pytest.mark.needs("etcd", one)) for one in ("etcd-3.4", "etcd-3.5.1", "etcd")]
+)
+def test_a_few_mutations(binary: str) -> None:
+    with real.workspace(binary) as space:
+        sample, random = real.single(space), Random(binary)
+        check_untouched(sample)
+        assert not list(silent(sample, KINDS, random))
+        assert not list(differences(space, sample, ("flip payload", "garbage end", "remove snap"), random))
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("shape", ["young", "segments", "cluster"])
+@pytest.mark.parametrize(
+    "binary",
+    [
+        pytest.param(one, marks=pytest.mark.needs("etcd", one))
+        for one in ("etcd-3.4", "etcd-3.5.1", "etcd-3.5.16", "etcd")
+    ],
+)
+def test_many_mutations(binary: str, shape: str) -> None:
+    """In all, 1,248 mutations are read, and 312 more are also given to etcd."""
+    with real.workspace(binary) as space:
+        if shape == "cluster":
+            sample = real.deposed_leader(space)
+        else:
+            sample = real.single(space, 3) if shape == "segments" else real.single(space, snapshots=False)
+        check_untouched(sample)
+        random = Random(binary + shape)
+        wrong = [*silent(sample, KINDS * 4, random), *differences(space, sample, KINDS, random)]
+        assert not wrong, "\n\n".join(wrong)
