@@ -64,7 +64,10 @@ def repair(remedy: Remedy, places: Places, me: Member, minor: int, leaves_cluste
         elif remedy.kind == "cut":
             steps.append(Step("Cut the log at the damage.", (_command("truncate", "-s", remedy.offset, *files),)))
         elif remedy.kind == "replay":
-            text = "Move the database and snapshots away. The log is complete, so etcd builds them again."
+            text = (
+                "Move the database and snapshots away. The log is complete, so etcd builds the database again. "
+                "Until its next snapshot, this command will report one as missing."
+            )
             steps.append(Step(text, (_command("mv", places.member / "snap", places.spare),)))
         steps.append(Step("Start etcd once with --force-new-cluster." if leaves_cluster else "Start etcd."))
     if leaves_cluster:

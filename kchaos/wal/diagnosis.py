@@ -13,7 +13,7 @@ from kchaos.wal.messages import NORMAL, Entry, writes
 from kchaos.wal.recovery import recover
 from kchaos.wal.remedy import best_remedy, kept_by
 from kchaos.wal.result import Diagnosis, Kept, Lost, Member, Outcome, SnapshotFacts, Step
-from kchaos.wal.versions import possible_rules
+from kchaos.wal.versions import named_rules, possible_rules
 from kchaos.wal.wire import Malformed, Source
 
 MOST_WRITES, MOST_ENTRIES = 1000, 100_000
@@ -36,24 +36,30 @@ def diagnose(disk: Disk, places: advice.Places, segment: Opener, version: str | 
         outcomes = {rules: replace(one, applied=min(one.applied, one.last)) for rules, one in outcomes.items()}
     # Where versions differ, go by one that fails: what helps it also helps the others.
     rules, recovery = min(reversed(outcomes.items()), key=lambda one: bool(one[1].starts))
-    damage, remedy = checks.damage(disk, recovery), best_remedy(disk, rules)
-    kept = kept_by(recovery) if recovery.starts else remedy.kept
     log, overwritten = facts.whole_log(disk)
     identity = next((one for one in disk.all(Identity) if one.genuine), None)
     members = facts.members(disk)
     me = _this_member(identity, members)
     has_peers = any(one.id != me.id and not one.learner for one in members)
-    healthy = recovery.works and not damage and not (alone and has_peers)
+    leaves_cluster = alone and has_peers
+    damage, remedy = checks.damage(disk, recovery), best_remedy(disk, rules, leaves_cluster)
+    kept = kept_by(recovery) if recovery.starts and not leaves_cluster else remedy.kept
+    healthy = recovery.works and not damage and not leaves_cluster
     safe = remedy.kind in ("start", "move-segments") and not _forgets(disk, len(remedy.files))
     replaces = not healthy and not alone and (has_peers or not members) and not safe
     if healthy:
         steps = []
     elif replaces:
         steps = advice.replace_member(places, me)
+        if not members:
+            steps.insert(0, Step("The files no longer name the members. If this is the only one, run with --alone."))
     else:
-        steps = advice.repair(remedy, places, me, rules.minor, alone and has_peers)
+        steps = advice.repair(remedy, places, me, rules.minor, leaves_cluster)
         if has_peers and not alone:
             steps.append(Step("If it panics with `tocommit`, it has lost confirmed entries: remove and add it anew."))
+    newest = named_rules(f"3.{rules.minor}")[-1]
+    if not recovery.starts and not _forgets(disk, 0) and recover(disk, newest).works:
+        steps.insert(0, Step(f"etcd {newest.name} can start as it is. Go on only if you must use an older release."))
     if steps and disk.live:
         steps.insert(0, Step("Save a backup while etcd still runs.", ("etcdctl snapshot save BACKUP.db",)))
     if not disk.segments:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from kchaos.wal.events import Disk, Mark
+from kchaos.wal.events import Disk
 from kchaos.wal.recovery import Recovery, first_needed, recover
 from kchaos.wal.result import Kept, RemedyKind
 from kchaos.wal.versions import Rules
@@ -21,17 +21,20 @@ class Remedy(NamedTuple):
     offset: int = 0
 
 
-def kept_by(recovery: Recovery) -> Kept:
-    """Return what a member has once it has started."""
-    return Kept(max(recovery.last, recovery.applied), max(recovery.state.commit, recovery.applied), recovery.last)
+def kept_by(recovery: Recovery, forced: bool = False) -> Kept:
+    """Return what a member has once it has started. ``forced``: --force-new-cluster drops what is not committed."""
+    last = recovery.state.commit if forced else recovery.last
+    return Kept(max(last, recovery.applied), max(recovery.state.commit, recovery.applied), last)
 
 
-def best_remedy(disk: Disk, rules: Rules) -> Remedy:
+def best_remedy(disk: Disk, rules: Rules, forced: bool) -> Remedy:
     """Return the remedy that keeps most, and among equals the one that changes least."""
     found = []
     for remedy, changed in _edits(disk):
-        if (recovery := recover(changed, rules)).works and (recovery.last or remedy.kind == "start"):
-            found.append(remedy._replace(kept=kept_by(recovery)))
+        recovery = recover(changed, rules)
+        kept = kept_by(recovery, forced)
+        if recovery.starts and recovery.applied <= kept.log_index and (kept.committed_index or remedy.kind == "start"):
+            found.append(remedy._replace(kept=kept))
     for name, database in disk.databases.items():
         if database.index and not database.damage:
             found.append(Remedy("rebuild", Kept(database.index, database.index, 0), (name,)))
@@ -48,7 +51,5 @@ def _edits(disk: Disk) -> Iterator[tuple[Remedy, Disk]]:
         last = segments[-1]
         cut = replace(last, events=last.events[: last.events.index(broken)])
         yield Remedy("cut", files=(last.name,), offset=broken.offset), replace(disk, segments=(*segments[:-1], cut))
-    # A restored cluster's log begins at entry 1 too, but lacks the restored keys. It has a snapshot in term 1.
-    restored = any(one.term == 1 for one in disk.all(Mark))
-    if not restored and not any(one.first_break for one in segments):
+    if not any(one.first_break for one in segments):
         yield Remedy("replay"), replace(disk, snap_files=(), databases={})

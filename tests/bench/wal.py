@@ -1,0 +1,37 @@
+"""How fast `kchaos etcd wal` reads."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from kchaos.wal.directory import examine
+from kchaos.wal.frames import SEGMENT_BYTES
+from tests.bench.figure import Figure
+from tests.bench.memory import peak_mb
+from tests.wal import made
+
+
+def wal() -> list[Figure]:
+    """The worst case: a hard state after every entry. Small records take long to write, so they fill two segments."""
+    figures = []
+    for name, size, segments in (("1 to 2 kB", 1000, 16), ("100 to 200 B", 100, 2)):
+        with tempfile.TemporaryDirectory() as temporary:
+            folder, crc, gb, each = Path(temporary), 0, 0.0, SEGMENT_BYTES // (size * 3 // 2 + 85)
+            made.database(folder)
+            for n in range(segments):
+                first = n * each + 1
+                file, crc = made.segment(folder, made.puts(first, first + each - 1, size), n, first if n else 0, crc)
+                gb += file.stat().st_size / 1e9
+            took_s, mb = map(float, subprocess.check_output([sys.executable, "-m", __name__, folder]).split())
+        figures.append(Figure(f"WAL with values of {name}: 1 GB", took_s / gb, 20, "s"))
+        figures.append(Figure(f"WAL with values of {name}: memory", mb, 100, "MB"))
+    return figures
+
+
+if __name__ == "__main__":
+    assert examine(Path(sys.argv[1])).exit_code == 0
+    sys.stdout.write(f"{time.process_time()} {peak_mb()}\n")
