@@ -45,7 +45,7 @@ def started_again(activity: MemberActivity, marks: OperatorMarks) -> Judgement:
             continue
         new = marks.version_change(member, ended.t, t)
         after = f"the change from etcd {new.before} to {new.version}" if new else _ENDED[ended.event]
-        last = activity.last_response(member, ended.t)
+        last = activity.status(member, ended.t)
         shown = [
             *filter(None, [last]),
             fact(describe_process_event(ended)),
