@@ -134,7 +134,7 @@ def _needed(segments: Sequence[Segment], base: int) -> Sequence[Segment]:
 
 
 def _replay(segments: Sequence[Segment], rules: Rules, found: Recovery) -> None:
-    identity, term = None, found.snapshot.term if found.snapshot else 0
+    identity, term = (0, 0), found.snapshot.term if found.snapshot else 0
     for segment, event in _read(segments, rules):
         if isinstance(event, Entries) and event.last > found.base:
             if event.first > found.last + 1:
@@ -143,7 +143,7 @@ def _replay(segments: Sequence[Segment], rules: Rules, found: Recovery) -> None:
         elif isinstance(event, State):
             found.state = event.state
         elif isinstance(event, Identity):
-            if identity not in (None, (event.member, event.cluster)):
+            if any(identity) and identity != (event.member, event.cluster):
                 raise _GivesUp(f"the record at byte {event.offset} of {segment.name} names another member")
             identity = event.member, event.cluster
         elif isinstance(event, Break) and segment is segments[-1]:
@@ -152,7 +152,7 @@ def _replay(segments: Sequence[Segment], rules: Rules, found: Recovery) -> None:
             raise _damaged(segment, event)
         elif isinstance(event, Mark) and event.index == found.base and event.term != term:
             raise _GivesUp(f"the log and the snapshot disagree on the term of entry {found.base}")
-    if not identity or not identity[0]:
+    if not identity[0]:
         raise _GivesUp("the log has lost the record that names the member")
 
 

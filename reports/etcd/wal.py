@@ -5,7 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterable, Iterator
 
-from kchaos.engine.support.output import replace_controls
+from kchaos.models.manifests.load import replace_controls
 from kchaos.wal.result import Diagnosis, Finding
 
 SHOWN, WIDTH = 10, 118

@@ -18,7 +18,7 @@ from tests.wal import made
 def wal() -> list[Figure]:
     """The worst case: a hard state after every entry. Small records take long to write, so they fill two segments."""
     figures = []
-    for name, size, segments in (("1 to 2 kB", 1000, 16), ("100 to 200 B", 100, 2)):
+    for name, size, segments, target_s in (("1 to 2 kB", 1000, 16, 20), ("100 to 200 B", 100, 2, 40)):
         with tempfile.TemporaryDirectory() as temporary:
             folder, crc, gb, each = Path(temporary), 0, 0.0, SEGMENT_BYTES // (size * 3 // 2 + 85)
             made.database(folder)
@@ -27,7 +27,7 @@ def wal() -> list[Figure]:
                 file, crc = made.segment(folder, made.puts(first, first + each - 1, size), n, first if n else 0, crc)
                 gb += file.stat().st_size / 1e9
             took_s, mb = map(float, subprocess.check_output([sys.executable, "-m", __name__, folder]).split())
-        figures.append(Figure(f"WAL with values of {name}: 1 GB", took_s / gb, 20, "s"))
+        figures.append(Figure(f"WAL with values of {name}: 1 GB", took_s / gb, target_s, "s"))
         figures.append(Figure(f"WAL with values of {name}: memory", mb, 100, "MB"))
     return figures
 

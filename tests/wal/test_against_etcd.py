@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from random import Random
 
 import pytest
@@ -13,7 +13,7 @@ from kchaos.reports.etcd.wal import report
 from kchaos.wal.directory import examine
 from kchaos.wal.frames import records
 from tests.wal import real
-from tests.wal.mutations import KINDS, draw, frames
+from tests.wal.mutations import KINDS, Mutation, draw, frames, read
 
 
 def check_untouched(sample: real.Sample) -> None:
@@ -44,12 +44,11 @@ def silent(sample: real.Sample, kinds: Sequence[str], random: Random) -> Iterato
             yield f"silent: {mutation}\n{report(found)}"
 
 
-def differences(space: Workspace, sample: real.Sample, kinds: Sequence[str], random: Random) -> Iterator[str]:
+def differences(space: Workspace, sample: real.Sample, mutations: Iterable[Mutation]) -> Iterator[str]:
     member = Member(space, space.address("one"))
-    for kind in kinds:
+    for mutation in mutations:
         with real.copy_of(sample, member) as folder:
-            mutation = draw(kind, folder, random)
-            mutation.apply()
+            mutation._replace(file=folder / mutation.file.relative_to(sample.folder)).apply()
             found = examine(folder, version=space.version)
             if found.starts is None:
                 assert not found.segments or found.damage[0].kind == "type", report(found)
@@ -77,7 +76,8 @@ def test_a_few_mutations(binary: str) -> None:
         sample, random = real.single(space), Random(binary)
         check_untouched(sample)
         assert not list(silent(sample, KINDS, random))
-        assert not list(differences(space, sample, ("flip payload", "garbage end", "remove snap"), random))
+        drawn = [draw(kind, sample.folder, random) for kind in ("flip payload", "garbage end", "remove snap")]
+        assert not list(differences(space, sample, drawn))
 
 
 @pytest.mark.soak
@@ -98,5 +98,29 @@ def test_many_mutations(binary: str, shape: str) -> None:
             sample = real.single(space, 3) if shape == "segments" else real.single(space, snapshots=False)
         check_untouched(sample)
         random = Random(binary + shape)
-        wrong = [*silent(sample, KINDS * 4, random), *differences(space, sample, KINDS, random)]
+        wrong = [
+            *silent(sample, KINDS * 4, random),
+            *differences(space, sample, (draw(kind, sample.folder, random) for kind in KINDS)),
+        ]
+        assert not wrong, "\n\n".join(wrong)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(
+    "binary", [pytest.param(one, marks=pytest.mark.needs("etcd", one)) for one in ("etcd-3.4", "etcd")]
+)
+def test_each_type_in_place_of_each_other(binary: str) -> None:
+    """No CRC covers the type, so etcd reads one kind of record as another. Drawn mutations seldom hit the rare ones."""
+    with real.workspace(binary) as space:
+        sample = real.single(space)
+        (file,) = sample.folder.glob("member/wal/*.wal")
+        types = {one["type"][1]: read(file, one["type"][1], 1)[0] for one in frames(file)}
+        first, last = ({types[at]: at for at in order} for order in (reversed(types), types))
+        mutations = [
+            Mutation(f"type {types[at]}", file, at, bytes([other]))
+            for at in sorted({*first.values(), *last.values()})
+            for other in range(6)
+            if other != types[at]
+        ]
+        wrong = list(differences(space, sample, mutations))
         assert not wrong, "\n\n".join(wrong)
