@@ -45,7 +45,7 @@ def _processes(session: str) -> Iterator[str]:
 
 
 def _folders(since: float) -> Iterator[str]:
-    for name in ("kchaos-etcd-*", "kchaos-toxiproxy-*"):
+    for name in ("kchaos-etcd-*", "kchaos-crash-*", "kchaos-toxiproxy-*"):
         for folder in Path(tempfile.gettempdir()).glob(name):
             if folder.stat().st_mtime >= since and not _alive(folder.name.rpartition("-")[2]):
                 yield f"folder {folder}"

@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from kchaos.options.etcd_crash import crash
+from kchaos.options.etcd_wal import wal
 from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
 
 
@@ -103,3 +104,4 @@ def check(file: Path, out: Path | None, as_json: bool, quiet: bool) -> int:
 
 
 etcd.add_command(crash)
+etcd.add_command(wal)

@@ -27,6 +27,7 @@ from tests.bench.simulation import (
     plugin,
     reporting,
 )
+from tests.bench.wal import wal
 from tests.support import ROOT
 
 SAVED = ROOT / "bench.json"
@@ -52,6 +53,7 @@ MEASURES = {
         etcd_load,
         etcd_starts,
         on_etcd,
+        wal,
     )
 }
 """Other commits call these by name from this module, so the names must stay."""
