@@ -252,7 +252,8 @@ def _kinds(names: str | None, members: int, upgrading: bool) -> tuple[Any, ...]:
     left_out = [kind.name for kind in requested if kind not in applicable(requested, members)]
     if left_out:
         raise InvalidScenario(
-            f"{', '.join(left_out)} can't happen with {members} members", hint="use --members 5, or leave it out"
+            f"{', '.join(left_out)} can't happen with {members} member{'s' * (members > 1)}",
+            hint=f"use --members {3 if applicable(requested, 3) == requested else 5}, or leave it out",
         )
     return requested
 

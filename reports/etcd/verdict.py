@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from kchaos.engine.etcd.result import EtcdFinding, EtcdResult, FaultLine
 from kchaos.reports.etcd.words import count
 
@@ -71,7 +73,15 @@ def figures(result: EtcdResult) -> list[tuple[str, str]]:
             f"{count(len(result.coverage.faults_never), 'kind')} never exercised",
         ),
         ("cluster", f"{count(result.members, 'member')} ({result.backend}), {count(result.elections, 'election')}"),
+        *([("upgrade", _upgrade(result.upgrade))] if result.upgrade else []),
     ]
+
+
+def _upgrade(reached: Sequence[str]) -> str:
+    if len(reached) == 1:
+        return f"not all members got past {reached[0]}"
+    more = f" and {count(len(reached) - LISTED, 'more step')}" if len(reached) > LISTED else ""
+    return f"all members ran {' → '.join(reached[:LISTED])}{more}"
 
 
 def faults_around(result: EtcdResult, finding: EtcdFinding) -> list[FaultLine]:

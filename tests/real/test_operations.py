@@ -29,10 +29,10 @@ def step(name, target, **args):
     return Step(do=name, args={"target": target, **args}, when=At(1.0))
 
 
-def carry_out(cluster, *steps):
+def carry_out(cluster, *steps, **facts):
     with cluster:
         scenario = Scenario(system="etcd", steps=steps, budget=Budget(chaos_s=1.0, settle_s=30.0))
-        run = driver.drive(cluster, scenario, driver.Load(clients=6, rate=150))
+        run = driver.drive(cluster, scenario, driver.Load(clients=6, rate=150), facts=facts)
     assert_declared(run)
     result = result_of(run, command="", saved="", kinds=[one.do for one in steps])
     assert "starts-again" in html(result, run)
@@ -69,9 +69,11 @@ def test_a_member_is_upgraded_and_goes_back():
         ProcessCluster(1, "etcd-3.5.1", setup=Setup({newest: path})),
         step("upgrade", "m1", to=newest),
         step("downgrade", "cluster", to="3.5.1"),
+        upgrade=newest,
     )
     assert {one.id for one in result.findings} <= {"KC404", "KC405"}, result.reasons  # etcd issue 15220
     assert [one["versions_changed"] for one in done.values()] == [1, 1]
+    assert result.upgrade == ("3.5.1", newest, "3.5.1")
     assert not [one for one in result.coverage.remarks if "not finished" in one]
 
 

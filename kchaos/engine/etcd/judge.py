@@ -5,6 +5,7 @@ The result depends only on the run, so this or a later version of kchaos can che
 
 from __future__ import annotations
 
+import math
 import shlex
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
@@ -125,7 +126,7 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
         remarks=(
             *unfinished,
             *[HARMLESS_PANIC] * any(mark.what == "panic-after-removal" for mark in marks),
-            *_remarks(counts, rate, low_rate=0 if kubernetes else LOW_RATE),
+            *_remarks(counts, rate, low_rate=0 if kubernetes else min(LOW_RATE, (inputs.get("rate") or math.inf) / 2)),
             *(f"{prop.id} {prop.name} was not exercised" for prop in listed if prop.id not in exercised),
         ),
     )
@@ -163,6 +164,7 @@ def _result_of(run: Run, command: str, saved: str, kinds: Sequence[str]) -> Etcd
         findings=findings,
         coverage=coverage,
         versions=versions,
+        upgrade=_versions_of_all(marks, versions["etcd"]) if "upgrade" in versions else (),
         run=saved,
         digest=run.digest,
         not_modelled=NOT_MODELLED_WITH_KUBERNETES if kubernetes else NOT_MODELLED + (NO_OPERATIONS,) * (not operated),
@@ -292,6 +294,17 @@ def _without_effect(faults: Sequence[FaultLine], named: Sequence[str]) -> Iterab
         f"{', '.join(details)} never had an effect, although --faults names {it}, so nothing is known about {it}; "
         f"{'; '.join(hints)}"
     )
+
+
+def _versions_of_all(marks: Sequence[Mark], first: str) -> tuple[str, ...]:
+    running = {mark.data["member"]: first for mark in marks if mark.what == "member"}
+    reached = [first]
+    for mark in marks:
+        if mark.what == "start" and mark.data["answered"]:
+            version = running[mark.data["member"]] = mark.data["version"]
+            if version != reached[-1] and set(running.values()) == {version}:
+                reached.append(version)
+    return tuple(reached)
 
 
 def _unfinished(marks: Sequence[Mark]) -> Iterable[str]:

@@ -127,6 +127,8 @@ class EtcdResult(msgspec.Struct, frozen=True, kw_only=True):
     """What was tested and what was not."""
     versions: dict[str, str] = {}
     """The versions of etcd and the other software in use."""
+    upgrade: tuple[str, ...] = ()
+    """With ``--upgrade``: the versions that all members had at once, in order of time."""
     run: str = ""
     """The path of the saved run."""
     digest: str = ""

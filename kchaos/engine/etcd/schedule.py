@@ -7,6 +7,7 @@ would hit a cluster without quorum, and there would be few acknowledged writes t
 
 from __future__ import annotations
 
+import math
 import random
 from collections.abc import Sequence
 from itertools import pairwise
@@ -93,9 +94,10 @@ def random_schedule(
 
 
 def required(steps: Sequence[Step]) -> set[int]:
-    """Return the indexes of the steps that run even when the budget is used up: those of the first way up."""
-    end = next((index for index, step in enumerate(steps) if step.do == "downgrade"), len(steps))
-    return {index for index in range(end) if steps[index].do == "upgrade"}
+    """Return the indexes of the steps that run even when the budget is used up: the core of the first way up."""
+    down = next((index for index, step in enumerate(steps) if step.do == "downgrade"), len(steps))
+    end = max((index + 1 for index in range(down) if steps[index].do == "upgrade"), default=0)
+    return {index for index in range(end) if steps[index].do in ("rejoin", "upgrade", "roll-back", "fall-behind")}
 
 
 def _upgrades(dealer: _Dealer, versions: Sequence[str], chaos_s: float) -> None:
@@ -105,6 +107,7 @@ def _upgrades(dealer: _Dealer, versions: Sequence[str], chaos_s: float) -> None:
     changes_s = sum(OPERATION_S[kind.name] + CALM_S[1] for kind in changes)
     dealer.deal_each([kind for kind in dealer.kinds if kind.klass == "recovery"], old_s - changes_s)
     dealer.deal_each(changes, old_s)
+    dealer.deal_each([kind for kind in changes if kind.name == "rejoin"], math.inf)  # even the shortest run has one
     for old, new in pairwise(versions):
         _upgrade(dealer, old, new, chaos_s)
     old, new = versions[-2:]

@@ -62,6 +62,7 @@ def test_every_operation_has_an_estimate() -> None:
 def test_an_upgrade_ends_whatever_the_budget_and_does_only_what_etcd_allows(seed, count, chaos_s, versions) -> None:
     steps = random_schedule(seed, applicable(tuple(catalog()), count), MEMBERS[count], chaos_s, versions)
     runs = dict.fromkeys(MEMBERS[count], versions[0])
+    assert steps[min(required(steps))].do == ("rejoin" if count > 1 else "upgrade")
     for index, step in enumerate(steps):
         kind = catalog().get(step.do)
         kind.complete(step.args)
