@@ -1,4 +1,4 @@
-"""The words and commands for a remedy. No command deletes anything that was not copied first."""
+"""The words and commands for a remedy. No command deletes anything that was not copied first, past any link."""
 
 from __future__ import annotations
 
@@ -56,10 +56,10 @@ def repair(remedy: Remedy, places: Places, me: Member, minor: int, leaves_cluste
     if remedy.kind in ("rebuild", "backup"):
         steps = _restore(remedy, places, me, minor)
     else:
-        steps = [Step("With etcd stopped, keep a copy: a start can erase what is left.", _save(places, "cp", "-a"))]
+        steps = [Step("With etcd stopped, keep a copy: a start can erase what is left.", _save(places, "cp", "-aL"))]
         files = [places.wal / name for name in remedy.files]
         if remedy.kind == "move-segments":
-            text = "Move the old segments away. etcd stumbles over them, but needs nothing from before its snapshot."
+            text = "Move these segments away. etcd stumbles over them, but needs nothing from them."
             steps.append(Step(text, (_command("mv", *files, places.spare),)))
         elif remedy.kind == "cut":
             steps.append(Step("Cut the log at the damage.", (_command("truncate", "-s", remedy.offset, *files),)))

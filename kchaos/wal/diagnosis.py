@@ -10,7 +10,7 @@ from kchaos.wal import advice, checks, facts
 from kchaos.wal.events import Break, Disk, Entries, Identity, Oddity
 from kchaos.wal.frames import ENTRY, records
 from kchaos.wal.messages import NORMAL, Entry, writes
-from kchaos.wal.recovery import recover
+from kchaos.wal.recovery import Recovery, recover
 from kchaos.wal.remedy import best_remedy, kept_by
 from kchaos.wal.result import Diagnosis, Kept, Lost, Member, Outcome, SnapshotFacts, Step
 from kchaos.wal.versions import named_rules, possible_rules
@@ -18,12 +18,18 @@ from kchaos.wal.wire import Malformed, Source
 
 MOST_WRITES, MOST_ENTRIES = 1000, 100_000
 """How many lost writes are named, and in how many entries they are looked for."""
+FOREIGN = "it lists members that this log never had, so one of the two is from another cluster"
 CANNOT_KNOW = (
     "An end of the log that was zeroed or cut between two records leaves no trace, unless the database is ahead.",
     "etcd repairs a torn end without saying what it drops. The log can't tell whether a client was told of it.",
     "Damage before the last snapshot can keep etcd from starting, although recovery needs nothing from there.",
     "Old files that were deleted look like those that etcd purges. Values in the database have no checksum.",
 )
+PLACEHOLDERS = {
+    "MEMBER_ID": "this member's ID in `etcdctl member list`",
+    "NAME": "its --name",
+    "PEER_URL": "its --initial-advertise-peer-urls",
+}
 Opener = Callable[[str], AbstractContextManager[Source]]
 
 
@@ -31,9 +37,9 @@ def diagnose(disk: Disk, places: advice.Places, segment: Opener, version: str | 
     """Judge a member's files. ``alone``: its peers can't help. Raises InvalidScenario for a wrong version."""
     database = disk.databases.get("db")
     stored = database.version if database else ""
+    if database and facts.database_is_foreign(disk):
+        disk = replace(disk, databases={**disk.databases, "db": replace(database, damage=FOREIGN, members=())})
     outcomes = {rules: recover(disk, rules) for rules in possible_rules(stored, version)}
-    if disk.live:  # a running member may apply an entry before it has written it
-        outcomes = {rules: replace(one, applied=min(one.applied, one.last)) for rules, one in outcomes.items()}
     # Where versions differ, go by one that fails: what helps it also helps the others.
     rules, recovery = min(reversed(outcomes.items()), key=lambda one: bool(one[1].starts))
     log, overwritten = facts.whole_log(disk)
@@ -45,7 +51,7 @@ def diagnose(disk: Disk, places: advice.Places, segment: Opener, version: str | 
     damage, remedy = checks.damage(disk, recovery), best_remedy(disk, rules, leaves_cluster)
     kept = kept_by(recovery) if recovery.starts and not leaves_cluster else remedy.kept
     healthy = recovery.works and not damage and not leaves_cluster
-    safe = remedy.kind in ("start", "move-segments") and not _forgets(disk, len(remedy.files))
+    safe = remedy.kind in ("start", "move-segments") and not _forgets(disk, remedy.files)
     replaces = not healthy and not alone and (has_peers or not members) and not safe
     if healthy:
         steps = []
@@ -58,15 +64,19 @@ def diagnose(disk: Disk, places: advice.Places, segment: Opener, version: str | 
         if has_peers and not alone:
             steps.append(Step("If it panics with `tocommit`, it has lost confirmed entries: remove and add it anew."))
     newest = named_rules(f"3.{rules.minor}")[-1]
-    if not recovery.starts and not _forgets(disk, 0) and recover(disk, newest).works:
+    if not recovery.starts and not _forgets(disk, ()) and recover(disk, newest).works:
         steps.insert(0, Step(f"etcd {newest.name} can start as it is. Go on only if you must use an older release."))
     if steps and disk.live:
         steps.insert(0, Step("Save a backup while etcd still runs.", ("etcdctl snapshot save BACKUP.db",)))
-    if not disk.segments:
+    if unknown := [word for word in PLACEHOLDERS if any(word in line for one in steps for line in one.commands)]:
+        steps.insert(0, Step(f"Fill in below: {'; '.join(f'{word} is {PLACEHOLDERS[word]}' for word in unknown)}."))
+    if steps and places.separate_wal:
+        steps.insert(0, Step(f"Make sure that this member's --wal-dir is {places.wal}. If it is not, stop here."))
+    elif not disk.segments:
         steps.insert(0, Step("If etcd runs with --wal-dir, stop here and give this command the same flag."))
     return Diagnosis(
         starts=recovery.starts if len({one.starts for one in outcomes.values()}) == 1 else None,
-        by_version=[Outcome(key.name, one.starts, one.reason) for key, one in outcomes.items()],
+        by_version=[Outcome(key.name, one.starts, one.reason or _warning(one)) for key, one in outcomes.items()],
         live=disk.live,
         repairs=bool(recovery.starts) and recovery.repairs,
         skipped_writes=max(recovery.applied - recovery.last, 0) if recovery.starts else 0,
@@ -95,6 +105,11 @@ def diagnose(disk: Disk, places: advice.Places, segment: Opener, version: str | 
     )
 
 
+def _warning(recovery: Recovery) -> str:
+    behind = recovery.applied - recovery.last
+    return f"don't let it, as it would ignore the next {behind} entries" if behind > 0 else ""
+
+
 def _this_member(identity: Identity | None, members: list[Member]) -> Member:
     """Return the owner of the files, with words in capitals for what they no longer say."""
     own = f"{identity.member:x}" if identity else members[0].id if len(members) == 1 else "MEMBER_ID"
@@ -102,13 +117,14 @@ def _this_member(identity: Identity | None, members: list[Member]) -> Member:
     return Member(own, found.name or "NAME", found.peer_urls or ("PEER_URL",), found.learner)
 
 
-def _forgets(disk: Disk, first: int) -> bool:
-    """Return whether a start on the segments from ``first`` on drops more than a torn last record."""
+def _forgets(disk: Disk, moved: tuple[str, ...]) -> bool:
+    """Return whether a start without the ``moved`` segments drops more than a torn last record."""
+    left = [one for one in disk.segments if one.name not in moved]
     return any(
         (isinstance(one, Break) and one.resumes is not None) or (isinstance(one, Oddity) and one.kind == "type")
-        for segment in disk.segments[first:]
+        for segment in left
         for one in segment.events
-    ) or any(segment.records.total() < 3 for segment in disk.segments[first:])
+    ) or any(segment.records.total() < 3 for segment in left)
 
 
 def _lost(disk: Disk, log: list[Entries], kept: Kept, segment: Opener) -> Lost | None:

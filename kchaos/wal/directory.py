@@ -7,8 +7,10 @@ import os
 import stat
 import struct
 import sys
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import BinaryIO
@@ -17,18 +19,34 @@ from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.wal.advice import Places
 from kchaos.wal.bolt import read_database
 from kchaos.wal.diagnosis import diagnose
-from kchaos.wal.events import SEGMENT_NAME, Disk, SnapFile
+from kchaos.wal.events import SEGMENT_NAME, Disk, Segment, SnapFile
 from kchaos.wal.messages import Snapshot, has_stray_bytes
 from kchaos.wal.result import Diagnosis
 from kchaos.wal.scan import scan
 from kchaos.wal.versions import named_rules
 from kchaos.wal.wire import Malformed
 
-RETRIES, MOST_SNAP_BYTES = 2, 2**28
+RETRIES, RETRY_S, MOST_SNAP_BYTES = 2, 0.5, 2**28
 _HINT = "give the folder that etcd has as --data-dir, such as /var/lib/etcd"
 
 
-def examine(path: Path, wal_dir: Path | None = None, version: str | None = None, alone: bool = False) -> Diagnosis:
+def scan_file(path: Path, growing: bool = False) -> Segment:
+    """Read one segment."""
+    with _opened(path) as source:
+        return scan(path.name, source, growing)
+
+
+ScanAll = Callable[[Sequence[Path]], Iterable[Segment]]
+IN_TURN: ScanAll = partial(map, scan_file)
+
+
+def examine(
+    path: Path,
+    wal_dir: Path | None = None,
+    version: str | None = None,
+    alone: bool = False,
+    scan_all: ScanAll = IN_TURN,
+) -> Diagnosis:
     """Read and judge a data directory. Raises InvalidScenario, HarnessError or Unknown."""
     if version is not None:
         named_rules(version)  # fail before the long read
@@ -38,14 +56,16 @@ def examine(path: Path, wal_dir: Path | None = None, version: str | None = None,
         spare = next(one for n in count(1) if not (one := member.parent / f"before-repair-{n}").exists())
 
         def look() -> Diagnosis:
-            disk = _read(member / "snap", wal)
+            disk = _read(member / "snap", wal, scan_all)
             return diagnose(disk, Places(member, wal, spare), lambda name: _opened(wal / name), version, alone)
 
-        for _ in range(RETRIES):  # a running etcd purges files and reuses pages, so only what stays is damage
+        # A running etcd purges files, reuses pages and may apply before it writes, so only what stays is damage.
+        for _ in range(RETRIES):
             with suppress(FileNotFoundError):
                 found = look()
                 if not found.live or not found.exit_code:
                     return found
+                time.sleep(RETRY_S)
         return look()
     except OSError as error:
         todo = "run this as root or as etcd's user" if isinstance(error, PermissionError) else "try a copy of the files"
@@ -63,7 +83,7 @@ def _segments(folder: Path) -> list[str]:
 def _locate(path: Path, wal_dir: Path | None) -> tuple[Path, Path]:
     if not path.is_dir():
         raise InvalidScenario(f"{path} {'is not a directory' if path.exists() else 'does not exist'}", hint=_HINT)
-    if wal_dir and not _segments(wal_dir):
+    if wal_dir and not _segments(wal_dir) and not (wal_dir.is_dir() and set(_names(wal_dir)) <= {"lost+found"}):
         raise InvalidScenario(f"there are no WAL files in {wal_dir}", hint="give the folder that etcd has as --wal-dir")
     full = path.resolve() if ".." in path.parts else path.absolute()  # wal/ may be a link to another disk
     inside = full.name in ("wal", "snap") and (full.parent.name == "member" or (full.parent / "snap").is_dir())
@@ -125,22 +145,21 @@ def _is_locked(source: _File) -> bool:
     return bool(struct.unpack_from("h", answer, at)[0] != fcntl.F_UNLCK)
 
 
-def _read(snap: Path, wal: Path) -> Disk:
+def _read(snap: Path, wal: Path, scan_all: ScanAll) -> Disk:
     live = False
     for name in _segments(wal)[-2:]:
         with _opened(wal / name) as source:
             live |= _is_locked(source)
     # In this order, a running member's database is never behind the snapshots, nor its log behind the database.
     snap_files = tuple(_snap_file(snap / name) for name in _names(snap) if name.endswith(".snap"))
-    databases, segments = {}, []
+    databases = {}
     for name in _names(snap):
         if name == "db" or name.endswith(".snap.db"):
             with _opened(snap / name) as source:
                 databases[name] = read_database(source, every_page=not live)
-    names = _segments(wal)
-    for name in names:
-        with _opened(wal / name) as source:
-            segments.append(scan(name, source, growing=live and name == names[-1]))
+    paths = [wal / name for name in _segments(wal)]
+    growing = paths[-1:] if live else []
+    segments = [*scan_all([one for one in paths if one not in growing]), *(scan_file(one, True) for one in growing)]
     ignored = [name for name in _names(wal) if ".wal" in name and not SEGMENT_NAME.fullmatch(name)]
     ignored += [name for name in _names(snap) if name.endswith(".broken")]
     return Disk(tuple(segments), snap_files, databases, tuple(ignored), live)

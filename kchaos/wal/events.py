@@ -11,7 +11,8 @@ from typing import Literal, TypeVar
 from kchaos.wal.bolt import Database
 from kchaos.wal.messages import NORMAL, HardState, Snapshot
 
-SEGMENT_NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
+SEGMENT_NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal(?:.*\.wal)?")
+"""etcd looks only at the beginning and the end of a name, so it also reads a copy named ….wal.bak.wal."""
 
 
 @dataclass(slots=True)

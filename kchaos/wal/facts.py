@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from kchaos.wal.bolt import Peer
-from kchaos.wal.events import Disk, Entries, MemberChange, Segment, State, append
+from kchaos.wal.events import Break, Disk, Entries, Identity, Mark, MemberChange, Oddity, Segment, State, append
 from kchaos.wal.frames import TYPE_NAMES
 from kchaos.wal.messages import ADD, ADD_LEARNER, REMOVE
 from kchaos.wal.result import Finding, Member, SegmentFacts, StateFacts, Term
@@ -53,6 +53,23 @@ def members(disk: Disk) -> list[Member]:
                 is_learner[change.member] = change.action == ADD_LEARNER
     peers = [stored.get(one, Peer(one)) for one in sorted(is_learner)]
     return [Member(f"{one.id:x}", one.name, one.urls or (), is_learner[one.id]) for one in peers]
+
+
+def database_is_foreign(disk: Disk) -> bool:
+    """Return whether the database lists members that the log's cluster can't have had."""
+    database, own = disk.databases.get("db"), {one.member for one in disk.all(Identity) if one.genuine}
+    restored = any(one.term == 1 for one in disk.all(Mark))  # an old etcdctl leaves the first cluster's members
+    damaged = any(isinstance(one, Break | Oddity) for segment in disk.segments for one in segment.events)
+    if not database or not database.members or not own or restored or damaged:
+        return False
+    named = {one.member for one in disk.all(MemberChange)}
+    named.update(one for snapshot in disk.snapshots for one in (*snapshot.voters, *snapshot.learners))
+    stored, (log, _) = {one.id for one in database.members}, whole_log(disk)
+    if not named or not log:
+        return False
+    if log[-1].last >= database.index and sum(one.last - one.first + 1 for one in log) == log[-1].last:
+        return not stored <= named  # the log has every change
+    return stored.isdisjoint(named | own)
 
 
 def of_segment(segment: Segment, damage: list[Finding]) -> SegmentFacts:

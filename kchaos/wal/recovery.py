@@ -63,7 +63,7 @@ def recover(disk: Disk, rules: Rules) -> Recovery:
         _open_database(disk, found)
         _start_raft(found)
         if not found.applied and any(one.term == 1 for one in disk.all(Mark)):  # only a restore writes such a mark
-            raise _Unsure("the cluster was restored from a backup, whose keys were only in the lost database")
+            raise _Unsure("don't let it, as the keys of the backup that it was restored from were in the lost database")
     except _GivesUp as error:
         found.starts, found.reason = False, str(error)
     except _Unsure as error:

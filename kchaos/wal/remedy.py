@@ -44,6 +44,9 @@ def best_remedy(disk: Disk, rules: Rules, forced: bool) -> Remedy:
 def _edits(disk: Disk) -> Iterator[tuple[Remedy, Disk]]:
     yield Remedy("start"), disk
     segments = disk.segments
+    if copies := tuple(one.name for one in segments if one.name.count(".wal") > 1):
+        originals = tuple(one for one in segments if one.name not in copies)
+        yield Remedy("move-segments", files=copies), replace(disk, segments=originals)
     for first in sorted({first_needed(segments, one.position) or 0 for one in disk.snapshots} - {0}):
         old = tuple(one.name for one in segments[:first])
         yield Remedy("move-segments", files=old), replace(disk, segments=segments[first:])

@@ -8,6 +8,17 @@ from pathlib import Path
 from kchaos.engine.crash.result import CrashResult, Finding
 from kchaos.reports.etcd.words import count
 
+KNOWN = {
+    "forgot": "single members before 3.4.21 and 3.5.5 have such a fault",
+    "applied-twice": "etcd before 3.5.6 has such a fault",
+    "revision-went-back": "etcd before 3.4.32 and 3.5.14 has such a fault",
+    "lost rename of member/snap/tmpN to N.snap.db": "3.5.37 and 3.6.16 no longer have this fault",
+    "lost rename of member/snap/db.tmp.N to db": "3.5.37 and 3.6.18 no longer have this fault",
+    "lost rename of member/snap/N.snap.db to db": "not fixed in 3.5.37 and 3.6.18; "
+    "replace a member that lost power just after it received a snapshot",
+}
+"""What is known about a cause, as in docs/power-cuts.md."""
+
 
 def verdict_line(result: CrashResult) -> str:
     """Return the verdict in one line."""
@@ -42,6 +53,8 @@ def _finding(one: Finding) -> Iterator[str]:
         ("power cut", f"during {one.during}, after the {one.after} (call {one.call:,})"),
         ("disk lost", one.lost),
         ("etcd said", one.etcd_said),
+        ("cause", "" if one.assumption else one.root),
+        ("known", KNOWN.get(one.root, "")),
         ("no fault", one.assumption),
         ("kept in", one.folder),
     ]

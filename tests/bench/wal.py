@@ -8,6 +8,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from kchaos.commands.wal_workers import scan_all
 from kchaos.wal.directory import examine
 from kchaos.wal.frames import SEGMENT_BYTES
 from tests.bench.figure import Figure
@@ -16,9 +17,9 @@ from tests.wal import made
 
 
 def wal() -> list[Figure]:
-    """The worst case: a hard state after every entry. Small records take long to write, so they fill two segments."""
+    """The worst case: a hard state after every entry. Small records take long to write, so they fill four segments."""
     figures = []
-    for name, size, segments, target_s in (("1 to 2 kB", 1000, 16, 20), ("100 to 200 B", 100, 2, 40)):
+    for name, size, segments, target_s in (("1 to 2 kB", 1000, 16, 20), ("100 to 200 B", 100, 4, 20)):
         with tempfile.TemporaryDirectory() as temporary:
             folder, crc, gb, each = Path(temporary), 0, 0.0, SEGMENT_BYTES // (size * 3 // 2 + 85)
             made.database(folder)
@@ -33,5 +34,6 @@ def wal() -> list[Figure]:
 
 
 if __name__ == "__main__":
-    assert examine(Path(sys.argv[1])).exit_code == 0
-    sys.stdout.write(f"{time.process_time()} {peak_mb()}\n")
+    began = time.monotonic()
+    assert examine(Path(sys.argv[1]), scan_all=scan_all).exit_code == 0
+    sys.stdout.write(f"{time.monotonic() - began} {peak_mb()}\n")

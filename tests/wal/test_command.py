@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import tracemalloc
 from pathlib import Path
 from random import Random
@@ -11,12 +12,13 @@ from random import Random
 import pytest
 from click.testing import CliRunner
 
+from kchaos.commands import wal_workers
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.options.etcd_wal import wal
 from kchaos.wal.bolt import read_database
 from kchaos.wal.directory import examine
 from kchaos.wal.events import Break, Entries, Oddity
-from kchaos.wal.frames import STATE
+from kchaos.wal.frames import ENTRY, STATE
 from kchaos.wal.messages import writes
 from kchaos.wal.scan import scan
 from kchaos.wal.wire import message
@@ -160,7 +162,7 @@ def test_bad_input(tmp_path: Path, log: Path) -> None:
         ([log], "not a directory"),
         ([tmp_path / "none"], "does not exist"),
         ([tmp_path / "empty"], "no data of etcd"),
-        ([tmp_path, "--wal-dir", tmp_path / "empty"], "no WAL files"),
+        ([tmp_path, "--wal-dir", tmp_path / "member"], "no WAL files"),
         ([tmp_path, "--etcd-version", "3.3.1"], "from 3.4 to 3.6"),
         ([tmp_path, "--etcd-version", "3.4"], "not meant to start"),
     ):
@@ -176,3 +178,51 @@ def test_bad_input(tmp_path: Path, log: Path) -> None:
     os.mkfifo(log.with_name("gone"))
     with pytest.raises(InvalidScenario, match="not a regular file"):
         run(tmp_path)
+
+
+def test_the_copy_before_a_cut_is_no_link(tmp_path: Path, log: Path) -> None:
+    damage_entry(log, 4)
+    before = log.read_bytes()
+    log.parent.symlink_to(log.parent.rename(tmp_path / "other disk"))
+    for step in examine(tmp_path).advice:
+        subprocess.run(["sh", "-ec", "\n".join(step.commands)], check=True)
+    assert (tmp_path / "before-repair-1/member/wal" / log.name).read_bytes() == before != log.read_bytes()
+
+
+def test_a_running_member_whose_log_stays_behind_is_damaged(tmp_path: Path, log: Path, monkeypatch) -> None:
+    made.database(tmp_path, index=9)
+    monkeypatch.setattr("kchaos.wal.directory._is_locked", lambda _: True)
+    monkeypatch.setattr("kchaos.wal.directory.RETRY_S", 0)
+    assert examine(tmp_path).skipped_writes == 3
+
+
+@pytest.mark.parametrize("members, code", [(1, 0), (3, 3)])
+def test_the_database_of_another_cluster(tmp_path: Path, members: int, code: int) -> None:
+    made.database(tmp_path, members=members)
+    made.segment(tmp_path, [(ENTRY, message(1, 1, 1, message(0, 0, 1))), *made.puts(2, 6)])
+    found, text = run(tmp_path)
+    assert (found, "another cluster" in text) == (code, bool(code))
+
+
+@pytest.mark.parametrize("suffix, starts", [(".bak", True), (".bak.wal", False)])
+def test_a_copy_of_a_segment_counts_if_it_ends_like_one(tmp_path: Path, log: Path, suffix: str, starts: bool) -> None:
+    log.with_name(log.name + suffix).write_bytes(log.read_bytes())
+    found = examine(tmp_path)
+    assert found.starts is starts and (starts or suffix in found.advice[1].commands[0])
+
+
+def test_a_lost_wal_disk_is_rebuilt_from_the_database(tmp_path: Path, log: Path) -> None:
+    (tmp_path / "new disk").mkdir()
+    assert examine(tmp_path, tmp_path / "new disk").remedy == "rebuild"
+
+
+def test_workers_give_the_same_answer_and_the_same_errors(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(wal_workers, "processors", lambda: 2)
+    made.database(tmp_path)
+    crc = 0
+    for n in range(4):
+        file, crc = made.segment(tmp_path, made.puts(5 * n + 1, 5 * n + 5), n, 5 * n + bool(n), crc)
+    damage_entry(file, 2)
+    assert examine(tmp_path, scan_all=wal_workers.scan_all) == examine(tmp_path)
+    with pytest.raises(FileNotFoundError):
+        wal_workers.scan_all([file, file, file, tmp_path / "purged"])

@@ -26,8 +26,8 @@ from kchaos.properties.user.declared import undecided
 LOW_RATE = 100
 """Below this many acknowledged operations per second, the report remarks on it. A slow cluster does not fail."""
 MANY_UNKNOWN = 0.2
-PRIORITY = ("KC402", "KC401", "KC407", "KC419", "KC416", "KC417", "KC418", "KC409", "KC403", "KC408")
-"""The order of findings when one cause violates several properties: lost data, wrong data, then watches."""
+PRIORITY = ("KC419", "KC402", "KC401", "KC407", "KC416", "KC417", "KC418", "KC409", "KC403", "KC408")
+"""The order of findings of one cause: a lost file, lost data, wrong data, then watches."""
 NEEDED = ("KC401", "KC402")
 """Properties that must be exercised for a run to pass."""
 RECOVERS = "KC410"
