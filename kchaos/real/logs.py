@@ -28,6 +28,7 @@ _BENIGN = re.compile(
     r"not fatal|repaired|starting initial corruption check|initial corruption checking passed", re.IGNORECASE
 )
 _LEADER = re.compile(r"^\S+ became leader at term (\d+)")
+_CONFIGURATION = re.compile(r'switched to configuration voters=\(([\d ]*)\)(?: learners=\(([\d ]*)\))?"')
 _FULL = "no space left on device"
 _REMOVED = "the member has been permanently removed from the cluster"
 _BEGINS = ('"msg":"Running: "', '"msg":"configuring peer listeners"')
@@ -137,6 +138,16 @@ def _short(line: str, record: dict[str, Any] | None) -> str:
 def last_start(log: str) -> str:
     """Return what a member has logged since it was last started."""
     return log[max(0, *(log.rfind(one) for one in _BEGINS)) :]
+
+
+def raft_members(log: str) -> dict[int, bool] | None:
+    """Return whether each id is a learner in the configuration that a member's Raft logged last. No API tells that."""
+    found = _CONFIGURATION.match(log, max(0, log.rfind("switched to configuration voters=")))
+    if found is None:
+        return None
+    return {
+        int(one): learner for ids, learner in zip(found.groups(""), (False, True), strict=True) for one in ids.split()
+    }
 
 
 def snapshots_received(log: str) -> int:

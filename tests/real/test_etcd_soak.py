@@ -13,7 +13,7 @@ from kchaos.engine.etcd.result import EtcdResult
 from tests.conftest import TOOLS
 
 pytestmark = [pytest.mark.soak, pytest.mark.needs("etcd", "etcd-3.5.1", "toxiproxy")]
-NOT_FIXED = {fingerprint("KC418", "new-member-needs-write")}
+NOT_FIXED = {fingerprint("KC418", "new-member-needs-write"), fingerprint("KC417", "demoted-in-raft")}
 """Proven faults of the newest etcd: see docs/upgrades.md."""
 KILLED = ("--members", "1", "--faults", "kill-loop", "--clients", "8")
 

@@ -11,6 +11,7 @@ from kchaos.engine.etcd.judge import result_of
 from kchaos.real import binaries, restore_tool
 from kchaos.real.database_file import database_exists
 from kchaos.real.launch import Setup
+from kchaos.real.logs import raft_members
 from kchaos.real.processes import ProcessCluster
 from kchaos.reports.etcd.page import html
 from kchaos.scenario import At, Budget, Scenario, Step
@@ -48,7 +49,7 @@ def test_members_change_and_catch_up():
         step("fall-behind", "m3", times=1),
     )
     assert result.verdict == "pass" and set(result.coverage.properties.values()) == {"held"}, result.reasons
-    assert [done["move-member"][one] for one in ("moved", "removed", "added", "promoted")] == [2, 1, 1, 1]
+    assert [done["move-member"][one] for one in ("moved", "removed", "added", "promoted")] == [2, 2, 2, 1]
     assert done["fall-behind"]["snapshots_received"] and done["move-leader"]["leader_moves"]
 
 
@@ -75,6 +76,21 @@ def test_a_member_is_upgraded_and_goes_back():
     assert [one["versions_changed"] for one in done.values()] == [1, 1]
     assert result.upgrade == ("3.5.1", newest, "3.5.1")
     assert not [one for one in result.coverage.remarks if "not finished" in one]
+
+
+@REAL
+@pytest.mark.soak
+def test_a_promotion_that_only_raft_forgets_is_found_and_repaired():
+    """A fault of etcd 3.6.16: see docs/upgrades.md."""
+    steps = step("move-member", "m2", learner="promoted"), step("force-new-cluster", "m2")
+    result, done = carry_out(ProcessCluster(3), *steps)
+    assert [one.fingerprint for one in result.findings] == [fingerprint("KC417", "demoted-in-raft")], result.reasons
+    assert done["force-new-cluster"]["promoted"] == 2
+
+
+def test_the_last_raft_configuration_is_read_from_the_log():
+    first, then = (f'{{"msg":"a switched to configuration voters={one}"}}\n' for one in ("(1) learners=(2)", "(1 2)"))
+    assert [raft_members(one) for one in ("", first, first + then)] == [None, {1: False, 2: True}, {1: False, 2: False}]
 
 
 class LosesItsLog(ProcessCluster):

@@ -49,8 +49,12 @@ OPERATION_S = {
     "downgrade": 8.0,
 }
 """How long each operation takes at least. One that takes longer delays the rest."""
-BUSY_S = 60.0
-"""Until then, clients go on while members change: a short run needs its time for writes."""
+EARLY_S = 60.0
+EARLY = {"clients": "busy", "rejoin": "busy", "learner": "replaced"}
+"""How members change in the first minute.
+
+The other choices meet faults that etcd has not fixed (docs/upgrades.md), and would fail a short run by chance.
+"""
 ALWAYS_IDLE = "replace-all"
 ON_OLD_VERSION = 0.3
 """The share of a run that comes before its first upgrade, at most."""
@@ -161,7 +165,7 @@ class _Dealer:
         """Add the next kind that ends by ``until_s`` and is not of that class. Return whether there was one."""
         self._deck = self._deck or self._shuffled()
         order = self._deck[::-1]
-        order.sort(key=lambda kind: kind.name == ALWAYS_IDLE and self.at_s < BUSY_S)
+        order.sort(key=lambda kind: kind.name == ALWAYS_IDLE and self.at_s < EARLY_S)
         return any(self._play(kind, until_s) for kind in order if kind.klass != without)
 
     def deal_each(self, kinds: Sequence[Kind[Target]], until_s: float) -> None:
@@ -220,8 +224,8 @@ class _Dealer:
         for one in kind.arguments:
             if not (kind.operation and one.choices):
                 args[one.name] = draw_value(self.rng, one)
-            elif "idle" in one.choices and kind.klass != "maintenance" and at_s < BUSY_S:
-                args[one.name] = "busy"
+            elif one.name in EARLY and kind.klass != "maintenance" and at_s < EARLY_S:
+                args[one.name] = EARLY[one.name]
             else:
                 args[one.name] = self.choice(kind.klass, one)
         return Step(do=kind.name, args=args, when=At(at_s), for_s=None if kind.name in BLOCKING else lasts_s)

@@ -32,7 +32,8 @@ def same_members(marks: OperatorMarks) -> Judgement:
         for rule, ident, text in wrong:
             known = changes.get(ident, [])
             shown = [fact(_describe(each)) for each in known[-2:]] or [fact(f"no change in the history names {ident}")]
-            message = f"{one.member} {text.format(f'{known[-1].member} ({ident})' if known else ident)}"
+            who = f"the Raft configuration of {one.member}" if one.raft else one.member
+            message = f"{who} {text.format(f'{known[-1].member} ({ident})' if known else ident)}"
             since_s = right_at.get(one.member, 0.0)
             if new := marks.version_change(one.member, since_s, one.t):
                 message = f"after the change from etcd {new.before} to {new.version}, {message}"
@@ -40,8 +41,13 @@ def same_members(marks: OperatorMarks) -> Judgement:
             elif known and known[-1].change in _AFTER and known[-1].t > since_s:
                 message = f"after {_AFTER[known[-1].change]}, {message}"
             listed = ", ".join(f"{each} ({role})" for each, role in one.roles.items())
-            shown.append(fact(f"at {seconds(one.t)}, {one.member} named {'' if one.whole else 'itself '}{listed}"))
-            anomalies.setdefault((rule, ident), Anomaly(rule, message, one.t, tuple(shown)))
+            shown.append(fact(f"at {seconds(one.t)}, {who} named {'' if one.whole else 'itself '}{listed}"))
+            if one.raft:
+                message += "; the member list does not show this" + (
+                    f"; replace {known[-1].member}" if rule == "demoted" else ""
+                )
+            root = f"{rule}-in-raft" if one.raft else rule
+            anomalies.setdefault((root, ident), Anomaly(root, message, one.t, tuple(shown)))
     return judgement(list(anomalies.values()))
 
 

@@ -49,6 +49,7 @@ class MemberList(About, frozen=True):
 
     roles: dict[str, str]
     whole: bool
+    raft: bool = False
 
 
 class Database(About, frozen=True):

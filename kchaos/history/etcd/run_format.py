@@ -107,9 +107,10 @@ MARKS: tuple[MarkFormat, ...] = (
     ),
     MarkFormat(
         "member-list",
-        ("member", "roles", "whole"),
+        ("member", "roles", "whole", "raft"),
         "What a member that has caught up lists: `voter` or `learner` by id. "
-        "A learner tells only its own role; then `whole` is false.",
+        "A learner tells only its own role; then `whole` is false. "
+        "With `raft`, these are the roles in its Raft configuration, read from its log.",
     ),
     MarkFormat(
         "database",

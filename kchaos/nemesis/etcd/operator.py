@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TypeVar
@@ -19,6 +19,7 @@ from kchaos.nemesis.etcd.target import Seat, Target
 from kchaos.real import maintenance, membership
 from kchaos.real.gateway import NotNow
 from kchaos.real.launch import ADDRESSES, minor, numbers, with_short_log
+from kchaos.real.logs import raft_members
 
 T = TypeVar("T")
 PATIENCE_S = 30.0
@@ -29,6 +30,10 @@ AGREES_WITHIN_S = 2.0
 """How long a member that has caught up is asked again before a list that differs is recorded."""
 LEAVES_WITHIN_S = 3.0
 """How long a removed member gets to stop by itself. It waits a second first, and may never hear of its removal."""
+
+
+def _roles(seats: Iterable[Seat]) -> dict[str, str]:
+    return {f"{one.id:x}": "learner" if one.learner else "voter" for one in seats}
 
 
 class Stuck(Exception):
@@ -217,10 +222,23 @@ class Operator:
                 if same or time.monotonic() > until:
                     break
                 self.wait(0.2)
-            roles = {f"{one.id:x}": "learner" if one.learner else "voter" for one in listed}
-            self.target.mark("member-list", member=name, roles=roles, whole=whole)
+            self.target.mark("member-list", member=name, roles=_roles(listed), whole=whole)
             differing += [] if same else [name]
         return differing
+
+    def _compare_raft(self) -> list[str]:
+        """Record whom the Raft of each caught-up member counts. Return the members that one of them counts wrongly."""
+        expected, wrong = set(self.seats.values()), set[Seat]()
+        for name in self.voters():
+            until = time.monotonic() + AGREES_WITHIN_S
+            while (logged := raft_members(self.cluster.log(name))) is not None:
+                seats = {Seat(*one) for one in logged.items()}
+                if seats == expected or time.monotonic() > until:
+                    self.target.mark("member-list", member=name, roles=_roles(sorted(seats)), whole=True, raft=True)
+                    wrong |= expected - seats
+                    break
+                self.wait(0.5)
+        return [name for name, seat in self.seats.items() if seat in wrong]
 
     def _list(self, member: str) -> tuple[list[Seat], bool]:
         """Return a member's list, and whether it is whole: a learner tells only its own role."""
@@ -341,6 +359,9 @@ class Operator:
         for name in broken:
             self.replace(name, learner=True)
         if not (differing := self.compare_lists()):
+            for name in self._compare_raft():
+                self.halt([name], "kill")
+                self.replace(name, learner=True)
             return
         for name in differing:
             self.halt([name], "kill")

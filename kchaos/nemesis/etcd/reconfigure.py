@@ -18,6 +18,8 @@ WITH_LEARNER = Argument("with_learner", "no", choices=("yes", "no"))
 """Whether the disaster strikes in the middle of a change of members."""
 REJOIN = Argument("rejoin", CLIENTS.default, choices=CLIENTS.choices)
 """Whether the clients are back while the other members join."""
+LEARNER = Argument("learner", "replaced", choices=("promoted", "replaced"))
+"""What becomes of a learner that has moved."""
 WORKS_S = 1.5
 """How long a learner stays one, so that members take snapshots that name it."""
 
@@ -57,7 +59,13 @@ def _move_member(operator: Operator, args: dict[str, Any]) -> None:
     if len(operator.seats) > 1:
         _make_learner(operator, member)
         operator.move(member)
-        operator.promote(member)
+        if args["learner"] == "replaced":
+            operator.compare_lists()
+            operator.replace(member, learner=True)
+        else:
+            operator.promote(member)
+            for name in operator.cluster.members:
+                operator.restart(name, "kill")
 
 
 def _move_leader(operator: Operator, args: dict[str, Any]) -> None:
@@ -138,7 +146,7 @@ KINDS = (
         "move-member",
         "a member moves to another peer address, then rejoins and moves again as a learner",
         _move_member,
-        CLIENTS,
+        *(CLIENTS, LEARNER),
     ),
     _change("move-leader", "the leader hands over to another member", _move_leader, evidence="leader moves"),
     _change(

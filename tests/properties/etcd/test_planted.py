@@ -426,6 +426,13 @@ def a_promotion_is_forgotten(story: Story) -> None:
     story.lists(1.9, "m3", whole=False, d="learner")
 
 
+@bug("KC417", "demoted-in-raft")
+def only_raft_forgets_a_promotion(story: Story) -> None:
+    story.operate()
+    roles = {"a": "voter", "b": "voter", "d": "learner"}
+    story.more.append((1.9, "member-list", {"member": "m1", "roles": roles, "whole": True, "raft": True}))
+
+
 @bug("KC417", "promoted-unasked")
 def a_learner_votes_without_a_promotion(story: Story) -> None:
     story.operate()
