@@ -9,11 +9,12 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from kchaos import __version__
 from kchaos.history.record import Header
 from kchaos.history.recorder import Recorder
+from kchaos.models.addon import Addon
 from kchaos.models.api.pods import controller_of, labels, namespace
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import BY_PLURAL
@@ -52,6 +53,7 @@ SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 SOON_S = 1.0
 """The check for a quiet cluster ignores timers due within this time, because housekeeping always has some."""
 KUBELET, PROXY, CALLS = "kubelet", "kube-proxy", "pods"
+A = TypeVar("A", bound=Addon)
 
 ControlPlaneFactory = Callable[[World, int, Constants, EventSink, Callable[..., None]], ControlPlane]
 """Builds a control plane from a world, the number of masters, and where to record Events and marks."""
@@ -124,6 +126,7 @@ class Cluster:
         control: ControlPlaneFactory | None = None,
     ) -> None:
         self.topology = topology
+        self.addons: list[Addon] = []
         self.jobs: Mapping[str, Obj] = jobs or {}
         """The original manifests of Jobs and CronJobs, by target; used to run them again."""
         self.constants = constants or Constants()
@@ -157,7 +160,7 @@ class Cluster:
         self.traffic = Traffic(
             self.world.loop.time,
             self._rules,
-            self._check,
+            self.why_fails,
             self._record_interval,
             self._record_backends,
             self.names,
@@ -166,11 +169,11 @@ class Cluster:
         self._traffic_due = False
         self._policies = store.table("networkpolicies")
         self.gate = Gate(self._policies, store.table("pods"))
-        self.members = ServingPods(store, self._is_serving)
+        self.members = ServingPods(store, self.is_serving)
         self._leaders = Leaders(
             self.assumptions.self_labelling,
             store,
-            self._is_serving,
+            self.is_serving,
             self.world.loop.time,
             lambda delay_s, callback: self.world.loop.schedule(self.world.loop.time() + delay_s, callback, (), None),
             self._label,
@@ -278,14 +281,14 @@ class Cluster:
         """Forget what was recorded, and go on as if the cluster had started from an image of this moment."""
         tables = self.control.store.image().tables
         self.recorder.restart({plural: dict(table) for plural, table in tables.items() if plural != "leases"})
-        self.members = ServingPods(self.control.store, self._is_serving)
+        self.members = ServingPods(self.control.store, self.is_serving)
 
     def _committed(self, event: Event) -> None:
         if event.resource == "leases" and event.type == "MODIFIED":
             return  # heartbeats
         if event.resource == "pods" and self.members.committed(event):
             # a pod's labels decide which policies apply
-            self._invalidate_traffic() if self._policies else self._schedule_recompute()
+            self._invalidate_traffic() if self._policies else self.schedule_recompute()
         elif event.resource == "networkpolicies":
             self.gate.changed()
             self._invalidate_traffic()
@@ -335,18 +338,19 @@ class Cluster:
 
     def _rules_changed(self) -> None:
         self.traffic.rules_changed = True
-        self._schedule_recompute()
+        self.schedule_recompute()
 
     def _containers_changed(self, pod: str) -> None:
         self.members.pod_changed(pod)
         self.traffic.changed(pod)
-        self._schedule_recompute()
+        self.schedule_recompute()
 
     def _invalidate_traffic(self) -> None:
         self.traffic.changed()
-        self._schedule_recompute()
+        self.schedule_recompute()
 
-    def _schedule_recompute(self) -> None:
+    def schedule_recompute(self) -> None:
+        """Recompute what has changed, after the other events of this instant."""
         if not self._traffic_due:
             self._traffic_due = True
             self.world.loop.soon(self._recompute, (), None)
@@ -357,13 +361,26 @@ class Cluster:
         for workload, serving, ready in self.members.changes():
             self.recorder.mark("members", workload=workload, serving=serving, ready=ready)
         self._leaders.look()
+        for addon in self.addons:
+            addon.recompute()
+
+    def finish_traffic(self) -> None:
+        """Record all open intervals of traffic."""
+        self.traffic.finish()
+        for addon in self.addons:
+            addon.finish()
+
+    def addon(self, kind: type[A]) -> A | None:
+        """Return the add-on of a type, or None if this cluster has none."""
+        return next((one for one in self.addons if isinstance(one, kind)), None)
 
     async def _label(self, pod: Obj, labels: Mapping[str, str | None]) -> None:
         await self.user.patch(
             "pods", namespace(pod), pod["metadata"]["name"], {"metadata": {"labels": dict(labels)}}, patch_type="merge"
         )
 
-    def _is_serving(self, key: str, node: str) -> bool:
+    def is_serving(self, key: str, node: str) -> bool:
+        """Return whether a pod really serves, whatever its status says."""
         host = self.world.hosts.get(node)
         return host is not None and host.up and not host.paused and self.kubelets[node].serving(key)
 
@@ -374,7 +391,8 @@ class Cluster:
             if self.world.hosts[node].up and not self.world.hosts[node].paused
         }
 
-    def _check(self, backend: Backend, source: str) -> str:
+    def why_fails(self, backend: Backend, source: str) -> str:
+        """Return why a request from a node to a backend fails, or an empty string if it works."""
         host = self.world.hosts.get(backend.node)
         if host is None or not host.up or host.paused:
             return "timeout"

@@ -20,6 +20,7 @@ from kchaos.models.client.client import RetryingClient, Session
 from kchaos.models.controllers.base import Controller, EventSink
 from kchaos.models.controllers.catalog import CONTROLLERS
 from kchaos.models.controllers.manager import ControllerManager
+from kchaos.models.metrics import Metrics
 from kchaos.models.scheduler.shell import Scheduler
 from kchaos.models.security.request_stages import Security, make_bootstrap
 from kchaos.models.topology import NodeSpec, default_labels
@@ -65,6 +66,7 @@ class ControlPlane:
         self.managers: dict[str, ControllerManager] = {}
         self.schedulers: dict[str, Scheduler] = {}
         self.hooks = Hooks()
+        self.metrics = Metrics()
         for host in self.hosts:
             world.add_host(host)
             self._start_api(host)

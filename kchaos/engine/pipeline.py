@@ -87,7 +87,8 @@ def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Lis
     """Choose nodes for the loaded objects and boot them. Raises InvalidScenario."""
     listener = listener or Listener()
     objects = [one.obj for one in loaded.manifests]
-    generated = keda_autoscalers(one.obj for one in [*loaded.custom, *context.custom])
+    custom = [one.obj for one in [*loaded.custom, *context.custom]]
+    generated = keda_autoscalers(custom)
     manifests = [*loaded.manifests, *context.manifests]
     refuse_too_many(manifests)
     nodes = request.cluster_nodes([*objects, *generated])
@@ -101,6 +102,7 @@ def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Lis
         request.settings,
         request.kubernetes,
         declared,
+        custom,
     )
     topology: dict[str, Any] = msgspec.to_builtins(nodes.topology)
     system = build(topology, inputs)

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from kchaos.check.property import Property
 from kchaos.engine.environment.static_volumes import pinned_volumes
+from kchaos.engine.simulation.addons import start_addons
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
 from kchaos.models.api.request import USER, Request
@@ -172,6 +173,7 @@ def deploy(cluster: Cluster, system: System) -> Boot:
     if configurations:
         cluster.run_until_quiet(BACKENDS_S)
         refused += _apply(cluster, [*configurations, *later])
+    start_addons(cluster, system.inputs)
     at_rest = cluster.run_until_quiet(BOOT_S, QUIET_S) or cluster.still(STILL_S)
     store = cluster.control.store
     for volume in pinned_volumes(

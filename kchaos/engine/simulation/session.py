@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.check.property import Context, Monitors, Property, Violation
+from kchaos.engine.simulation.addons import start_addons
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
 from kchaos.errors import HarnessError
 from kchaos.history.record import Run
@@ -120,7 +121,7 @@ class Session:
 
     def _start_cluster(self, noise: Noise) -> Cluster:
         system = self._system
-        return Cluster(
+        cluster = Cluster(
             system.topology,
             seed=self._scenario.seed,
             noise=noise,
@@ -130,6 +131,8 @@ class Session:
             webhooks=system.webhooks,
             jobs=rerunnable_jobs(list(system.objects)),
         )
+        start_addons(cluster, system.inputs)
+        return cluster
 
     def _known_facts(self) -> dict[str, Any]:
         return {
@@ -262,7 +265,7 @@ class Session:
 
     def _heal(self) -> None:
         cluster = self.cluster
-        cluster.traffic.finish()
+        cluster.finish_traffic()
         cluster.recorder.mark("phase", name="heal")
         self._nemesis.heal()
         cluster.set_operator_present(True)
@@ -275,7 +278,7 @@ class Session:
         if not self._recovered():  # a back-off may still expire: kubelets retry within five minutes
             cluster.last_change_s = self._loop.time()  # count from healing, which a waiting kubelet misses
             cluster.run_until_quiet(scenario.budget.settle_s, BACKOFF_S)
-        cluster.traffic.finish()
+        cluster.finish_traffic()
         cluster.audit_network()
 
     def _conclude(self, scenario: Scenario) -> Outcome:

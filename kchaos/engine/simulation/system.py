@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -10,6 +10,7 @@ import msgspec
 from kchaos.canonical import digest, encode
 from kchaos.engine.environment.assumed_objects import objects_to_assume
 from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.simulation.addons import read_by_addons
 from kchaos.engine.simulation.boot import System
 from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj, get
@@ -29,6 +30,7 @@ def inputs_of(
     settings: Settings,
     kubernetes: str,
     declared: Sequence[Declared] | None = None,
+    custom: Iterable[Obj] = (),
 ) -> dict[str, Any]:
     """Return the inputs of a scenario. ``declared``, if given, replaces the properties in the settings."""
     properties = settings.declared() if declared is None else declared
@@ -37,6 +39,7 @@ def inputs_of(
         "objects": list(objects),
         "context": [*context, *objects_to_assume(objects, context)],
         "assumptions": {"defaults": settings.defaults, "workloads": settings.workloads},
+        **({"custom": read} if (read := read_by_addons(custom)) else {}),
         **({"webhooks": settings.webhooks} if settings.webhooks else {}),
         **({PROPERTIES: msgspec.to_builtins(list(properties))} if properties else {}),
     }

@@ -1,0 +1,33 @@
+"""Starts the parts of a cluster that only some inputs need."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from kchaos.models.api.tree import Obj
+from kchaos.models.cluster import Cluster
+from kchaos.models.entrance.start import start_entrance
+from kchaos.models.load.start import start_load
+from kchaos.models.nodescaling.start import start_nodescaling
+from kchaos.models.podscaling.start import start_podscaling
+
+READ = {
+    "gateway.networking.k8s.io": ("GatewayClass", "Gateway", "HTTPRoute", "ReferenceGrant"),
+    "keda.sh": ("ScaledObject",),
+    "autoscaling.k8s.io": ("VerticalPodAutoscaler",),
+}
+"""The custom resources that add-ons read, by API group."""
+
+
+def read_by_addons(custom: Iterable[Obj]) -> list[Obj]:
+    """Return the custom resources that a scenario must keep."""
+    return [one for one in custom if one["kind"] in READ.get(str(one.get("apiVersion")).partition("/")[0], ())]
+
+
+def start_addons(cluster: Cluster, inputs: Mapping[str, Any]) -> None:
+    """Start the add-ons, once the objects exist. The load follows the way in, and the autoscalers follow the load."""
+    start_entrance(cluster, inputs)
+    start_load(cluster, inputs)
+    start_podscaling(cluster, inputs)
+    start_nodescaling(cluster, inputs)

@@ -1,0 +1,1 @@
+"""The way in: load balancers, node ports, Ingress and Gateway API."""

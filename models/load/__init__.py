@@ -1,0 +1,1 @@
+"""Load on the application: what kchaos.yaml states, how pods bear it, and the metrics that result."""

@@ -1,0 +1,1 @@
+"""Nodes that are added for pending pods and removed when idle."""

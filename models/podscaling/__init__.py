@@ -1,0 +1,1 @@
+"""Pod autoscalers that are installed beside Kubernetes: KEDA and the VerticalPodAutoscaler."""
