@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from kchaos.models.api.quantity import milli
 from kchaos.models.api.tree import Obj, get
 
 SCALED_OBJECT = "scaledobject.keda.sh/name"
@@ -107,6 +108,53 @@ def contradict(found: Iterable[Autoscaler]) -> bool:
     """Return whether one autoscaler's minimum is above another's maximum."""
     found = list(found)
     return max((one.minimum for one in found), default=0) > min((one.maximum for one in found), default=0)
+
+
+# -- metrics -----------------------------------------------------------------------------------------------------------
+
+
+SOURCES = {
+    "Resource": "resource",
+    "ContainerResource": "containerResource",
+    "Pods": "pods",
+    "Object": "object",
+    "External": "external",
+}
+"""The field that describes a metric of each type."""
+DEFAULT_CPU_PERCENT = 80
+
+
+def metrics_of(hpa: Obj) -> list[Obj]:
+    """Return an autoscaler's metrics in the form of autoscaling/v2, with the default if it has none."""
+    percent = get(hpa, "spec", "targetCPUUtilizationPercentage")
+    if not percent and get(hpa, "spec", "metrics"):
+        return list(hpa["spec"]["metrics"])
+    target = {"type": "Utilization", "averageUtilization": percent or DEFAULT_CPU_PERCENT}
+    return [{"type": "Resource", "resource": {"name": "cpu", "target": target}}]
+
+
+def metric_names(hpa: Obj) -> list[str]:
+    """Return the names of the Pods, Object and External metrics that an autoscaler asks for."""
+    names = [get(metric, source, "metric", "name") for metric in metrics_of(hpa) for source in SOURCES.values()]
+    return list(dict.fromkeys(name for name in names if name))
+
+
+def counted_requests(pod_spec: Obj, source: Obj) -> dict[str, int | None]:
+    """Return the requests that a resource metric's utilization refers to: thousandths by container, None if not set.
+
+    Sidecars count. Requests of the whole pod replace those of its containers, and have the empty name.
+    """
+    resource, only = source["name"], source.get("container")
+    sidecars = [one for one in pod_spec.get("initContainers") or () if one.get("restartPolicy") == "Always"]
+    found: dict[str, int | None] = {}
+    for one in [*pod_spec["containers"], *sidecars]:
+        if only in (None, one["name"]):
+            amount = get(one, "resources", "requests", resource)
+            found[one["name"]] = None if amount is None else milli(amount)
+    whole = get(pod_spec, "resources", "requests")
+    if only or not whole:
+        return found
+    return {"": milli(whole[resource]) if resource in whole else sum(filter(None, found.values())) or None}
 
 
 # -- KEDA --------------------------------------------------------------------------------------------------------------

@@ -108,6 +108,7 @@ class ControlPlane:
             self._events,
             self._elect,
             lambda: self._stepped_down(host, MANAGER),
+            self.metrics,
         )
         self.managers[host] = manager
         self.world.loop.soon(manager.start, (), self.world.processes[rt.address].owner)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import controller_of
+from kchaos.models.api.selectors import Predicate, compile_selector, from_map
 from kchaos.models.api.tree import Obj
 
 ROLLED = ("Deployment", "StatefulSet", "DaemonSet")
@@ -26,3 +27,9 @@ def workload_id(pod: Obj, lookup: Callable[[str, str], Obj | None]) -> str:
     if ref["kind"] == "ReplicaSet" and (owner := lookup("replicasets", f"{space}/{ref['name']}")) is not None:
         ref = controller_of(owner) or ref
     return f"{ref['kind']}/{space}/{ref['name']}"
+
+
+def selector_of(workload: Obj) -> Predicate:
+    """Return the test for the labels of a stored workload's pods."""
+    selector = workload["spec"].get("selector")
+    return from_map(selector or {}) if workload["kind"] == "ReplicationController" else compile_selector(selector)

@@ -43,6 +43,7 @@ class SchedulerStory:
             lambda *_: None,
             False,
             lambda: None,
+            self.control.metrics,
         )
         self.world.loop.soon(manager.start, (), self.world.processes[rt.address].owner)
         self._refused: dict[str, Obj] = {}

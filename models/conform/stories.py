@@ -19,6 +19,7 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.client.recorder import Correlator
 from kchaos.models.conform.kubelet import Rules, StoryKubelet
+from kchaos.models.conform.usage import STORY_CONTROLLERS, Usage
 from kchaos.models.controllers.nodelifecycle_decide import NOT_READY
 from kchaos.models.controlplane import ControlPlane, node_object
 from kchaos.models.topology import NodeSpec
@@ -41,7 +42,10 @@ class Story:
         self._zero = WARM_UP_S if second is None else 60.0 + float(second) + 0.05
         self.world = World(seed)
         self.log: list[Obj] = []
-        self.control = ControlPlane(self.world, masters=1, elect=False, events=self._event)
+        self.control = ControlPlane(
+            self.world, masters=1, elect=False, events=self._event, controllers=STORY_CONTROLLERS
+        )
+        self._usage = Usage(self.control.store, self.control.metrics)
         self._rules = Rules(get(story, "cluster", "kubelet", default={}))
         self._kubelets: dict[str, StoryKubelet] = {}
         self._numbers = 0
@@ -171,7 +175,7 @@ class Story:
         elif action == "add-node":
             self._add_node(step["node"], joins=True)
         elif action == "set-usage":
-            return  # metrics are read by the HPA only, which is not modelled
+            self._usage.set(self._namespace(step), step)
         else:
             table: dict[str, Callable[[Obj], Coroutine[Any, Any, None]]] = {
                 "create": self._create,

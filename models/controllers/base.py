@@ -16,6 +16,7 @@ from kchaos.models.api.versions import Constants
 from kchaos.models.client.client import Client, Session
 from kchaos.models.client.informer import Informer, Informers
 from kchaos.models.client.workqueue import WorkQueue
+from kchaos.models.metrics import Metrics
 from kchaos.runtime import Runtime
 
 EventSink = Callable[[str, Obj, str, str, str], None]
@@ -26,15 +27,22 @@ Events are recorded in the Run. They are not stored as API objects.
 
 
 class Context:
-    """One controller manager's runtime, connection, informers and constants."""
+    """One controller manager's runtime, connection, informers, constants and metrics APIs."""
 
     def __init__(
-        self, rt: Runtime, client: Client, informers: Informers, constants: Constants, events: EventSink
+        self,
+        rt: Runtime,
+        client: Client,
+        informers: Informers,
+        constants: Constants,
+        events: EventSink,
+        metrics: Metrics,
     ) -> None:
         self.rt = rt
         self.client = client
         self.informers = informers
         self.constants = constants
+        self.metrics = metrics
         self._events = events
 
     def now(self) -> str:

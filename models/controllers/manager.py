@@ -10,6 +10,7 @@ from kchaos.models.client.client import Client
 from kchaos.models.client.informer import Informers
 from kchaos.models.client.leaderelection import LeaderElector
 from kchaos.models.controllers.base import Context, Controller, EventSink
+from kchaos.models.metrics import Metrics
 from kchaos.runtime import Runtime
 
 
@@ -29,12 +30,13 @@ class ControllerManager:
         events: EventSink,
         elect: bool,
         died: Callable[[], None],
+        metrics: Metrics,
     ) -> None:
         self.rt = rt
         self.client = Client(rt, servers, first_server, constants.client_qps, constants.client_burst)
         identity = component("kube-controller-manager")
         informers = Informers(rt, self.client, identity)
-        self.context = Context(rt, self.client, informers, constants, events)
+        self.context = Context(rt, self.client, informers, constants, events, metrics)
         self._elect = elect
         self._synced = False
         self.leading = not elect

@@ -136,6 +136,18 @@ RULES: tuple[Rule, ...] = (
         DOCS + "reference/access-authn-authz/rbac/",
     ),
     Rule(
+        "KC325",
+        "autoscalers-work",
+        "Every autoscaler has a target that exists, the requests that its metrics need, and that target to itself.",
+        DOCS + "tasks/run-application/horizontal-pod-autoscale/",
+    ),
+    Rule(
+        "KC326",
+        "routes-resolve",
+        "Every route of an Ingress or Gateway leads to a Service that exists, and no host and path is claimed twice.",
+        DOCS + "concepts/services-networking/ingress/",
+    ),
+    Rule(
         "KC330",
         "policies-let-through",
         "NetworkPolicies allow some client to reach every Service, and pods to reach the Services that they name.",

@@ -1,0 +1,56 @@
+"""The metrics API of the recordings: a stub that reports what the ``set-usage`` steps say, measured just now."""
+
+from __future__ import annotations
+
+from kchaos.models.api.pods import labels, phase, terminating
+from kchaos.models.api.quantity import exact
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.store import Event, Store
+from kchaos.models.autoscalers import autoscalers
+from kchaos.models.controllers.autoscaler import HorizontalPodAutoscalers
+from kchaos.models.controllers.catalog import CONTROLLERS
+from kchaos.models.metrics import Metrics, PodSample, Scrape
+
+WINDOW_S = 10.0
+
+
+class _Autoscalers(HorizontalPodAutoscalers):
+    def sample_age_s(self) -> float:
+        return WINDOW_S
+
+
+STORY_CONTROLLERS = tuple(_Autoscalers if one is HorizontalPodAutoscalers else one for one in CONTROLLERS)
+
+
+class Usage:
+    """Publishes a scrape for the target of every autoscaler, even if that is empty."""
+
+    def __init__(self, store: Store, metrics: Metrics) -> None:
+        self._store = store
+        self._metrics = metrics
+        self._steps: list[tuple[str, Obj]] = []
+        store.subscribe(self._committed)
+
+    def set(self, space: str, step: Obj) -> None:
+        """Carry out a ``set-usage`` step. The latest step that matches a pod counts."""
+        self._steps.append((space, step))
+        self._publish()
+
+    def _committed(self, event: Event) -> None:
+        if event.resource in ("pods", "horizontalpodautoscalers"):
+            self._publish()
+
+    def _publish(self) -> None:
+        samples = {
+            key: PodSample(_each_container(pod, step.get("cpu")), _each_container(pod, step.get("memory")))
+            for space, step in self._steps
+            for key, pod in self._store.table("pods").items()
+            if key.startswith(f"{space}/") and phase(pod) == "Running" and not terminating(pod)
+            if (step.get("labels") or {}).items() <= labels(pod).items()
+        }
+        for workload in autoscalers(self._store.table("horizontalpodautoscalers").values()):
+            self._metrics.publish(workload, Scrape(samples))
+
+
+def _each_container(pod: Obj, amount: str | None) -> dict[str, float]:
+    return {} if amount is None else {one["name"]: float(exact(amount)) for one in pod["spec"]["containers"]}
