@@ -23,6 +23,9 @@ APPLICATION = (
         "--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: enough for the requests."
     ),
     click.option("--zones", type=click.IntRange(1, 100), help="Number of zones they are spread over. Default: 3."),
+    click.option("--node-size", metavar="CPU/MEMORY", help="Size of each node, such as 4/16Gi. Default: from 8/32Gi."),
+    click.option("--autoscale", metavar="MIN..MAX", help="Add nodes for pods without room, and remove idle ones."),
+    click.option("--node-delay", metavar="TIME", help="With --autoscale: how long a new node takes. Default: 90s."),
     click.option(
         "--topology",
         type=PATH,
@@ -282,11 +285,12 @@ def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Pa
 @click.argument("paths", nargs=-1, required=True, metavar="PATH...")
 @click.option("--json", "as_json", is_flag=True, help='Print {"stories", "facts": {"held", "of"}, "groups"}.')
 @click.option("-v", "--verbose", is_flag=True, help="Print every fact that does not hold.")
-def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
+@click.option("--log", metavar="DIR", help="Write each story's log to DIR/STORY.jsonl, for the recordings' own judge.")
+def conform(paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | None) -> int:
     """Compare the models with recordings of real controllers and node networks, and count the facts that hold."""
     from kchaos.commands.conform import conform as do
 
-    return do(paths, as_json, verbose)
+    return do(paths, as_json, verbose, log)
 
 
 @cli.command()

@@ -6,104 +6,52 @@ Each example starts its components from the image, as after a restart, and conti
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Mapping
-from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
 from kchaos import __version__
 from kchaos.history.record import Header
 from kchaos.history.recorder import Recorder
 from kchaos.models.addon import Addon
-from kchaos.models.api.pods import controller_of, labels, namespace
+from kchaos.models.api.pods import namespace
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import BY_PLURAL
-from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
-from kchaos.models.apiserver.store import Event, Store, StoreImage
+from kchaos.models.apiserver.store import Event, Store
+from kchaos.models.assumption_table import AssumptionTable
 from kchaos.models.client.client import Session
 from kchaos.models.controllers.base import EventSink
-from kchaos.models.controlplane import ControlPlane, node_object
+from kchaos.models.controlplane import ControlPlane
+from kchaos.models.image import Image, copy_states, initial_objects
 from kchaos.models.leader_labels import Leaders
+from kchaos.models.machines import CALLS, KUBELET, PROXY, Machines
 from kchaos.models.network.admits import Gate
 from kchaos.models.network.audit import audit
 from kchaos.models.network.headless import Names
-from kchaos.models.network.overlay import leased, new_lease, subnet_of
-from kchaos.models.network.proxy import Backend, Proxy
+from kchaos.models.network.proxy import Backend
 from kchaos.models.network.state import NodeNetwork
 from kchaos.models.network.traffic import Interval, Rules, Traffic
-from kchaos.models.node.api_callers import PodCalls, token_of
-from kchaos.models.node.apicall import ApiCall
-from kchaos.models.node.assumptions import DEFAULTS, Assumptions
-from kchaos.models.node.kubelet import Kubelet
-from kchaos.models.node.pod_state import PodState
 from kchaos.models.security.attributes import attributes_of
-from kchaos.models.security.bootstrap import is_bootstrap
-from kchaos.models.security.rbac import KINDS
 from kchaos.models.security.webhooks import WebhookTable
 from kchaos.models.serving_pods import ServingPods
-from kchaos.models.topology import NodeSpec, Topology, capacity
+from kchaos.models.topology import Topology
 from kchaos.models.webhookbackends import PodBackends
 from kchaos.nemesis.holds import Holds
 from kchaos.sim.noise import Noise
-from kchaos.sim.world import EPOCH_S, World
+from kchaos.sim.world import World
+
+__all__ = ["CALLS", "KUBELET", "PROXY", "SOON_S", "SYSTEM_NAMESPACES", "AssumptionTable", "Cluster", "Image"]
 
 SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 SOON_S = 1.0
 """The check for a quiet cluster ignores timers due within this time, because housekeeping always has some."""
-KUBELET, PROXY, CALLS = "kubelet", "kube-proxy", "pods"
+MAX_OVERTIME_S = 6 * 3600.0
+"""How much longer than asked the wait for a quiet cluster may last, while nodes come and go."""
 A = TypeVar("A", bound=Addon)
 
 ControlPlaneFactory = Callable[[World, int, Constants, EventSink, Callable[..., None]], ControlPlane]
 """Builds a control plane from a world, the number of masters, and where to record Events and marks."""
-
-
-class Image(NamedTuple):
-    """A snapshot of a booted, settled cluster: the stored objects and the containers running on each node."""
-
-    at_s: float
-    store: StoreImage
-    pod_states: Mapping[str, Mapping[str, PodState]]
-
-
-def _initial_objects(image: Image) -> dict[str, dict[str, Obj]]:
-    """Return the initial objects of a history, without leases and the API server's bootstrap roles and bindings."""
-    tables = {plural: dict(table) for plural, table in image.store.tables.items() if plural != "leases"}
-    for plural in KINDS & set(tables):
-        tables[plural] = {key: obj for key, obj in tables[plural].items() if not is_bootstrap(obj)}
-    return {plural: table for plural, table in tables.items() if table or plural not in KINDS}
-
-
-class AssumptionTable:
-    """Assumptions per workload: ``namespace/kind/name`` or ``namespace/name`` -> assumptions."""
-
-    def __init__(self, table: Mapping[str, Assumptions] | None = None, default: Assumptions = DEFAULTS) -> None:
-        self._table = dict(table or {})
-        self.default = default
-
-    @property
-    def calls(self) -> list[ApiCall]:
-        """Return all API calls that any pod makes."""
-        return [call for one in (self.default, *self._table.values()) for call in one.calls]
-
-    @property
-    def self_labelling(self) -> dict[str, Assumptions]:
-        """Return the workloads whose pods label themselves: ``namespace/name`` -> assumptions."""
-        return {key: assumptions for key, assumptions in self._table.items() if assumptions.leader_labels}
-
-    def of(self, pod: Obj, above: str = "") -> Assumptions:
-        """Return the assumptions for a pod, by its owner's name or else by ``above``, the CronJob of its Job."""
-        space = pod["metadata"].get("namespace", "")
-        ref = controller_of(pod)
-        owner = ref["name"] if ref is not None else pod["metadata"].get("name", "")
-        if ref is not None and ref["kind"] == "ReplicaSet" and labels(pod).get("pod-template-hash"):
-            owner = owner.removesuffix("-" + labels(pod)["pod-template-hash"])
-        return self._table.get(f"{space}/{owner}") or self._table.get(f"{space}/{above}", self.default)
-
-    def named(self, space: str, owner: str) -> Assumptions:
-        """Return the assumptions for a workload."""
-        return self._table.get(f"{space}/{owner}", self.default)
 
 
 class Cluster:
@@ -125,18 +73,17 @@ class Cluster:
         world: World | None = None,
         control: ControlPlaneFactory | None = None,
     ) -> None:
-        self.topology = topology
         self.addons: list[Addon] = []
         self.jobs: Mapping[str, Obj] = jobs or {}
         """The original manifests of Jobs and CronJobs, by target; used to run them again."""
         self.constants = constants or Constants()
         self.assumptions = assumptions or AssumptionTable()
         self.world = world or World(seed, noise, image.at_s if image is not None else 0.0)
-        initial = _initial_objects(image) if image is not None else {}
+        initial = initial_objects(image) if image is not None else {}
         self.recorder = Recorder(
             Header(kchaos=__version__, scenario=scenario or {}, initial=initial), self.world.loop.time
         )
-        events = self._kubernetes_event
+        events = self.record_event
         if control is None:
             memory = Store.from_image(image.store) if image is not None else Store()
             self.control = ControlPlane(self.world, topology.masters, elect, memory, self.constants, events=events)
@@ -145,6 +92,8 @@ class Cluster:
         store = self.control.store
         self.last_change_s = self.world.loop.time()
         self._notice_s = 0.0
+        self.overtime_until_s = 0.0
+        """Set by the node autoscaler, so that no cluster is judged or saved in the middle of its work."""
         store.subscribe(self._committed)
         self.control.hooks.on_audit.append(self._audited)
         self.control.hooks.on_slow_audit.append(self._audited)
@@ -154,8 +103,10 @@ class Cluster:
         self.user: Session = self.control.client("user", USER)
         self.holds = Holds()
         """State shared by overlapping faults on the same target."""
-        self.kubelets: dict[str, Kubelet] = {}
-        self.proxies: dict[str, Proxy] = {}
+        self.machines = Machines(
+            topology, self.control, self.assumptions, self.recorder.mark, self._containers_changed, self._rules_changed
+        )
+        self.kubelets, self.proxies = self.machines.kubelets, self.machines.proxies
         self.names = Names(store, self.world.loop.time, self._later, self._invalidate_traffic)
         self.traffic = Traffic(
             self.world.loop.time,
@@ -184,77 +135,18 @@ class Cluster:
         )
         self.control.security.webhooks.said = webhooks or {}
         self.control.security.webhooks.backends = PodBackends(store, self._from_masters)
-        self._calling = bool(self.assumptions.calls)
         for call in self.assumptions.calls:
             if call.resource not in BY_PLURAL:
                 self.control.security.custom.setdefault(call.resource, call.group)
         self.control.start()
-        for index, spec in enumerate(topology.nodes):
-            # A node named master-0, as in OpenShift, also hosts that API server.
-            if spec.name not in self.world.hosts:
-                self.world.add_host(spec.name)
-            adopted = image.pod_states.get(spec.name, {}) if image is not None else {}
-            self._start_node(
-                spec, index, {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in adopted.items()}
-            )
-            self.world.on_boot.setdefault(spec.name, []).append(partial(self._start_node, spec, index, {}))
+        self.machines.start(image)
 
     # -- nodes ---------------------------------------------------------------------------------------------------------
 
-    def _start_node(self, spec: NodeSpec, index: int, adopted: dict[str, PodState]) -> None:
-        server = index % len(self.control.servers)
-        rt = self.world.start(spec.name, KUBELET)
-        lease = new_lease(spec.name, index)
-        body = leased(node_object(spec, capacity(spec), stamp(EPOCH_S + self.world.loop.time())), lease)
-        if spec.labels and self.control.store.get("nodes", spec.name) is None:
-            # NodeRestriction forbids a kubelet to set its own role labels, so an administrator does it.
-            self.control.create(body)
-        kubelet = Kubelet(
-            rt,
-            self.control.servers,
-            server,
-            body,
-            self.constants,
-            self._assumed,
-            self.recorder.mark,
-            self._containers_changed,
-            subnet_of(index),
-            self._pod_calls(spec.name, server) if self._calling else None,
-        )
-        if spec.name in self.kubelets:
-            kubelet.runtime.inherit(self.kubelets[spec.name].runtime)
-            kubelet.static.inherit(self.kubelets[spec.name].static)
-        self.kubelets[spec.name] = kubelet
-        self.world.loop.soon(kubelet.start, (adopted,), self.world.processes[rt.address].owner)
-        if len(self.topology.nodes) <= 50:
-            proxy_rt = self.world.start(spec.name, PROXY)
-            proxy = Proxy(
-                proxy_rt, self.control.servers, server, self.constants, self._rules_changed, spec.name, spec.zone
-            )
-            self.proxies[spec.name] = proxy
-            self.world.loop.soon(proxy.start, (), self.world.processes[proxy_rt.address].owner)
-
-    def _assumed(self, pod: Obj) -> Assumptions:
-        """Return the assumptions for a pod. Scheduled and manual Jobs of a CronJob use the CronJob's name."""
-        ref = controller_of(pod)
-        job = (
-            self.control.store.get("jobs", f"{namespace(pod)}/{ref['name']}")
-            if ref is not None and ref["kind"] == "Job"
-            else None
-        )
-        owners = job["metadata"].get("ownerReferences") or () if job is not None else ()
-        return self.assumptions.of(pod, next((one["name"] for one in owners if one["kind"] == "CronJob"), ""))
-
-    def _pod_calls(self, node: str, server: int) -> PodCalls:
-        store, rt = self.control.store, self.world.start(node, CALLS)
-        return PodCalls(
-            rt,
-            self.control.servers,
-            server,
-            lambda pod: token_of(pod, store.table("serviceaccounts")),
-            store.get,
-            self.recorder.mark,
-        )
+    @property
+    def topology(self) -> Topology:
+        """Return the topology with the nodes that exist now."""
+        return self.machines.topology
 
     def set_operator_present(self, present: bool) -> None:
         """Set whether an operator is present to start the containers that need it (``manual_start``)."""
@@ -269,11 +161,9 @@ class Cluster:
 
     def image(self) -> Image:
         """Return a snapshot from which other clusters can start."""
-        pod_states = {
-            node: {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in kubelet.pod_states.items()}
-            for node, kubelet in self.kubelets.items()
-        }
-        return Image(self.world.loop.time(), self.control.store.image(), pod_states)
+        pod_states = {node: copy_states(self.kubelets[node].pod_states) for node in self.node_names()}
+        store, numbers = self.control.store.image(), dict(self.machines.numbers)
+        return Image(self.world.loop.time(), store, pod_states, self.topology.nodes, numbers)
 
     # -- recording -----------------------------------------------------------------------------------------------------
 
@@ -296,7 +186,8 @@ class Cluster:
             self.last_change_s = self.world.loop.time()
         self.recorder.write(event.type, event.resource, event.key, event.rv, event.actor, event.obj, event.prev)
 
-    def _kubernetes_event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
+    def record_event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
+        """Record a Kubernetes Event. ``kind`` is Normal or Warning."""
         meta = regarding["metadata"]
         self.recorder.mark(
             "event",
@@ -388,7 +279,7 @@ class Cluster:
         return {
             node: proxy.rules
             for node, proxy in self.proxies.items()
-            if self.world.hosts[node].up and not self.world.hosts[node].paused
+            if self.world.hosts[node].up and not self.world.hosts[node].paused and node not in self.machines.in_transit
         }
 
     def why_fails(self, backend: Backend, source: str) -> str:
@@ -481,9 +372,9 @@ class Cluster:
         return self.world.loop.time() - self.last_change_s >= for_s
 
     def run_until_quiet(self, at_most_s: float, for_s: float = 15.0, step_s: float = 5.0) -> bool:
-        """Advance until the cluster settles, for at most ``at_most_s``. Return whether it settled."""
-        end = self.world.loop.time() + at_most_s
-        while self.world.loop.time() < end:
+        """Advance until the cluster settles, for at most ``at_most_s`` and any overtime. Return whether it did."""
+        asked = self.world.loop.time() + at_most_s
+        while self.world.loop.time() < (end := max(asked, min(self.overtime_until_s, asked + MAX_OVERTIME_S))):
             self.world.run(min(end, self.world.loop.time() + step_s))
             if self.at_rest(for_s):
                 return True

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from typing import Any
 
 from kchaos.check.property import Context, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
-from kchaos.models.api.pods import controller_of, ended
+from kchaos.models.api.pods import controller_of, ended, ready
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.resources import plurals
 from kchaos.models.api.tree import get
 from kchaos.models.apiserver.quota import pod_resources
 from kchaos.models.node.assumptions import DEFAULTS, probe_times
+from kchaos.models.nodescaling.grow import AT_MAXIMUM
 from kchaos.properties.common import Obj, workload_of
 
 MAX_PROBE_DELAY_S = 600
@@ -130,6 +132,40 @@ _FORBIDDEN = re.compile(r"^.*? forbidden: ")
 
 
 # -- scheduling --------------------------------------------------------------------------------------------------------
+
+
+class ScaleUps:
+    """Collects the node autoscaler's answers to unschedulable pods."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._answers: dict[str, Mark] = {}
+        """Pod key -> its last Event."""
+
+    def event(self, mark: Mark) -> Iterable[Violation]:
+        """Record an event if it is about a scale-up."""
+        if mark.data["reason"] in ("TriggeredScaleUp", "NotTriggerScaleUp"):
+            self._answers[f"{mark.data['namespace']}/{mark.data['name']}"] = mark
+        return ()
+
+    def _waiting(self, workload: str) -> Iterable[dict[str, Any]]:
+        for key, mark in self._answers.items():
+            pod = self._context.view.get("pods", key)
+            if pod is not None and not ready(pod) and workload_of(self._context, pod) == workload:
+                yield mark.data
+
+    def on_its_way(self, workload: str) -> bool:
+        """Return whether a workload's pods only wait for nodes that have been ordered."""
+        return {one["reason"] for one in self._waiting(workload)} == {"TriggeredScaleUp"}
+
+    def advice(self, workload: str) -> str:
+        """Return advice if the number or the size of nodes keeps the autoscaler from helping, else an empty string."""
+        for one in self._waiting(workload):
+            if most := one["message"].partition(AT_MAXIMUM)[2].strip(" ()"):
+                return f"a new node would fit it, but {most} is the maximum of --autoscale: raise it"
+            if re.search("Insufficient (cpu|memory)", one["message"]):
+                return "it would not fit on a new node either: lower its requests, or use larger nodes (--node-size)"
+        return ""
 
 
 class Capacity:

@@ -5,122 +5,31 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from kchaos.check.property import Context, Guarantee, Severity, Violation
+from kchaos.check.property import BaseMonitor, Context, Guarantee, Severity, Violation
 from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, ended, is_true, ready, terminating
 from kchaos.models.api.resources import plural_of, plurals
-from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import SCALED
-from kchaos.models.faults.drain import RETRY_S
 from kchaos.properties.advice import (
-    all_drained,
-    drain_advice,
     rejection_advice,
     rollout_advice,
     scheduling_advice,
     trim_scheduler_message,
 )
 from kchaos.properties.advice_texts import WAITS, advice_for_message, remedy
-from kchaos.properties.common import Obj, declare, serves, stateless, workload_of
-from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
+from kchaos.properties.common import Obj, declare, workload_of
+from kchaos.properties.disruption import Handlers, UnderFaults, describe_faults
+from kchaos.properties.drains import Drains
 from kchaos.properties.jobs import belongs_to_cronjob
-from kchaos.properties.pending_reasons import Capacity, CreateFailures, group_reasons, why_pod_unready
+from kchaos.properties.pending_reasons import Capacity, CreateFailures, ScaleUps, group_reasons, why_pod_unready
 from kchaos.properties.preemption import ZONAL
 
 STALL_REASONS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "ReplicaSetCreateError")
 PLURALS = plurals("Pod", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet")
-OVERDUE_S = 30.0
-"""A pod that still exists this long after its grace period is stuck."""
-
-BLOCKED_S = 120.0
-"""In real time, steps are undone before the cluster is at rest. A drain that has waited less may still have ended."""
 OUTAGE = re.compile("deadline exceeded|request timed out|connection (refused|lost)")
 """Errors of a control plane that is down for a moment. They do not explain why a rollout stays stuck."""
-
-
-class _Drains(UnderFaults):
-    """Checks that a drain finishes."""
-
-    def __init__(self, context: Context) -> None:
-        super().__init__(context)
-        self._blocked: dict[str, Mark] = {}
-
-    def marks(self) -> Handlers:
-        return {**super().marks(), "operation": self._operation}
-
-    def _operation(self, mark: Mark) -> Iterable[Violation]:
-        data = mark.data
-        if data["what"] != "drain":
-            return
-        if data["state"] == "blocked":
-            self._blocked[data["target"]] = mark
-        elif data["state"] == "done":
-            self._blocked.pop(data["target"], None)
-        elif data["state"] == "given up" and data["target"] not in self._blocked:
-            yield from self._overdue(mark)
-        elif data["state"] == "given up":
-            blocked = self._blocked.pop(data["target"])
-            owner = blocked.data["owner"]
-            if self.context.facts.get("etcd") and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
-                return
-            first = next((one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"])
-            others = f" (after {first} had been drained)" if first != data["target"] else ""
-            text = (
-                f"the drain of {data['target']}{others} never ends: {blocked.data['pod']} can't be evicted. "
-                f"{blocked.data['why']}"
-            )
-            two_drains = self.drains and not all_drained(self.context, owner)  # else no node is left
-            severity = Severity.WARNING if two_drains else Severity.INFO if self.multiple_faults else Severity.ERROR
-            yield Violation(
-                t=blocked.t,
-                object=owner,
-                summary=text,
-                severity=severity,
-                root=f"drain {owner}" if self.drains or not self.multiple_faults else MULTIPLE_FAULTS,
-                advice=drain_advice(self.context, self._evicted(blocked.data["pod"], owner)),
-            )
-
-    def _changing(self, owner: str, t: float) -> bool:
-        """Return whether a pod of a workload is coming or going, or was so at the drain's last tries."""
-        recently = self.context.facts.get("epoch_s", 0.0) + t - 2 * RETRY_S
-        return any(
-            not serves(pod) or parse(get(condition(pod, "Ready"), "lastTransitionTime")) > recently
-            for pod in self.context.view.table("pods").values()
-            if workload_of(self.context, pod) == owner
-        )
-
-    def _evicted(self, key: str, owner: str) -> Obj | None:
-        """Return the pod that could not be evicted, or a sibling of it."""
-        found = self.context.view.get("pods", key)
-        pods = self.context.view.table("pods").values()
-        return found or next((pod for pod in pods if workload_of(self.context, pod) == owner), None)
-
-    def _overdue(self, mark: Mark) -> Iterable[Violation]:
-        """Report evicted pods that block a drain because they still exist long after their grace period."""
-        if self.multiple_faults:
-            return  # another fault may have stopped the kubelet, which keeps pods from terminating
-        wall = self.context.facts.get("epoch_s", 0.0) + mark.t
-        for pod in self.context.view.table("pods").values():
-            if pod["spec"].get("nodeName") != mark.data["target"] or not terminating(pod):
-                continue
-            late = wall - parse(pod["metadata"]["deletionTimestamp"])
-            if late > OVERDUE_S:
-                owner, name = workload_of(self.context, pod), pod["metadata"]["name"]
-                held = "".join(f", held by finalizer {one}" for one in pod["metadata"].get("finalizers") or ())
-                text = (
-                    f"the drain of {mark.data['target']} never ends: {name} is still there {late:.0f} s after its "
-                    f"grace period{held}"
-                )
-                yield Violation(
-                    t=mark.t,
-                    object=owner,
-                    summary=text,
-                    severity=Severity.ERROR,
-                    root=f"drain {owner}",
-                    advice=remedy("held by a finalizer"),
-                )
 
 
 class _Rollouts(UnderFaults):
@@ -133,6 +42,7 @@ class _Rollouts(UnderFaults):
         """Workloads that were given a bad template at some time."""
         self._failures: dict[str, dict[str, str]] = {}
         """Workload -> reason -> the last message of the events that explain a stalled rollout."""
+        self._scale_ups = ScaleUps(context)
 
     def marks(self) -> Handlers:
         return {**super().marks(), "operation": self._operation, "event": self._event}
@@ -147,7 +57,7 @@ class _Rollouts(UnderFaults):
     def _event(self, mark: Mark) -> Iterable[Violation]:
         data = mark.data
         if data["type"] != "Warning" or data["reason"] not in STALL_REASONS:
-            return ()
+            return self._scale_ups.event(mark)
         if "already exists" in data["message"] or (
             self.context.facts.get("etcd") and "webhook" not in data["message"] and OUTAGE.search(data["message"])
         ):
@@ -175,6 +85,12 @@ class _Rollouts(UnderFaults):
             root="stuck after a bad template",
             advice=remedy("behind a broken pod"),
         )
+
+    def _advice(self, target: str, cause: str, found: Obj) -> str:
+        advice = self._scale_ups.advice(target)
+        if advice and found["kind"] == "Deployment":
+            return remedy("no room for a surge", advice=advice)
+        return advice or rollout_advice(cause, found)
 
     @staticmethod
     def _serves(found: Obj) -> bool:
@@ -206,7 +122,7 @@ class _Rollouts(UnderFaults):
                     summary=text,
                     severity=Severity.ERROR,
                     root=f"{'rollout' if cause else what} {target}",
-                    advice=rollout_advice(cause, found),
+                    advice=self._advice(target, cause, found),
                 )
 
 
@@ -238,8 +154,13 @@ def _unfinished(obj: Obj) -> str | None:
 class _Placed(UnderFaults):
     """Checks that every pod is scheduled: in the run without faults, during a single fault, and after healing."""
 
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._scale_ups = ScaleUps(context)
+        self._never_placed = {workload_of(context, pod) for pod in _unscheduled(context)}
+
     def marks(self) -> Handlers:
-        return {"phase": self._phase, "fault": self._fault}
+        return {"phase": self._phase, "fault": self._fault, "event": self._scale_ups.event}
 
     def _phase(self, mark: Mark) -> Iterable[Violation]:
         super()._phase(mark)
@@ -251,7 +172,7 @@ class _Placed(UnderFaults):
     def _stranded(self, t: float, pod: Obj, room: Capacity) -> Iterable[Violation]:
         """Report that a lost pod's replacement can't be scheduled. That is normal if other pods still serve."""
         text, owner = self._text(pod, room), workload_of(self.context, pod)
-        if not self.was_fully_up(owner):
+        if not self.was_fully_up(owner) or self._scale_ups.on_its_way(owner):
             return
         volume = "volume" in text.lower()
         alone = self.replicas(owner) < 2
@@ -261,7 +182,8 @@ class _Placed(UnderFaults):
             summary=f"its replacement can't be scheduled during {describe_faults(self.faults)}: {text}",
             severity=Severity.WARNING if volume and alone else Severity.INFO,
             root=ZONAL if volume else f"no place {owner}",
-            advice=remedy("a disk in a lost zone") if volume else scheduling_advice(text, lost=True),
+            advice=self._scale_ups.advice(owner)
+            or (remedy("a disk in a lost zone") if volume else scheduling_advice(text, lost=True)),
         )
 
     @staticmethod
@@ -278,13 +200,15 @@ class _Placed(UnderFaults):
         for pod in _unscheduled(self.context):
             summary = f"{pod['metadata']['name']} can't be scheduled: {self._text(pod, room)}"
             owner = workload_of(self.context, pod)
+            if _follows_load(self.context, owner) and owner not in self._never_placed:
+                continue
             yield Violation(
                 t=t,
                 object=owner,
                 summary=summary,
                 severity=Severity.ERROR,
                 root=f"placement {owner}",
-                advice=scheduling_advice(summary),
+                advice=self._scale_ups.advice(owner) or scheduling_advice(summary),
             )
 
     def _forgotten(self, t: float) -> Iterable[Violation]:
@@ -324,7 +248,9 @@ class _ComesUp(UnderFaults):
         pending = {workload_of(self.context, pod) for pod in _unscheduled(self.context)}
         for owner in self._replicated_workloads():
             created, want = counts.get(owner, [0, 0])[1], self.replicas(owner)
-            if created < want:
+            if _follows_load(self.context, owner) and self.was_up(owner):
+                counts.pop(owner, None)
+            elif created < want:
                 counts.pop(owner, None)
                 cause = self._failures.why(owner)
                 text = f"{created} of {want} pods are created, without any fault" + (f": {cause}" if cause else "")
@@ -359,6 +285,11 @@ class _ComesUp(UnderFaults):
                     yield short_id(obj)
 
 
+def _follows_load(context: Context, workload: str) -> bool:
+    """Return whether the load decides a workload's size. The properties of scaling judge the pods that it lacks."""
+    return workload in context.facts.get("resized", ())
+
+
 def _unscheduled(context: Context) -> list[Obj]:
     return [
         pod
@@ -370,7 +301,26 @@ def _unscheduled(context: Context) -> list[Obj]:
     ]
 
 
-def _recovered(context: Context, t: float) -> Iterable[Violation]:
+class _Recovers(BaseMonitor):
+    """Follows the node autoscaler, which changes what a recovery means."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._scale_ups = ScaleUps(context)
+        self._fewer_nodes = False
+
+    def marks(self) -> Handlers:
+        return {"event": self._scale_ups.event, "node-scaling": self._node}
+
+    def _node(self, mark: Mark) -> Iterable[Violation]:
+        self._fewer_nodes |= mark.data["state"] == "removed"
+        return ()
+
+    def finish(self, t: float) -> Iterable[Violation]:
+        return _recovered(self.context, t, self._scale_ups, self._fewer_nodes)
+
+
+def _recovered(context: Context, t: float, scale_ups: ScaleUps, fewer_nodes: bool) -> Iterable[Violation]:
     """Check that after healing every workload has as many ready pods as before (eventually stable reconciliation)."""
     before: dict[str, int] = context.facts.get("ready_before", {})
     now: dict[str, int] = {}
@@ -382,6 +332,8 @@ def _recovered(context: Context, t: float) -> Iterable[Violation]:
     size = UnderFaults(context)
     for workload, had in before.items():
         want = _wanted(context, workload, had, size)
+        if fewer_nodes and workload.startswith("DaemonSet/"):
+            want = min(want, size.replicas(workload))
         if now.get(workload, 0) < want and workload not in stuck and size.was_fully_up(workload):
             waits = _waits(context, workload)
             text = f"{now.get(workload, 0)} of {want} pods are ready after healing" + (
@@ -394,7 +346,7 @@ def _recovered(context: Context, t: float) -> Iterable[Violation]:
                 summary=text,
                 severity=Severity.ERROR,
                 root=f"recovery {workload}",
-                advice=scheduling_advice(waits) if unschedulable else "",
+                advice=(scale_ups.advice(workload) or scheduling_advice(waits)) if unschedulable else "",
             )
 
 
@@ -455,7 +407,7 @@ PROPERTIES = (
         "drain-ends",
         "A node drain finishes.",
         K8S + "tasks/administer-cluster/safely-drain-node/",
-        _Drains,
+        Drains,
         Guarantee.WITHOUT_FAULTS,
         liveness=True,
     ),
@@ -485,7 +437,7 @@ PROPERTIES = (
         "stable-again",
         "Once faults stop, the cluster reaches the desired state and stays there.",
         "https://www.usenix.org/conference/osdi24/presentation/sun-xudong",
-        stateless(end=_recovered),
+        _Recovers,
         Guarantee.ALWAYS,
         liveness=True,
     ),

@@ -6,7 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
+from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
+from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.inputs.decorators import declared_in
 from kchaos.engine.inputs.files import (
     HelmOptions,
@@ -70,11 +71,7 @@ def _settings(config: Path | None, paths: Sequence[str]) -> Settings:
 
 
 def _nodes(options: Mapping[str, Any]) -> Callable[[Sequence[Obj]], ClusterNodes]:
-    file = options["topology"]
-    if file is not None:
-        if options["nodes"] or options["zones"]:
-            raise InvalidScenario("--topology already defines the nodes", hint="leave out --nodes and --zones")
-        found = nodes_from_file(file)
-        return lambda objects: found
-    nodes, zones = options["nodes"], options["zones"]
-    return lambda objects: nodes_from_counts(nodes, zones, objects)
+    if options["topology"] is not None and (options["nodes"] or options["zones"]):
+        raise InvalidScenario("--topology already defines the nodes", hint="leave out --nodes and --zones")
+    given = {name: options[name] for name in NodeOptions._fields if name in options}
+    return choose_nodes(NodeOptions(**given, flags=True))

@@ -255,7 +255,7 @@ def _check_store_options(options: dict[str, Any]) -> None:
                 if name in map(str.strip, options["faults"].split(",")):
                     raise InvalidScenario(f"--faults {name} needs a real etcd", hint="add --store etcd")
         return
-    for name in ("sweep", "corpus", "baseline", "shard", "jobs", "fix"):
+    for name in ("sweep", "corpus", "baseline", "shard", "jobs", "fix", "autoscale"):
         if options[name] not in (None, False, "faults", "none"):
             raise InvalidScenario(
                 f"--{name} can't be used with --store etcd, which makes one run in real time",

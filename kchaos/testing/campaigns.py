@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -14,7 +14,8 @@ import msgspec
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.campaign.rounds import BudgetOption
-from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
+from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
+from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.findings.replays import name_of
 from kchaos.engine.inputs.files import HelmOptions, check_chart_options, check_namespace
 from kchaos.engine.pipeline import NothingToRun, execute, prepare
@@ -118,14 +119,17 @@ def _question(
     )
     if args.fail_on not in list(Severity):
         raise InvalidScenario(f"fail_on is {args.fail_on!r}", hint=f"write {', '.join(Severity)}")
-    given = nodes_from_file(files.find(args.topology)) if args.topology else None
+    topology = files.find(args.topology) if args.topology else None
+    choose = choose_nodes(
+        NodeOptions(args.nodes, args.zones, topology, args.autoscale, args.node_delay, args.node_size)
+    )
     budget = BudgetOption.of(options.budget) if options.budget is not None else BudgetOption(args.examples)
     question = RunRequest(
         texts=files.texts(args.manifests, helm),
         context=files.texts(args.context, helm, "context"),
         settings=settings,
         faults=args.faults,
-        cluster_nodes=partial(_nodes, args, given),
+        cluster_nodes=partial(_nodes, choose),
         budget=budget._replace(level1=True),
         seed=args.seed if options.seed is None else options.seed,
         fail_on=Severity(args.fail_on),
@@ -141,11 +145,9 @@ def _question(
     return question, config
 
 
-def _nodes(args: ChaosArgs, given: ClusterNodes | None, objects: Sequence[Obj]) -> ClusterNodes:
+def _nodes(choose: Callable[[Sequence[Obj]], ClusterNodes], objects: Sequence[Obj]) -> ClusterNodes:
     """Return the nodes of the topology file or of the given counts, without the hint about command-line flags."""
-    if given is not None:
-        return given
-    found = nodes_from_counts(args.nodes, args.zones, objects)
+    found = choose(objects)
     return found._replace(words=found.words.replace(" (--nodes, --zones or --topology change it)", ""))
 
 
@@ -160,6 +162,9 @@ def _replay_arguments(args: ChaosArgs, files: Files, config: Path | None) -> str
         {
             "nodes": args.nodes,
             "zones": args.zones,
+            "autoscale": args.autoscale,
+            "node_delay": args.node_delay,
+            "node_size": args.node_size,
             "topology": "".join(found([args.topology] if args.topology else [])),
             "beside": found(args.context),
             "config": display_path(config) if config is not None else None,

@@ -42,7 +42,7 @@ from kchaos.testing.arguments import (
 )
 from kchaos.testing.cluster_setup import NODES, Images, ObjectSource, Setup, boot_image, load_objects
 from kchaos.testing.files import Files, display_path, stem_of
-from kchaos.testing.marks import wrong_numbers, wrong_types
+from kchaos.testing.marks import FIXED_ON_ETCD, wrong_numbers, wrong_types
 
 if TYPE_CHECKING:
     from kchaos.engine.statemachine.etcd_store import Trial
@@ -147,6 +147,9 @@ class SimulatedCluster:
         *,
         nodes: int | None = None,
         zones: int | None = None,
+        autoscale: str | None = None,
+        node_delay: str | float | None = None,
+        node_size: str | None = None,
         masters: int | None = None,
         topology: str | PathLike[str] = "",
         config: str | PathLike[str] = "",
@@ -174,6 +177,8 @@ class SimulatedCluster:
         paths = {"topology": topology, "config": config}
         if wrong := wrong_types(paths=paths) or wrong_numbers(nodes=nodes, zones=zones, seed=seed, topology=topology):
             raise InvalidScenario(f"cluster.configure(): {wrong}")
+        if store == "etcd" and autoscale is not None:
+            raise InvalidScenario(f"cluster.configure(): {FIXED_ON_ETCD}")
         self._store = store_of(
             {
                 "store": store,
@@ -188,9 +193,12 @@ class SimulatedCluster:
         if self._store.real and masters == 1:
             raise InvalidScenario("a cluster on etcd has 3 masters", hint="leave out masters")
         seed = seed if self._seed is None else self._seed
-        self._setup = Setup(
-            nodes or (None if topology else NODES), zones, fspath(topology), fspath(config), masters or 1, seed
-        )
+        nodes = nodes or (None if topology or autoscale else NODES)
+        growth = (autoscale, node_delay, node_size)
+        setup = Setup(nodes, zones, fspath(topology), fspath(config), masters or 1, seed, *growth)
+        if growth != (None, None, None):
+            setup.cluster_nodes(self._files)  # so that a wrong value is reported at this call
+        self._setup = setup
 
     def reset(self) -> None:
         """Start again with an empty cluster and the same configuration."""

@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.canonical import digest
-from kchaos.engine.environment.nodes import ClusterNodes, nodes_from_counts, nodes_from_file
+from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
+from kchaos.engine.environment.nodes import ClusterNodes
 from kchaos.engine.inputs.files import check_namespace
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
@@ -38,6 +39,15 @@ class Setup(NamedTuple):
     config: str = ""
     masters: int = 1
     seed: int = 0
+    autoscale: str | None = None
+    node_delay: str | float | None = None
+    node_size: str | None = None
+
+    def cluster_nodes(self, files: Files) -> ClusterNodes:
+        """Return the nodes. Raises InvalidScenario."""
+        file = files.find(self.topology) if self.topology else None
+        options = NodeOptions(self.nodes, self.zones, file, self.autoscale, self.node_delay, self.node_size)
+        return choose_nodes(options)([])
 
 
 def boot_image(setup: Setup, files: Files, deployed: Sequence[Obj], images: Images) -> tuple[System, Boot]:
@@ -49,11 +59,7 @@ def boot_image(setup: Setup, files: Files, deployed: Sequence[Obj], images: Imag
     )
     if key not in images:
         settings = _settings(setup, files)
-        cluster_nodes: ClusterNodes = (
-            nodes_from_file(files.find(setup.topology))
-            if setup.topology
-            else nodes_from_counts(setup.nodes, setup.zones, [])
-        )
+        cluster_nodes = setup.cluster_nodes(files)
         topology = (
             msgspec.structs.replace(cluster_nodes.topology, masters=setup.masters)
             if setup.masters > 1

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
 MARK = "kchaos"
 """The mark's name: ``pytest -m kchaos`` selects the tests that have it."""
+FIXED_ON_ETCD = 'nodes are not autoscaled on a real etcd: leave out autoscale or store="etcd"'
 Strings = str | PathLike[str] | Sequence[str | PathLike[str]]
 
 
@@ -37,6 +38,9 @@ class ChaosArgs(NamedTuple):
     """``store``, ``etcd_backend`` and so on, by name."""
     seconds: float | None = None
     reruns: int | None = None
+    autoscale: str | None = None
+    node_delay: str | float | None = None
+    node_size: str | None = None
     wrong: str = ""
     """Why the arguments are invalid, whatever the files contain; empty if they are valid."""
 
@@ -48,6 +52,9 @@ def chaos(
     seed: int = 0,
     nodes: int | None = None,
     zones: int | None = None,
+    autoscale: str | None = None,
+    node_delay: str | float | None = None,
+    node_size: str | None = None,
     topology: str | PathLike[str] = "",
     context: Strings = (),
     config: str | PathLike[str] = "",
@@ -72,6 +79,7 @@ def chaos(
     - ``faults``: names and groups from `kchaos faults`, as a list or with commas. None means all of level 1.
     - ``examples``: how many to run at least. Level 1 always runs in full; None adds some pairs and random scenarios.
     - ``nodes`` and ``zones``, or a ``topology`` file: the cluster's nodes.
+    - ``autoscale`` (``"3..10"``), ``node_delay`` and ``node_size`` (``"4/16Gi"``): see docs/node-autoscaling.md.
     - ``context``: objects that exist but are not under test.
     - ``config``: a kchaos.yaml; by default the one next to the manifests or the test, or in rootdir.
     - ``fail_on``: the lowest severity that fails the test.
@@ -117,6 +125,9 @@ def chaos(
         seed=seed,
         nodes=nodes,
         zones=zones,
+        autoscale=autoscale,
+        node_delay=node_delay,
+        node_size=node_size,
         topology=fspath(topology),
         config=fspath(config),
         fail_on=fail_on,
@@ -166,12 +177,17 @@ def _wrong(args: ChaosArgs) -> str:
         return 'no manifests: write @chaos("deploy/*.yaml"), or YAML text'
     if None in args.properties:
         return 'one of properties is not a property: write @always(id="SHOP-1") above its function'
+    for name, example in (("autoscale", "3..10"), ("node_delay", "90s"), ("node_size", "4/16Gi")):
+        if not isinstance(value := getattr(args, name), str | int | float | None):
+            return f'{name} is {value!r}: write for example "{example}"'
     return wrong_numbers(
         examples=args.examples, nodes=args.nodes, zones=args.zones, seed=args.seed, topology=args.topology
     )
 
 
 def _wrong_for_store(args: ChaosArgs) -> str:
+    if ("store", "etcd") in args.store and args.autoscale is not None:
+        return FIXED_ON_ETCD
     for name, value in args.store:
         if not isinstance(value, str | PathLike | int | float | None):
             return f"{name} is {value!r}: write one value"

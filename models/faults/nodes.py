@@ -31,8 +31,17 @@ class _Power:
         return {"nodes_off": self._off, "pods_lost": self._pods}
 
 
-def _nodes_of_zone(cluster: Cluster, zone: str) -> list[str]:
-    return [node.name for node in cluster.topology.nodes if node.zone == zone]
+class _ZonePower(_Power):
+    """Powers off the nodes of a zone. No node can be added there meanwhile."""
+
+    def __init__(self, cluster: Cluster, zone: str) -> None:
+        super().__init__(cluster, [node.name for node in cluster.topology.nodes if node.zone == zone])
+        self._zone = zone
+        cluster.machines.zones_down.append(zone)
+
+    def undo(self) -> None:
+        self._cluster.machines.zones_down.remove(self._zone)
+        super().undo()
 
 
 class _Pause:
@@ -97,6 +106,8 @@ class _OutOfService:
         rt = self._cluster.user.client._rt
         while not self._done:
             node = self._cluster.control.store.get("nodes", name)
+            if name not in self._cluster.node_names():  # the autoscaler was already removing it
+                return
             ready = next(
                 (c for c in (node or {}).get("status", {}).get("conditions", ()) if c["type"] == "Ready"), None
             )
@@ -141,7 +152,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         traits=Trait.TAKES_NODE | Trait.SILENCES_NODE | Trait.CUTS_POWER | Trait.KEEPS_VIEWS_FRESH,
         column="zone lost",
         node_state="off",
-        inject=lambda cluster, args: _Power(cluster, _nodes_of_zone(cluster, args["target"])),
+        inject=lambda cluster, args: _ZonePower(cluster, args["target"]),
     ),
     Kind(
         name="node-pause",

@@ -10,7 +10,7 @@ directions.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
@@ -22,18 +22,33 @@ from kchaos.nemesis.shapes import Cuts, between, bridge, halves, one_server_each
 
 
 class _Partition(CutLinks):
-    """Cuts links. ``alone`` lists the masters whose store member loses its quorum."""
+    """Cuts links. ``alone`` lists the masters whose store member loses its quorum.
 
-    def __init__(self, cluster: Cluster, cuts: Cuts, alone: Iterable[str] = ()) -> None:
+    ``for_new`` returns the cuts of a node that is added meanwhile; without it, such a node reaches everything.
+    """
+
+    def __init__(
+        self, cluster: Cluster, cuts: Cuts, alone: Iterable[str] = (), for_new: Callable[[str], Cuts] | None = None
+    ) -> None:
         super().__init__(cluster.world, cuts)
         self._cluster = cluster
         self._alone = tuple(_WithoutQuorum(cluster, host) for host in alone)
         self._paths = _paths_cut(cluster)
         cluster.disturbed()
         cluster.traffic_changed()
+        self._for_new = for_new
+        self._of_new: list[CutLinks] = []
+        cluster.machines.on_added.append(self._node_added)
+
+    def _node_added(self, node: str) -> None:
+        if self._for_new is not None:
+            self._of_new.append(CutLinks(self._cluster.world, self._for_new(node)))
 
     def undo(self) -> None:
         """Restore the links and deliver the held messages."""
+        self._cluster.machines.on_added.remove(self._node_added)
+        for links in self._of_new:
+            links.undo()
         for one in self._alone:
             one.undo()
         super().undo()
@@ -90,10 +105,20 @@ class _WithoutQuorum:
         return {"requests_unanswered": self._hooks.unanswered - self._before, "watches_lost": self._watches}
 
 
-def _zone(cluster: Cluster, args: dict[str, Any]) -> Active:
-    inside = [node.name for node in cluster.topology.nodes if node.zone == args["target"]]
-    outside = [*(node.name for node in cluster.topology.nodes if node.zone != args["target"]), *cluster.control.hosts]
-    return _Partition(cluster, _directed(inside, outside, args["way"]))
+class _ZoneCut(_Partition):
+    """Cuts a zone off. No node can be added there meanwhile."""
+
+    def __init__(self, cluster: Cluster, zone: str, way: str) -> None:
+        inside = [node.name for node in cluster.topology.nodes if node.zone == zone]
+        outside = [*(node.name for node in cluster.topology.nodes if node.zone != zone), *cluster.control.hosts]
+        super().__init__(cluster, _directed(inside, outside, way), for_new=lambda new: _directed(inside, [new], way))
+        self._zone = zone
+        cluster.machines.zones_down.append(zone)
+
+    def undo(self) -> None:
+        """Reconnect the zone."""
+        self._cluster.machines.zones_down.remove(self._zone)
+        super().undo()
 
 
 def _directed(inside: list[str], outside: list[str], way: str) -> Cuts:
@@ -114,7 +139,8 @@ def _halves(cluster: Cluster, args: dict[str, Any]) -> Active:
     """The first half keeps the majority of the masters; a minority of them, on the other side, has no quorum."""
     masters, minority = halves(cluster.control.hosts)
     first, second = halves(cluster.node_names())
-    return _Partition(cluster, separate_groups(((*masters, *first), (*minority, *second))), minority)
+    lost = (*minority, *second)
+    return _Partition(cluster, separate_groups(((*masters, *first), lost)), minority, lambda new: between([new], lost))
 
 
 def _bridge(cluster: Cluster, args: dict[str, Any]) -> Active:
@@ -147,7 +173,7 @@ KINDS: tuple[Kind[Cluster], ...] = (
         column="network",
         weakness="network",
         node_state="cut off",
-        inject=_zone,
+        inject=lambda cluster, args: _ZoneCut(cluster, args["target"], args["way"]),
     ),
     _kind(
         name="apiserver-partition",

@@ -228,9 +228,19 @@ def resolve(cluster: Cluster, kind: Kind[Cluster], target_type: str, text: str, 
     """Resolve a target to names. ``of`` is the default for empty brackets, as in ``server-of()``."""
     call = Call.of(text)
     if call is None or call.word not in SYMBOLS:
-        return Resolved((text,))
-    symbol = SYMBOLS[call.word]
-    return symbol.resolve(cluster, call.argument or of, target_type)
+        found = Resolved((text,))
+    else:
+        found = SYMBOLS[call.word].resolve(cluster, call.argument or of, target_type)
+    return _present(cluster, found) if cluster.topology.scaling and target_type in ("node", "client") else found
+
+
+def _present(cluster: Cluster, found: Resolved) -> Resolved:
+    """Leave out the nodes that have not joined yet, or are gone."""
+    hosts, in_transit = cluster.world.hosts, cluster.machines.in_transit
+    names = tuple(name for name in found.names if name == "user" or (name in hosts and name not in in_transit))
+    if names or not found.names:
+        return Resolved(names, found.words)
+    return Resolved((), f"{found.names[0]} is not in the cluster now")
 
 
 def symbols_for(kind: Kind[Any], target_type: str) -> list[str]:

@@ -27,7 +27,6 @@ class Cache:
         self.informers = informers
         for resource in (*OWNERS.values(), "services", "namespaces"):
             informers.of(resource)
-        informers.of("namespaces").add_handler(self._namespace_changed)
         self.nodes: dict[str, NodeInfo] = {}
         self.order: list[NodeInfo] = []
         self.placed: dict[str, tuple[PodInfo, NodeInfo]] = {}
@@ -51,7 +50,8 @@ class Cache:
         found = self.informers.of("namespaces").get(space)
         return {} if found is None else {"kubernetes.io/metadata.name": space, **labels(found)}
 
-    def _namespace_changed(self, old: Obj | None, new: Obj | None) -> None:
+    def namespace_changed(self, old: Obj | None, new: Obj | None) -> None:
+        """Forget which namespaces the affinity terms select, if labels have changed."""
         if old is None or new is None or labels(old) != labels(new):
             self.matches.forget_namespaces()
 

@@ -52,6 +52,7 @@ class Engine:
         for resource in WATCHED:
             informers.of(resource)
         self.cache = Cache(informers)
+        informers.of("namespaces").add_handler(self.cache.namespace_changed)
         self.pending: dict[str, str] = {}
         """Keys of the pods that were tried and are not placed, by uid; kept by the caller."""
         self._start = 0
@@ -126,7 +127,7 @@ class Engine:
         state = (cache.version, cache.matches.version, self._changes)
         if self._unschedulable_cache[0] != state:
             self._unschedulable_cache = (state, {})
-        equivalence = _equivalence_key(info)
+        equivalence = equivalence_key(info)
         found = self._unschedulable_cache[1].get(equivalence)
         if found is None:
             found = self._decide(info)
@@ -276,7 +277,7 @@ class Engine:
                 del self._claims[key]
 
 
-def _equivalence_key(info: PodInfo) -> EquivalenceKey:
+def equivalence_key(info: PodInfo) -> EquivalenceKey:
     """Return a key that is equal for pods that fit the same nodes and get the same failure message."""
     return (
         info.shape.key,

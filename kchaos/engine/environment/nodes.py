@@ -18,12 +18,14 @@ from kchaos.engine.inputs.size_limit import NODES
 from kchaos.errors import InvalidScenario, Location
 from kchaos.hints import did_you_mean
 from kchaos.models.api.ids import object_id
+from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.quantity import exact as quantity
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.autoscalers import autoscalers, replicas_of
 from kchaos.models.controllers.volumes_decide import ZONE
 from kchaos.models.manifests.load import Manifest, Text, load
 from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
+from kchaos.models.nodescaling.idle import KEEP_NODE
 from kchaos.models.topology import NodeSpec, Topology, spread_over_zones
 
 ZONES = 3
@@ -58,14 +60,16 @@ class TopologyFile(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     memory: str = "32Gi"
 
 
-def nodes_from_counts(nodes: int | None, zones: int | None, objects: Sequence[Obj]) -> ClusterNodes:
-    """Return the nodes for ``--nodes`` and ``--zones``.
+def nodes_from_counts(
+    nodes: int | None, zones: int | None, objects: Sequence[Obj], size: tuple[int, int] | None = None
+) -> ClusterNodes:
+    """Return the nodes for ``--nodes``, ``--zones`` and ``--node-size`` (CPUs, GiB).
 
     The default is three zones and enough nodes for the pods' requests, at least two per zone.
     """
     if any(one is not None and one < 1 for one in (nodes, zones)):
         raise InvalidScenario(f"{nodes} nodes in {zones} zones are not a valid cluster", hint="write 1 or more of each")
-    cpu, memory = _size(objects)
+    cpu, memory = size or _size(objects)
     zone_count = zones or (min(ZONES, nodes) if nodes else ZONES)
     count = nodes or max(2 * zone_count, zone_count * math.ceil(_needed(objects, cpu, memory) / zone_count))
     if count > NODES:
@@ -212,7 +216,7 @@ def _needed(objects: Sequence[Obj], cpu: int, memory: int) -> int:
     return max(1, math.ceil(max(by_cpu, by_memory, by_count)), separate_nodes_needed(groups))
 
 
-def nodes_from_file(path: Path) -> ClusterNodes:
+def nodes_from_file(path: Path, autoscaled: bool = False) -> ClusterNodes:
     """Read a topology file, native or from `kubectl get nodes,sc,pc,pv,quota -o yaml`. Raises InvalidScenario."""
     where = str(path)
     try:
@@ -258,7 +262,7 @@ def nodes_from_file(path: Path) -> ClusterNodes:
             raise InvalidScenario(
                 f"pods of a node must be a whole number, not {pods}", location=at, hint='write pods: "110"'
             )
-        specs.append(_node(node))
+        specs.append(_node(node, autoscaled))
         _check_node(specs[-1], partial(_field_at, where, manifest))
     topology = Topology(nodes=tuple(specs), masters=3 if len(masters) >= 3 else 1)
     also = f", {len(masters)} of them for the control plane" if masters and workers else ""
@@ -384,7 +388,11 @@ def _check_node(node: NodeSpec, at: Callable[[str], Location]) -> None:
 
 
 def _is_master(node: Obj) -> bool:
-    taints = get(node, "spec", "taints", default=())
+    return has_master_taint(get(node, "spec", "taints", default=()))
+
+
+def has_master_taint(taints: Sequence[Obj]) -> bool:
+    """Return whether taints reserve a node for the control plane."""
     return any(
         t.get("key") in ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
         and t.get("effect") == "NoSchedule"
@@ -392,7 +400,8 @@ def _is_master(node: Obj) -> bool:
     )
 
 
-def _node(node: Obj) -> NodeSpec:
+def _node(node: Obj, autoscaled: bool) -> NodeSpec:
+    notes = {key: value for key, value in annotations_of(node).items() if autoscaled and key in KEEP_NODE}
     labels: dict[str, str] = get(node, "metadata", "labels", default={})
     capacity: dict[str, Any] = get(node, "status", "allocatable", default={}) or get(
         node, "status", "capacity", default={}
@@ -402,6 +411,7 @@ def _node(node: Obj) -> NodeSpec:
         {k: v for k, v in t.items() if k != "timeAdded"}
         for t in get(node, "spec", "taints", default=())
         if not t["key"].startswith("node.kubernetes.io/")
+        and not (autoscaled and t["key"].endswith("ClusterAutoscaler"))
     )
     return NodeSpec(
         name=node["metadata"]["name"],
@@ -413,6 +423,7 @@ def _node(node: Obj) -> NodeSpec:
         ephemeral_storage=str(capacity.get("ephemeral-storage", "100Gi")),
         labels={k: v for k, v in labels.items() if k not in _STANDARD_LABELS},
         taints=taints,
+        annotations=notes or msgspec.UNSET,
         extended={k: str(v) for k, v in capacity.items() if k not in known and not k.startswith("hugepages-")},
     )
 

@@ -1,0 +1,39 @@
+"""The snapshot of a booted cluster, from which every example starts."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.store import StoreImage
+from kchaos.models.node.pod_state import PodState
+from kchaos.models.security.bootstrap import is_bootstrap
+from kchaos.models.security.rbac import KINDS
+from kchaos.models.topology import NodeSpec
+
+
+class Image(NamedTuple):
+    """A snapshot of a booted, settled cluster: the stored objects and the containers running on each node."""
+
+    at_s: float
+    store: StoreImage
+    pod_states: Mapping[str, Mapping[str, PodState]]
+    nodes: tuple[NodeSpec, ...]
+    """With a node autoscaler, these differ from the topology's."""
+    numbers: Mapping[str, int]
+    """The number of each node that there ever was, which decides its addresses."""
+
+
+def copy_states(states: Mapping[str, PodState]) -> dict[str, PodState]:
+    """Copy the states of a node's pods. The API objects never change, so they are shared."""
+    return {key: copy.deepcopy(one, {id(one.pod): one.pod}) for key, one in states.items()}
+
+
+def initial_objects(image: Image) -> dict[str, dict[str, Obj]]:
+    """Return the initial objects of a history, without leases and the API server's bootstrap roles and bindings."""
+    tables = {plural: dict(table) for plural, table in image.store.tables.items() if plural != "leases"}
+    for plural in KINDS & set(tables):
+        tables[plural] = {key: obj for key, obj in tables[plural].items() if not is_bootstrap(obj)}
+    return {plural: table for plural, table in tables.items() if table or plural not in KINDS}

@@ -1,0 +1,166 @@
+"""Carries out the autoscaler's decisions: starts and registers machines, drains and deletes them.
+
+It records ``node-scaling`` marks with the states ordered, failed, joined, draining, kept and removed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from typing import Any
+
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.pods import ended, name, namespace, uid
+from kchaos.models.api.tree import Obj
+from kchaos.models.api.workloads import workload_id
+from kchaos.models.client.client import Session
+from kchaos.models.client.informer import Informers
+from kchaos.models.cluster import Cluster
+from kchaos.models.nodescaling.idle import obstacles
+from kchaos.models.nodescaling.trial import is_daemon
+from kchaos.models.topology import NodeSpec
+from kchaos.runtime import Runtime
+
+NAME = "cluster-autoscaler"
+TAINT = "ToBeDeletedByClusterAutoscaler"
+JOIN_S = 3.0
+"""The last part of a node's delay. It is registered but cordoned, so that its network and DaemonSets come first."""
+RETRY_S = 5.0
+AFTER_TAINT_S = 5.0
+"""Time for the scheduler to see the taint (--node-delete-delay-after-taint)."""
+EVICTION_S = 120.0
+"""How long a refused eviction is retried (--max-pod-eviction-time)."""
+TERMINATION_S = 630.0
+"""How long pods may take to stop (--max-graceful-termination-sec and a margin)."""
+
+
+class Provider:
+    """Acts on machines directly, and on objects through the API server."""
+
+    def __init__(self, cluster: Cluster, rt: Runtime, api: Session, informers: Informers) -> None:
+        self._cluster = cluster
+        self._machines = cluster.machines
+        self._rt = rt
+        self._api = api
+        self._informers = informers
+
+    async def add(self, spec: NodeSpec, delay_s: float) -> None:
+        """Add a node that takes pods after ``delay_s``, unless its zone is down by then."""
+        node, where = spec.name, f" in {spec.zone}" if spec.zone else ""
+        self._mark(node, "ordered", f"the node autoscaler orders {node}{where}, which takes {delay_s:g} s")
+        await self._rt.sleep(max(0.0, delay_s - JOIN_S))
+        if spec.zone in self._machines.zones_down:
+            self._mark(node, "failed", f"{node} can't be started: {spec.zone} is down")
+            return
+        self._machines.in_transit[node] = None
+        self._machines.add(spec)
+        await self._insist(partial(self._api.create, "nodes", "", self._machines.node_object(spec)))
+        await self._rt.sleep(JOIN_S)
+        body = {"spec": {"unschedulable": None}}
+        await self._insist(partial(self._api.patch, "nodes", "", node, body, patch_type="merge"))
+        self._mark(node, "joined", f"{node}{where} is ready for pods")
+        del self._machines.in_transit[node]
+        self._cluster.traffic_changed()
+
+    async def remove(self, node: Obj) -> bool:
+        """Drain and delete a node. Return False if the drain fails; then the node is in service again."""
+        key = name(node)
+        await self._insist(partial(self._set_taint, key, True))
+        await self._rt.sleep(AFTER_TAINT_S)
+        if why := await self._drain(node):
+            await self._insist(partial(self._set_taint, key, False))
+            self._cluster.record_event(NAME, node, "Warning", "ScaleDownFailed", f"failed to drain the node: {why}")
+            self._mark(key, "kept", f"the node autoscaler keeps {key}: {why}")
+            return False
+        self._machines.in_transit[key] = None
+        self._cluster.traffic_changed()
+        await self._insist(partial(self._api.delete, "nodes", "", key))
+        self._machines.remove(key)
+        self._cluster.network.forget(key)
+        self._cluster.traffic_changed()
+        self._cluster.record_event(NAME, node, "Normal", "ScaleDown", "node removed by cluster autoscaler")
+        self._mark(key, "removed", f"the node autoscaler removes {key}")
+        await self._insist(partial(self._api.delete, "leases", "kube-node-lease", key))
+        return True
+
+    async def _drain(self, node: Obj) -> str:
+        """Evict a node's pods, those of DaemonSets last. Return why that failed, or an empty string."""
+        key = name(node)
+        pods = await self._pods_on(key)
+        if found := obstacles(self._informers, node, pods):
+            return f"{name(found[0].obj)} can't be evicted ({found[0].cause})"
+        workloads = sorted({workload_id(pod, self._cluster.control.store.get) for pod in pods})
+        self._mark(key, "draining", f"the node autoscaler drains {key}, which is idle", workloads=workloads)
+        if why := await self._evict([pod for pod in pods if not is_daemon(pod)]):
+            return why
+        left = await self._pods_on(key)
+        if back := [pod for pod in left if not is_daemon(pod)]:
+            return f"{name(back[0])} came to it in spite of the taint"
+        await self._evict(left)  # a DaemonSet never keeps a node, even if this fails
+        # A disk that is still attached to a deleted machine would be stuck for minutes.
+        attachments = self._informers.of("volumeattachments")
+        await self._wait(lambda: all(one["spec"]["nodeName"] != key for one in attachments.values()), EVICTION_S)
+        return ""
+
+    async def _evict(self, pods: Sequence[Obj]) -> str:
+        """Evict pods and wait until they are gone. Return why that failed, or an empty string."""
+        deadline_s = self._rt.now() + EVICTION_S
+        left = list(pods)
+        while refused := [(pod, why) for pod in left if self._exists(pod) and (why := await self._try_to_evict(pod))]:
+            if self._rt.now() >= deadline_s:
+                return refused[0][1]
+            left = [pod for pod, _ in refused]
+            await self._rt.sleep(RETRY_S)
+        gone = await self._wait(lambda: not any(map(self._exists, pods)), TERMINATION_S)
+        return "" if gone else f"its pods have not stopped after {TERMINATION_S:g} s"
+
+    async def _try_to_evict(self, pod: Obj) -> str:
+        try:
+            await self._api.evict(namespace(pod), name(pod))
+        except ApiError as error:
+            return "" if error.reason == "NotFound" else f"{name(pod)} can't be evicted: {error.message}"
+        self._cluster.record_event(NAME, pod, "Normal", "ScaleDown", "deleting pod for node scale down")
+        return ""
+
+    def _exists(self, pod: Obj) -> bool:
+        now = self._informers.of("pods").get(f"{namespace(pod)}/{name(pod)}")
+        return now is not None and uid(now) == uid(pod)
+
+    async def _wait(self, done: Callable[[], bool], at_most_s: float) -> bool:
+        deadline_s = self._rt.now() + at_most_s
+        while not done() and self._rt.now() < deadline_s:
+            await self._rt.sleep(RETRY_S)
+        return done()
+
+    async def _pods_on(self, node: str) -> list[Obj]:
+        listed = await self._insist(partial(self._api.list, "pods", fields=f"spec.nodeName={node}"))
+        return [pod for pod in listed["items"] if not ended(pod)]
+
+    async def _set_taint(self, key: str, on: bool) -> Obj:
+        node = await self._api.get("nodes", "", key)
+        taints = [taint for taint in node["spec"].get("taints") or () if taint["key"] != TAINT]
+        if on:
+            taints.append({"key": TAINT, "value": str(int(self._rt.wall())), "effect": "NoSchedule"})
+        body = {
+            "metadata": {"resourceVersion": node["metadata"]["resourceVersion"]},
+            "spec": {"taints": taints or None},
+        }
+        return await self._api.patch("nodes", "", key, body, patch_type="merge")
+
+    async def _insist(self, request: Callable[[], Awaitable[Obj]]) -> Obj:
+        """Repeat a request until it succeeds or has nothing left to do. Each new error is reported as an Event."""
+        reported = ""
+        while True:
+            try:
+                return await request()
+            except ApiError as error:
+                if error.reason in ("NotFound", "AlreadyExists"):
+                    return {}
+                if error.message != reported:
+                    reported = error.message
+                    status = {"kind": "ConfigMap", "metadata": {"namespace": "kube-system", "name": f"{NAME}-status"}}
+                    self._cluster.record_event(NAME, status, "Warning", "RequestFailed", reported)
+            await self._rt.sleep(RETRY_S)
+
+    def _mark(self, node: str, state: str, words: str, **more: Any) -> None:
+        self._cluster.recorder.mark("node-scaling", node=node, state=state, words=words, **more)
