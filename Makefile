@@ -67,7 +67,7 @@ lint: venv
 	$(BIN)/lint-imports
 
 unit: venv
-	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "$(SELECTED)"
+	$(BIN)/python -X warn_default_encoding -m pytest $(SHARED) -m "$(SELECTED)" --durations 15 --durations-min 20
 
 test: lint unit
 

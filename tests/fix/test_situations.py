@@ -18,6 +18,7 @@ from kchaos.engine.pipeline import execute
 from kchaos.engine.request import RunRequest
 from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.models.manifests.load import Text
+from tests.marks import soak
 from tests.support import SITUATIONS
 
 LEVEL1 = {
@@ -31,6 +32,8 @@ LEVEL1 = {
     "dead-node-keeps-pod": 16,
 }
 """Scenarios of level 1."""
+LONG = ("zonal-volume", "endpoint-race")
+"""test_search.py fixes these with fewer faults."""
 OPERATED = {
     "dead-node-keeps-pod": "kubectl taint nodes node-1 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
 }
@@ -49,7 +52,7 @@ def question(name: str, budget: BudgetOption) -> RunRequest:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in LEVEL1 if name not in OPERATED])
+@pytest.mark.parametrize("name", [*(name for name in LEVEL1 if name not in (*OPERATED, *LONG)), *soak(*LONG)])
 def test_a_small_diff_fixes_it(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """After `git apply` the same campaign passes, and the comments are unchanged."""
     asked = question(name, BudgetOption(LEVEL1[name]))

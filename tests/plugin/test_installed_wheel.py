@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.marks import soak
 from tests.meta.test_wheel import build
 from tests.support import SITUATIONS
 
@@ -143,7 +144,10 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.needs("setuptools")
 @pytest.mark.parametrize(
     "order",
-    [("-n2", "-p", "no:randomly"), ("-n2",), ("-p", "no:randomly"), ("-n2", "-p", "no:randomly", "--random-order")],
+    [
+        ("-n2",),
+        *soak(("-n2", "-p", "no:randomly"), ("-p", "no:randomly"), ("-n2", "-p", "no:randomly", "--random-order")),
+    ],
     ids=" ".join,
 )
 def test_a_foreign_project(python: Path, tmp_path: Path, order: tuple[str, ...]) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.marks import soak
 from tests.plugin.conftest import Project
 
 pytest_plugins = ["pytester"]
@@ -91,7 +92,8 @@ def test_asynchronous_tests(project: Project, mark: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "order", [("-p", "no:randomly"), ("-p", "randomly", "-p", "no:random_order"), ("--random-order-bucket=global",)]
+    "order",
+    [*soak(("-p", "no:randomly")), ("-p", "randomly", "-p", "no:random_order"), ("--random-order-bucket=global",)],
 )
 def test_any_order_finds_the_same(project: Project, order: tuple[str, ...]) -> None:
     """Even if the random module is reseeded before each test."""

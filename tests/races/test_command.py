@@ -17,7 +17,7 @@ from tests.races.planted import RACES, Race
 from tests.support import ask
 
 EXAMPLES = "60"
-SOME = ("daemonset-waits-for-what-failed", "scheduler-drops-what-it-could-not-bind", "endpoints-swallow-a-conflict")
+SOME = ("daemonset-waits-for-what-failed",)
 races = pytest.mark.parametrize("race", RACES, ids=[race.name for race in RACES])
 some = [pytest.param(race, id=race.name, marks=() if race.name in SOME else pytest.mark.soak) for race in RACES]
 

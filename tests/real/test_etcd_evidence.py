@@ -18,6 +18,7 @@ from kchaos.real.cluster import Cluster
 from kchaos.real.processes import ProcessCluster
 from kchaos.scenario import At, Budget, Scenario, Step
 from tests.conftest import tool
+from tests.marks import soak
 
 pytestmark = pytest.mark.needs("etcd", "toxiproxy")
 MEMBERS = ("m1", "m2", "m3")
@@ -91,7 +92,7 @@ BEFORE = (
 )
 
 
-@pytest.mark.parametrize("waits", [True, False])
+@pytest.mark.parametrize("waits", [True, *soak(False)])
 def test_a_no_op_right_after_a_fault_is_inert(cluster: Cluster, waits: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     """The no-op starts half a second after the undo, with or without waiting for a calm cluster."""
     if not waits:
@@ -125,7 +126,7 @@ def test_a_no_op_right_after_a_fault_is_inert(cluster: Cluster, waits: bool, mon
         assert real and [one for one in real if one[1] == "inert"] == []
 
 
-@pytest.mark.parametrize("first", [True, False])
+@pytest.mark.parametrize("first", [True, *soak(False)])
 def test_a_no_op_during_a_process_fault_is_inert(cluster: Cluster, first: bool) -> None:
     """Meanwhile its own member or another, leader or follower, is killed or paused. Either fault may start first."""
     steps, at_s = [], 1.0

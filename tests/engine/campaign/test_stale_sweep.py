@@ -37,7 +37,7 @@ def booted() -> tuple[System, Boot]:
 @pytest.mark.parametrize(
     ("do", "target", "at_least"),
     [
-        ("rollout", "Deployment/default/api", 80),
+        pytest.param("rollout", "Deployment/default/api", 80, marks=pytest.mark.soak),
         ("rollout", "StatefulSet/default/store", 80),
         ("scale-down", "StatefulSet/default/store", 10),
         ("drain", "node-1", 10),

@@ -30,7 +30,7 @@ def booted() -> tuple[System, Boot]:
     ("do", "target", "at_least"),
     [
         ("rollout", "Deployment/default/api", 40),
-        ("rollout", "StatefulSet/default/store", 40),
+        pytest.param("rollout", "StatefulSet/default/store", 40, marks=pytest.mark.soak),
         ("scale-down", "StatefulSet/default/store", 5),
         ("drain", "node-1", 5),
     ],

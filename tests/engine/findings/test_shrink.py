@@ -17,6 +17,7 @@ from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import inputs_of
 from kchaos.scenario import At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviation, Deviations, Quiet, Seeded
+from tests.marks import soak
 from tests.support import SITUATIONS, loaded, system_of
 
 
@@ -87,7 +88,7 @@ def test_steps_can_be_left_alone() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, *soak(1, 2)])
 def test_a_real_failure_shrinks_to_its_cause(seed: int) -> None:
     """A drain blocked by a PDB, among eight other steps, shrinks to the drain alone on a smaller system."""
     text = (SITUATIONS / "budget-blocks-drain.yaml").read_text(encoding="utf-8")

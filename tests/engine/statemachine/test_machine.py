@@ -26,6 +26,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.faults.catalog import catalog
 from kchaos.scenario import load
 from kchaos.testing.state_machines import report_entry
+from tests.marks import soak
 from tests.random_scenarios import TEXT
 from tests.support import ROOT, SITUATIONS
 
@@ -77,11 +78,15 @@ class Never:
     rank = -1
 
 
+@pytest.fixture(scope="module")
+def outcomes() -> list[Outcome]:
+    return collected(Everything)
+
+
 @pytest.mark.slow
-def test_a_machine_run_is_its_scenario_run() -> None:
+def test_a_machine_run_is_its_scenario_run(outcomes: list[Outcome]) -> None:
     """For fifty random examples, replaying the recorded scenario gives the same digest."""
     subject = definition_of(Everything)
-    outcomes = collected(Everything)
     assert len(outcomes) >= 50
     done: dict[str, None] = {}
     for one in outcomes:
@@ -94,23 +99,24 @@ def test_a_machine_run_is_its_scenario_run() -> None:
 
 
 @pytest.mark.slow
-def test_user_operations_have_an_effect() -> None:
+def test_user_operations_have_an_effect(outcomes: list[Outcome]) -> None:
     """Apply, delete, scale and drain change objects, so their steps have evidence."""
     bit: dict[str, None] = {}
-    for one in collected(Everything):
+    for one in outcomes:
         bit |= dict.fromkeys(line["name"] for line in one.steps if line["status"] == "bit")
     assert {"apply", "delete", "scale", "drain"} <= set(bit)
 
 
 # -- planted bugs ------------------------------------------------------------------------------------------------------
 
+SLOWEST = "a workload that nobody may scale"
 BUGS: dict[str, dict[str, Any]] = {
     "a drain that a PDB blocks": {
         "manifests": BLOCKED,
         "faults": ("drain", "rollout", "leader-crash"),
         "finds": "KC203",
     },
-    "a workload that nobody may scale": {
+    SLOWEST: {
         "manifests": HEALTHY,
         "faults": ("scale", "rollout", "pod-kill"),
         "claim": lambda self: self.cluster.ready("Deployment/default/web") != 4,
@@ -154,7 +160,7 @@ def planted(name: str) -> type[ClusterMachine]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sorted(BUGS))
+@pytest.mark.parametrize("name", [*sorted(BUGS.keys() - {SLOWEST}), *soak(SLOWEST)])
 def test_planted_bugs_are_found_and_small(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each is found within forty examples, shrinks to at most three steps, and is reproduced by its scenario."""
     monkeypatch.chdir(tmp_path)
@@ -232,7 +238,7 @@ def shop(folder: Path, yaml: str, claim: str = "") -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("ci", [False, True])
+@pytest.mark.parametrize("ci", [*soak(False), True])
 def test_the_pytest_file_fails_until_the_bug_is_gone(tmp_path: Path, ci: bool) -> None:
     """The test, its saved files and `kchaos replay` all fail. With the manifest fixed, the tests pass."""
     shop(tmp_path, BLOCKED)

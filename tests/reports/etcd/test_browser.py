@@ -10,6 +10,7 @@ import pytest
 
 from kchaos.check.verdict import Verdict
 from kchaos.reports.etcd.page import html
+from tests.marks import soak
 from tests.reports.browser import Browser
 from tests.reports.etcdrun import etcd_result, etcd_run
 from tests.reports.hostile import NASTY
@@ -18,7 +19,7 @@ from tests.reports.test_browser import ALL_OPEN, OUTPUT_ELEMENT, script_output, 
 HOSTILE = "".join(NASTY)
 
 
-@pytest.fixture(scope="module", params=[Verdict.FAIL, Verdict.PASS, Verdict.UNKNOWN])
+@pytest.fixture(scope="module", params=[Verdict.FAIL, *soak(Verdict.PASS, Verdict.UNKNOWN)])
 def etcd_page(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     page = tmp_path_factory.mktemp("etcd") / "report.html"
     page.write_text(html(etcd_result(request.param, findings=2), etcd_run()), encoding="utf-8")
@@ -37,6 +38,12 @@ def hostile(tmp_path: Path) -> Path:
 def test_the_page_is_accessible(etcd_page: Path, tmp_path: Path, look: dict[str, Any]) -> None:
     """axe-core finds no violations for any verdict, in light mode, dark mode or at phone width."""
     assert violations(etcd_page, tmp_path, **look) == []
+
+
+@pytest.mark.needs("browser", "axe-core")
+@pytest.mark.parametrize("etcd_page", [Verdict.PASS, Verdict.UNKNOWN], indirect=True)
+def test_the_other_verdicts_are_accessible(etcd_page: Path, tmp_path: Path) -> None:
+    assert violations(etcd_page, tmp_path) == []
 
 
 @pytest.mark.needs("browser", "axe-core")

@@ -26,6 +26,7 @@ from kchaos.reports.etcd.timeline import draw_timeline
 from kchaos.reports.etcd.witness import NumberedOperation, clashes, draw_witnesses, witnesses
 from kchaos.reports.etcd.words import frequent
 from kchaos.reports.html_page import MAX_PAGE_BYTES
+from tests.marks import soak
 from tests.reports.etcdrun import MEMBERS, etcd_result, etcd_run, killed_often, lost_write
 from tests.reports.hostile import NASTY
 from tests.reports.test_html import ATTRIBUTES, DRAWN, TAGS, Page
@@ -80,7 +81,7 @@ def test_a_long_run_is_a_small_page(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("members", [("m1",), ("m1", "m2", "m3"), ("m1", "m2", "m3", "m4", "m5")])
+@pytest.mark.parametrize("members", [*soak(("m1",), ("m1", "m2", "m3")), ("m1", "m2", "m3", "m4", "m5")])
 def test_ten_thousand_kills_are_a_small_page(members: tuple[str, ...]) -> None:
     """Intervals narrower than a few pixels are merged, and every kill is still counted."""
     run, kills = killed_often(10_000, 600.0, members)
