@@ -10,20 +10,17 @@ from __future__ import annotations
 
 import re
 import threading
-import urllib.request
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
 
 from kchaos.real.cluster import LinkBytes
-from kchaos.real.probe import post
+from kchaos.real.probe import DIRECT, post
 
 TIMEOUT_S = 1.0
 _SAMPLE = re.compile(
     r'^etcd_network_peer_(sent|received)_bytes_total\{(?:To|From)="([0-9a-f]+)"\} (\S+)$', re.MULTILINE
 )
-# members are local: ignore proxy settings
-_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 Counts = Mapping[tuple[str, str], int]
 
 
@@ -75,7 +72,7 @@ class Traffic:
                 status = post(self._endpoints[name], "maintenance/status", {}, TIMEOUT_S)
                 self._ids[name] = f"{int(status['header']['member_id']):x}"
                 self._all_ids[name].add(self._ids[name])
-            with _OPENER.open(f"{base}/metrics", timeout=TIMEOUT_S) as response:
+            with DIRECT.open(f"{base}/metrics", timeout=TIMEOUT_S) as response:
                 now = parse(response.read().decode())
         except (OSError, HTTPException, ValueError):  # cut off, down, paused or starting: keep its last counts
             return

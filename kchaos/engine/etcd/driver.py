@@ -187,7 +187,8 @@ class _Driver:
         self.recorder.mark("versions", kchaos=__version__, **self._cluster.versions, **self._facts)
         for member in self._cluster.members:
             self.recorder.mark("member", member=member, event="started")
-        if any(step.do in OPERATION_S for step in self._scenario.steps):
+        has_operations = any(step.do in OPERATION_S for step in self._scenario.steps)
+        if has_operations:
             await asyncio.to_thread(Operator(self._target).found)
         async with AsyncExitStack() as stack:
             clients = {
@@ -206,7 +207,8 @@ class _Driver:
                 gate=self._target.gate,
             )
             poller = Poller(clients, self.recorder)
-            self.recorder.listeners.append(poller.on_entry)
+            if has_operations:
+                self.recorder.listeners.append(poller.on_entry)
             watchers = Watchers(
                 clients, self.recorder, seed=self._scenario.seed, keys=mix.names(), down=self._target.down
             )
@@ -219,7 +221,8 @@ class _Driver:
                     workload_task = group.create_task(workload.run(stop_workload))
                     group.create_task(watchers.watch_from_past(stop_workload))
                     group.create_task(self.members.monitor(stop_polling))
-                    group.create_task(self.members.follow_databases(stop_polling))
+                    if has_operations:
+                        group.create_task(self.members.follow_databases(stop_polling))
                     group.create_task(self._report_progress(workload, poller, stop_polling))
                     with ThreadPoolExecutor(1, "nemesis") as pool:
                         try:

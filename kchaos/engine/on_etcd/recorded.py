@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import re
 from collections.abc import Awaitable, Callable, Sequence
 
 from kchaos.engine.etcd.calls import Call, answered, labelled, unanswered
@@ -15,6 +14,7 @@ from kchaos.history.recorder import Recorder
 from kchaos.models.storage.connection import Change, Compacted, Snapshot, Transaction
 from kchaos.real.client import Client, Watch
 from kchaos.real.failures import CallError
+from kchaos.real.launch import numbers
 from kchaos.real.messages import EVERYTHING_AFTER, FIRST, Compare, Delete, Get, Put, Response, Target
 
 BYTES = "latin-1"
@@ -25,7 +25,7 @@ SNAPSHOT_TIMEOUT_S = 10.0
 
 def has_reliable_progress(version: str) -> bool:
     """Return whether Kubernetes asks this etcd for progress (storage/feature/feature_support_checker.go)."""
-    found = tuple(map(int, re.findall(r"\d+", version)[:3]))
+    found = numbers(version)
     return found >= (3, 5, 13) or (3, 4, 31) <= found < (3, 5)
 
 

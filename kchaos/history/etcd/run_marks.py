@@ -5,7 +5,6 @@ The marks are declared in :mod:`kchaos.history.etcd.run_format`.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from math import inf, nextafter
@@ -17,6 +16,7 @@ from kchaos.history.etcd.events import Event, Log, events_of, log_of
 from kchaos.history.etcd.operations import OP, Operation, Outcome, operation_of
 from kchaos.history.etcd.operator_marks import OperatorMarks
 from kchaos.history.record import Mark
+from kchaos.real.launch import numbers
 
 _CONFIRMS_LATE: Mapping[tuple[int, ...], tuple[int, ...]] = {(3, 4): (3, 4, 38), (3, 5): (3, 5, 22), (3, 6): (3, 6, 2)}
 """For each minor release of etcd, the first patch version that confirms watches late (see :func:`confirms_late`)."""
@@ -344,8 +344,8 @@ def confirms_late(version: str) -> bool:
 
     The list of versions comes from observed runs.
     """
-    numbers = tuple(int(one) for one in re.findall(r"\d+", version)[:3])
-    return len(numbers) == 3 and numbers >= _CONFIRMS_LATE.get(numbers[:2], (3, 7))
+    found = numbers(version)
+    return len(found) == 3 and found >= _CONFIRMS_LATE.get(found[:2], (3, 7))
 
 
 def majority_log(logs: Mapping[str, Log]) -> Log | None:
