@@ -151,7 +151,7 @@ class Cluster(Protocol):
         """Return running, paused or exited."""
 
     def disturbed(self, member: str) -> str:
-        """Return a message if another program or the kernel ended or paused a member, otherwise ""."""
+        """Return a message if another program, the kernel or a full disk ended or paused a member, otherwise ""."""
 
     def log(self, member: str) -> str:
         """Return a member's log, across all restarts."""

@@ -223,17 +223,27 @@ class Daemon:
         """Remove all that carries a label, ``key=value``: containers, then volumes and networks.
 
         One after another: while two containers leave one network, Docker before 20.10.27 may lock up for good (moby
-        issue 46661).
+        issue 46661). If Docker refuses to remove one, the rest is removed before that error is raised.
         """
         filters = {"label": label}
-        for container in self._do(
+        containers = self._do(
             "list containers", lambda: self.client.containers.list(all=True, filters=filters, ignore_removed=True)
+        )
+        networks = self._do("list networks", lambda: self.client.networks.list(filters=filters))
+        refusals = []
+        for what, remove in (
+            *(("container", partial(one.remove, force=True, v=True)) for one in containers),
+            *(("volume", partial(self.client.api.remove_volume, one["Name"])) for one in self._volumes(label)),
+            *(("network", one.remove) for one in networks),
         ):
-            self._do("remove a container", partial(_remove_if_present, partial(container.remove, force=True, v=True)))
-        for volume in self._volumes(label):
-            self.remove_volume(volume["Name"])
-        for network in self._do("list networks", lambda: self.client.networks.list(filters=filters)):
-            self._do("remove a network", partial(_remove_if_present, network.remove))
+            try:
+                self._do(f"remove a {what}", partial(_remove_if_present, remove))
+            except HarnessError as error:
+                if not isinstance(error.__cause__, APIError):  # a silent daemon would cost a timeout for each
+                    raise
+                refusals.append(error)
+        if refusals:
+            raise refusals[0]
 
     def remove_orphans(self) -> None:
         """Remove the leftovers of dead runs whose lease is in a folder that no run sweeps, or was deleted with it."""

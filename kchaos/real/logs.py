@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Any
 
 from kchaos.errors import HarnessError
@@ -30,6 +32,10 @@ _BENIGN = re.compile(
 _LEADER = re.compile(r"^\S+ became leader at term (\d+)")
 _CONFIGURATION = re.compile(r'switched to configuration voters=\(([\d ]*)\)(?: learners=\(([\d ]*)\))?"')
 _FULL = "no space left on device"
+_DISK_FULL = (
+    f"the disk that holds its data is full ({_FULL}); free some space, or set TMPDIR to a folder that has enough"
+)
+_LEAST_FREE_BYTES = 2**20
 _REMOVED = "the member has been permanently removed from the cluster"
 _BEGINS = ('"msg":"Running: "', '"msg":"configuring peer listeners"')
 TAKEN = "address already in use"
@@ -113,10 +119,7 @@ def reason(log: str) -> str:
     removed, lines = _REMOVED in last_start(log), lines[-60:]
     for line in reversed(lines):
         if _FULL in line:
-            return (
-                "the disk that holds its data is full (no space left on device); free some space, "
-                "or set TMPDIR to a folder that has enough"
-            )
+            return _DISK_FULL
         if TAKEN in line:
             found = re.search(r"listen tcp (\S+?): bind", line)
             return f"{found[1] if found else 'its port'} is taken by another program"
@@ -159,6 +162,11 @@ def outside(log: str) -> bool:
     """Return whether a member exited because of its environment: a full disk, or a port in use."""
     end = "\n".join(log.strip().splitlines()[-60:])
     return _FULL in end or TAKEN in end
+
+
+def ended_on_full_disk(member: str, log: Path) -> str:
+    """Return a message if the disk with an exited member's log is full, else "". Such a log may lack the reason."""
+    return f"etcd {member} has ended: {_DISK_FULL}" if shutil.disk_usage(log).free < _LEAST_FREE_BYTES else ""
 
 
 def disturbed(cluster: Cluster, member: str) -> str:

@@ -32,7 +32,7 @@ from kchaos.real.database_file import database_exists
 from kchaos.real.launch import Launch, Setup
 from kchaos.real.leases import Hook, Lease, remove, sweep
 from kchaos.real.links import ToxicLinks
-from kchaos.real.logs import TAKEN, exited, reason
+from kchaos.real.logs import TAKEN, ended_on_full_disk, exited, reason
 from kchaos.real.ports import HOST, Ports
 from kchaos.real.startup import STARTED, not_serving, reads
 from kchaos.real.toxiproxy import Toxiproxy
@@ -293,6 +293,8 @@ class ProcessCluster(Base):
             self._check_not_stopping()
             for name, member in tuple(waiting.items()):
                 if member.process is not None and member.process.poll() is not None:
+                    if full := ended_on_full_disk(name, member.log):
+                        raise HarnessError(full)
                     self._ended(f"etcd {name}", name)
                 if good(member):
                     del waiting[name]
@@ -372,7 +374,8 @@ class ProcessCluster(Base):
                     log.seek(before)
                     text = log.read().decode(errors="replace")
                 if ended:
-                    raise exited(member, text)
+                    full = ended_on_full_disk(member, found.log)
+                    raise HarnessError(full) if full else exited(member, text)
                 return STARTED in text
 
             with suppress(TimeoutError):  # much data or a slow machine: callers check whether it serves
@@ -426,7 +429,7 @@ class ProcessCluster(Base):
             found, process = self._member(member), self._process(member)
             code = process.poll()
             if code is not None:
-                return "" if found.killed else from_outside(member, code)
+                return "" if found.killed else from_outside(member, code) or ended_on_full_disk(member, found.log)
             with suppress(psutil.NoSuchProcess):
                 if not found.paused and psutil.Process(process.pid).status() == psutil.STATUS_STOPPED:
                     return paused_from_outside(member)

@@ -2,8 +2,8 @@
 
 The API is https://github.com/Shopify/toxiproxy#http-api. Built on toxiproxy-python 0.1.1, with these workarounds:
 
-- The library keeps host and port on a class that all servers share. Each :class:`Toxiproxy` subclasses ``APIConsumer``
-  and avoids the library's ``Toxiproxy`` and ``Proxy``, whose methods call the shared class.
+- The library keeps host and port on a class that all servers share, and obeys the user's proxy settings. So requests
+  are sent from here, and the library checks and represents the answers.
 - It sets no timeout. Each call here passes one.
 - It treats HTTP 500 as success, which ends in a KeyError. Here the status is checked and Toxiproxy's error is reported.
 - It updates proxies and toxics with POST, deprecated since Toxiproxy 2.6. Here PATCH is used.
@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import requests
-from toxiproxy.api import APIConsumer, validate_response
+from toxiproxy.api import validate_response
 from toxiproxy.exceptions import InvalidToxic, NotFound, ProxyExists
 from toxiproxy.toxic import Toxic
 
@@ -26,7 +26,6 @@ TIMEOUT_S = 20.0
 """A call takes milliseconds, but removing a toxic from a closing connection 5 s per packet (toxic.go, WriteOutput)."""
 OLDEST = (2, 6)
 """The first version that supports PATCH."""
-_DIRECT = {"no_proxy": "*"}  # the server is local: ignore proxy settings
 _SAMPLE = re.compile(r"^toxiproxy_proxy_(received|sent)_bytes_total\{([^}]*)\} (\S+)$", re.MULTILINE)
 _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
 
@@ -53,19 +52,14 @@ class Toxiproxy:
     def __init__(self, host: str, port: int, timeout_s: float = TIMEOUT_S) -> None:
         self.address = f"{host}:{port}"
         self._timeout_s = timeout_s
-        self._api: Any = type("Consumer", (APIConsumer,), {"host": host, "port": port})
 
     def _ask(self, verb: str, path: str, json: Any = None) -> requests.Response:
-        options: dict[str, Any] = {"timeout": self._timeout_s, "proxies": _DIRECT}
         try:
-            if verb == "GET":
-                response = self._api.get(path, **options)
-            elif verb == "DELETE":
-                response = self._api.delete(path, **options)
-            elif verb == "POST":
-                response = self._api.post(path, json=json, **options)
-            else:  # the library has no PATCH
-                response = validate_response(requests.patch(f"http://{self.address}{path}", json=json, **options))
+            with requests.Session() as session:
+                # The server is local. Not `no_proxy`: requests puts that into os.environ, under other threads' feet.
+                session.trust_env = False
+                response = session.request(verb, f"http://{self.address}{path}", json=json, timeout=self._timeout_s)
+            validate_response(response)
         except (InvalidToxic, NotFound, ProxyExists) as error:
             raise HarnessError(
                 f"Toxiproxy at {self.address} refused {verb} {path}: {_error_text(error.args[0])}"
@@ -83,7 +77,7 @@ class Toxiproxy:
                 f"Toxiproxy at {self.address} failed {verb} {path}: {_error_text(response.content)} "
                 f"(HTTP {response.status_code})"
             )
-        return response  # type: ignore[no-any-return]  # the library is untyped
+        return response
 
     def version(self) -> str:
         """Return the server's version, such as ``2.12.0``, or ``git`` for an unnumbered build from source.

@@ -39,6 +39,8 @@ def test_no_write_without_a_quorum_and_everything_goes_on_from_etcd_alone():
         control, recorder = session.control, session.cluster.recorder
         session.inject(step("api-clients", "cluster"))
         session.advance(10)
+        while session.t < 300 and not list(recorder.so_far().marks("api-write")):
+            session.advance(session.t + 1)
         killed = [session.inject(step("etcd-kill", member)) for member in ("m1", "m2")]
         while session.etcd.faults.busy:
             session.advance(session.t + 1)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 
@@ -16,3 +16,10 @@ def small_disk(folder: Path, megabytes: int) -> Iterator[None]:
         yield
     finally:
         subprocess.run(["umount", folder], check=True)
+
+
+def fill(file: Path) -> None:
+    """Add empty lines to a file until its disk is full."""
+    with suppress(OSError), file.open("ab") as filler:
+        while True:
+            filler.write(b"\n" * 2**20)

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from kchaos.real.daemon import OWNER, RUN, owner
+from kchaos.real.daemon import OWNER, RUN, Daemon, owner
 
 real = pytest.mark.needs("docker", "images")
 PLACE = "KCHAOS_TEST_PLACE"
@@ -73,11 +74,11 @@ def runs(home: Path) -> list[str]:
 
 @contextmanager
 def started_program(home: Path) -> Iterator[subprocess.Popen[str]]:
+    """Run :data:`PROGRAM`, and remove what it leaves, also if the test fails. pytest captures and shows its stderr."""
     environ = {**os.environ, "XDG_STATE_HOME": str(home.parent.parent)}
     program = subprocess.Popen(
         [sys.executable, "-c", PROGRAM],
         stdout=subprocess.PIPE,
-        stderr=subprocess.DEVNULL,
         text=True,
         encoding="utf-8",
         env=environ,
@@ -89,3 +90,5 @@ def started_program(home: Path) -> Iterator[subprocess.Popen[str]]:
         program.wait()
         assert program.stdout is not None
         program.stdout.close()
+        with closing(Daemon()) as daemon:
+            daemon.remove(f"{OWNER}={socket.gethostname()}:{program.pid}")

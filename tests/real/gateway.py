@@ -44,12 +44,20 @@ def applied(cluster: Cluster, member: str) -> int:
 
 
 def leader(cluster: Cluster) -> str:
-    """Return the member that reports itself as leader."""
-    statuses = {name: ask(cluster, name, "maintenance/status") for name in cluster.members}
-    return next(name for name, one in statuses.items() if one["header"]["member_id"] == one.get("leader"))
+    """Return the member that all follow. After a fault, or on a busy machine, that means waiting for an election."""
+    found: list[str] = []
+
+    def agreed() -> bool:
+        statuses = {name: ask(cluster, name, "maintenance/status") for name in cluster.members}
+        followed = {one.get("leader") for one in statuses.values()}
+        found.extend(name for name, one in statuses.items() if followed == {one["header"]["member_id"]})
+        return bool(found)
+
+    until(agreed, "all members follow one leader")
+    return found[0]
 
 
-def until(ready: Callable[[], bool], what: str, within_s: float = 30.0) -> None:
+def until(ready: Callable[[], bool], what: str, within_s: float = 60.0) -> None:
     """Wait for a condition, with a generous timeout for slow machines."""
     end = time.monotonic() + within_s
     while not ready():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import signal
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -13,42 +14,43 @@ from kchaos.real.backends import cluster_of
 from kchaos.real.containers import ContainerCluster
 from kchaos.real.daemon import OWNER, RUN
 from tests.conftest import tool
+from tests.marks import soak
 from tests.real.dockers import docker, left, real, refusing, runs, started_program
 from tests.real.gateway import until
 
 
 @real
-def test_ctrl_c_at_any_moment_of_the_start_leaves_nothing(home: Path) -> None:
-    for after_s in (0.0, 0.15, 0.4, 0.8, 1.2, 1.6):
-        with started_program(home) as program:
-            assert program.stdout is not None
-            assert program.stdout.readline() == "starting\n"
-            until(lambda: bool(runs(home)) or program.poll() is not None, "the run has begun")
-            (run,) = runs(home)
-            time.sleep(after_s)
-            program.send_signal(signal.SIGINT)
-            assert program.wait(60) != 0
-        assert (left(run), runs(home)) == ([], []), after_s
+@pytest.mark.parametrize("after_s", [0.0, 0.4, 1.2, *soak(0.15, 0.8, 1.6)])
+def test_ctrl_c_at_any_moment_of_the_start_leaves_nothing(home: Path, after_s: float) -> None:
+    with started_program(home) as program:
+        assert program.stdout is not None
+        assert program.stdout.readline() == "starting\n"
+        until(lambda: bool(runs(home)) or program.poll() is not None, "the run has begun")
+        (run,) = runs(home)
+        time.sleep(after_s)
+        program.send_signal(signal.SIGINT)
+        assert program.wait(60) != 0
+        assert (left(run), runs(home)) == ([], [])
 
 
-def killed(home: Path) -> str:
-    """Kill a program that has started its containers; return its run."""
+@pytest.fixture
+def killed(home: Path) -> Iterator[str]:
+    """Kill a program that has started its containers; yield its run."""
     with started_program(home) as program:
         assert program.stdout is not None
         assert [program.stdout.readline(), program.stdout.readline()] == ["starting\n", "started\n"]
         (run,) = runs(home)
         program.kill()
         program.wait()
-    return run
+        yield run
 
 
 @real
-def test_what_a_killed_run_left_is_removed_by_the_next(home: Path) -> None:
-    run = killed(home)
-    assert len(left(run)) == 10
+def test_what_a_killed_run_left_is_removed_by_the_next(home: Path, killed: str) -> None:
+    assert len(left(killed)) == 10
     with ContainerCluster(1):
-        assert left(run) == []
-        assert run not in runs(home)
+        assert left(killed) == []
+        assert killed not in runs(home)
     assert runs(home) == []
 
 
@@ -61,32 +63,33 @@ def test_a_run_killed_while_it_starts_is_removed_by_the_next(home: Path) -> None
         (run,) = runs(home)
         program.kill()
         program.wait()
-    time.sleep(2)  # let the daemon finish the last request, since a sweep finds only what exists
-    with ContainerCluster(1):
-        assert (left(run), run in runs(home)) == ([], False)
+        before = None
+        while before != (before := left(run)):  # a sweep finds only what exists, so let the daemon finish its requests
+            time.sleep(4)
+        with ContainerCluster(1):
+            assert (left(run), run in runs(home)) == ([], False)
 
 
 @refusing
 @real
 @pytest.mark.needs("etcd", "toxiproxy")
 def test_a_process_run_removes_leftover_containers_if_docker_is_available(
-    home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, killed: str
 ) -> None:
-    run = killed(home)
     with monkeypatch.context() as without:
         without.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
         cluster = cluster_of("process", 1, binary=tool("etcd"))
         cluster.start()
         cluster.stop()
-    assert (len(left(run)), runs(home)) == (10, [run])
+    assert (len(left(killed)), runs(home)) == (10, [killed])
     cluster = cluster_of("process", 1, binary=tool("etcd"))
     cluster.start()
     cluster.stop()
-    assert (left(run), runs(home)) == ([], [])
+    assert (left(killed), runs(home)) == ([], [])
 
 
 @real
-@pytest.mark.parametrize("lies", ["elsewhere", "gone"])
+@pytest.mark.parametrize("lies", [*soak("elsewhere"), "gone"])
 def test_leftovers_are_removed_even_if_their_lease_is_elsewhere_or_gone(
     home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lies: str
 ) -> None:

@@ -122,8 +122,8 @@ def test_a_deleted_database_is_seen_also_after_a_member_that_hung(
     monkeypatch.setattr(containers, "STOPS_WITHIN_S", 0.1)
     assert not one.shut_down("m1")
     assert (one.state("m1"), one.database_exists("m1")) == ("exited", None)
-    one.restart("m1")
-    until(lambda: one.database_exists("m1") is True, "it has opened its database")
+    start(one, "m1")  # until it serves, it may still need the file by its name
+    assert one.database_exists("m1") is True
     (pid,) = docker("inspect", "--format", "{{.State.Pid}}", name)
     Path(f"/proc/{pid}/root{containers.DATA}/member/snap/db").unlink()
     with monkeypatch.context() as patch:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,8 @@ from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real import images
 from kchaos.real.container_images import etcd_version
 from kchaos.real.containers import ContainerCluster
+from kchaos.real.daemon import Daemon
+from kchaos.real.leases import sweep
 from kchaos.real.ports import HOST
 from tests.real.dockers import ABSENT, docker, left, owned, real, runs
 from tests.real.gateway import get, put, until, writes
@@ -130,6 +133,30 @@ def test_a_start_that_fails_says_why_and_leaves_nothing(
         cluster.start()
     assert (owned(), runs(home)) == ([], [])
     cluster.stop()
+
+
+@real
+def test_an_unexpected_error_in_a_start_leaves_nothing(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kchaos.real.toxiproxy.Toxiproxy.create", lambda *_: {}["unexpected"])
+    with pytest.raises(KeyError, match="unexpected"):
+        ContainerCluster(1, clients={"api": ["m1"]}).start()
+    assert (owned(), runs(home)) == ([], [])
+
+
+@real
+def test_a_stop_that_fails_leaves_only_what_docker_refuses_to_remove(one: ContainerCluster, home: Path) -> None:
+    (run,) = runs(home)
+    volume = f"kchaos-{run}-m1-disk-1"
+    (holder,) = docker("create", "--volume", f"{volume}:/held", images.ETCD)
+    try:
+        with pytest.raises(HarnessError, match=r"could not remove a volume: .*in use"):
+            one.stop()
+        assert (left(run), runs(home)) == ([volume], [run])
+    finally:
+        docker("rm", holder)
+        with closing(Daemon()) as daemon:
+            sweep(hook=daemon.remove)
+    assert (left(run), runs(home)) == ([], [])
 
 
 @pytest.mark.parametrize("size", [0, 2, 4, 7])

@@ -50,10 +50,13 @@ def test_a_daemon_that_stops_in_the_middle_is_named_and_the_next_run_cleans_up(
 def test_a_daemon_that_hangs_is_given_up(
     home: Path, relay: docker_socket.Relay, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(docker_daemon, "TIMEOUT_S", 10.0)
+    monkeypatch.setattr(docker_daemon, "TIMEOUT_S", 70.0)  # not the library's default
     cluster = ContainerCluster(1)
     cluster.start()
     (run,) = runs(home)
+    api = cluster._docker().client.api
+    assert api.timeout == 70.0
+    api.timeout = 1.0  # only now, because a start may be slow
     relay.hold()
     with pytest.raises(
         HarnessError, match=r"the Docker daemon no longer answers: it could not list containers .*timed out"

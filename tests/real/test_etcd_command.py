@@ -24,7 +24,7 @@ from kchaos.history.record import load
 from kchaos.real.leases import MARK, home
 from tests.conftest import tool
 from tests.history.etcd.declared_marks import assert_declared
-from tests.real.disks import small_disk
+from tests.real.disks import fill, small_disk
 from tests.real.dockers import docker, runs
 
 REAL = pytest.mark.needs("etcd", "toxiproxy")
@@ -101,7 +101,7 @@ def in_chaos(
     working: set[str] = set()
     while len(working) < members:
         assert time.monotonic() < until, "the run's workload did not begin within two minutes"
-        assert run.poll() is None, "the run ended before it was in chaos"
+        assert run.poll() is None, f"the run ended before it was in chaos: {run.communicate()}"
         for one in where(run):
             request = urllib.request.Request(f"http://{one}/v3/maintenance/status", b"{}")
             # it may be being killed or started
@@ -310,12 +310,11 @@ def test_a_member_that_someone_else_kills_ends_the_run_and_is_no_finding(backend
 @pytest.mark.parametrize("faults", ["kill-loop", "none"])
 def test_a_disk_that_fills_up_in_the_middle_is_no_finding(faults: str, place: Path) -> None:
     """etcd exits by design on its next write or start. The run is still saved, because it is on another disk."""
-    with small_disk(place / "tmp", 90):
+    # Room for both WAL files of 64 MB. A failing attempt at the second fills the disk for a moment of the start.
+    with small_disk(place / "tmp", 200):
         with start("--members", "1", "--budget", "60s", "--faults", faults) as process:
             in_chaos(process, 1)
-            with suppress(OSError), (place / "tmp" / "filler").open("wb") as filler:
-                while True:
-                    filler.write(bytes(1 << 20))
+            fill(place / "tmp" / "filler")
             _, errors = process.communicate(timeout=180)
         (place / "tmp" / "filler").unlink()
         assert left(place) == []

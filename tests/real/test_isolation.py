@@ -22,6 +22,14 @@ BACKENDS = [
     pytest.param("process", marks=pytest.mark.needs("etcd", "toxiproxy")),
     pytest.param("containers", marks=pytest.mark.needs("docker", "images")),
 ]
+CONTAINERS_IN_SOAK = [BACKENDS[0], pytest.param("containers", marks=[*BACKENDS[1].marks, pytest.mark.soak])]
+"""The backends share the code for links, and containers start slowly. So CI tries them only where the wiring counts."""
+on_both_backends = pytest.mark.parametrize("backend", BACKENDS)
+
+
+@pytest.fixture(params=CONTAINERS_IN_SOAK)
+def backend(request: pytest.FixtureRequest) -> str:
+    return request.param
 
 
 def cluster_of(backend: str, size: int) -> Cluster:
@@ -30,9 +38,9 @@ def cluster_of(backend: str, size: int) -> Cluster:
     return ProcessCluster(size, str(tool("etcd")), toxiproxy=str(tool("toxiproxy")))
 
 
-@pytest.fixture(params=BACKENDS)
-def three(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    cluster = cluster_of(request.param, 3)
+@pytest.fixture
+def three(backend: str) -> Iterator[Cluster]:
+    cluster = cluster_of(backend, 3)
     try:
         cluster.start()
         yield cluster
@@ -40,9 +48,9 @@ def three(request: pytest.FixtureRequest) -> Iterator[Cluster]:
         cluster.stop()
 
 
-@pytest.fixture(params=BACKENDS)
-def five(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    cluster = cluster_of(request.param, 5)
+@pytest.fixture
+def five(backend: str) -> Iterator[Cluster]:
+    cluster = cluster_of(backend, 5)
     try:
         cluster.start()
         yield cluster
@@ -102,15 +110,16 @@ def test_a_leader_that_is_cut_off_is_replaced_and_its_writes_fail(three: Cluster
     old = leader(three)
     rest = others(three, old)
     undo = three.links.cut(isolate(old, three.members))
-    until(lambda: any(writes(three, name) for name in rest), "the others take writes")
+    until(lambda: all(writes(three, name) for name in rest), "the others take writes")
     assert not writes(three, old)
     before = settled(three, old)[old]
-    write(three, next(name for name in rest if writes(three, name)))
+    write(three, rest[0])
     assert applied(three, old) == before
     undo()
     caught_up(three)
 
 
+@on_both_backends
 def test_what_is_added_on_links_to_a_member_that_is_down_is_changed_and_undone_at_once(three: Cluster) -> None:
     """Toxiproxy removes no proxy while it dials, so a member that is down must refuse connections at once."""
     pairs = [("m1", "m2"), ("m2", "m1"), ("m3", "m2")]
@@ -130,6 +139,7 @@ def test_what_a_leader_sends_to_one_member_is_lost_one_way(three: Cluster) -> No
     check_cut(three, one_way((leads,), (victim,)), leads, (victim,))
 
 
+@on_both_backends
 def test_what_a_member_sends_is_lost_one_way_and_what_it_is_sent_arrives(three: Cluster) -> None:
     """The victim applies all writes, but etcd's counters show that nothing arrives from it."""
     leads = leader(three)
@@ -149,6 +159,7 @@ def test_a_bridge_carries_nothing_across(five: Cluster) -> None:
     check_cut(five, bridge((leads, a), middle, (b, c)), leads, (b, c))
 
 
+@on_both_backends
 def test_on_a_ring_the_leader_reaches_its_neighbours_only(five: Cluster) -> None:
     leads = leader(five)
     at = five.members.index(leads)
@@ -198,6 +209,7 @@ def test_cutting_and_healing_again_and_again_leaves_links_that_work(three: Clust
     caught_up(three)
 
 
+@on_both_backends
 def test_a_paused_member_whose_connections_are_full_can_be_cut_off(three: Cluster) -> None:
     """Toxiproxy blocks forever when it adds a toxic to an unread connection, unless that is closed first."""
     leads = leader(three)

@@ -19,11 +19,12 @@ import pytest
 
 from kchaos.errors import HarnessError, InvalidScenario
 from kchaos.real import binaries
+from kchaos.real.cluster import MemberExited
 from kchaos.real.leases import home, sweep
-from kchaos.real.logs import elections
+from kchaos.real.logs import disturbed, elections
 from kchaos.real.processes import ProcessCluster
 from tests.conftest import ROOT, tool
-from tests.real.disks import small_disk
+from tests.real.disks import fill, small_disk
 from tests.real.gateway import applied, caught_up, get, leader, put, until, writes
 
 needs = pytest.mark.needs("etcd", "toxiproxy")
@@ -208,16 +209,17 @@ def test_logs_are_kept(cluster: ProcessCluster, tmp_path: Path) -> None:
 
 
 @needs
-def test_a_member_that_exits_at_once_is_reported_with_its_last_words(cluster: ProcessCluster, tmp_path: Path) -> None:
+def test_a_member_that_exits_at_once_is_reported_with_its_last_words(
+    cluster: ProcessCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kchaos.real.processes.RECOVERS_WITHIN_S", 60.0)
     cluster.kill("m3")
     (database,) = (tmp_path / "temp").glob("*/m3/member/snap/db")
     database.write_bytes(os.urandom(8192) + database.read_bytes()[8192:])
     with pytest.raises(
         HarnessError, match="etcd m3 exits at once when it is started again: failed to open database: invalid database"
     ):
-        for _ in range(10):  # on a slow machine the exit may come after restart() returns
-            cluster.restart("m3")
-            until(lambda: cluster.state("m3") == "exited", "it ends")
+        cluster.restart("m3")
     assert cluster.state("m3") == "exited"
 
 
@@ -317,9 +319,9 @@ def test_a_flag_that_etcd_does_not_know_is_reported_in_its_words(tmp_path: Path)
 
 @needs
 def test_a_member_that_never_serves_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kchaos.real.processes.READY_WITHIN_S", 2.0)
+    monkeypatch.setattr("kchaos.real.processes.READY_WITHIN_S", 6.0)  # the others must start within it
     slow = program(tmp_path, f'#!/bin/sh\ncase "$*" in *"--name m2"*) exec sleep 60;; esac\nexec {tool("etcd")} "$@"\n')
-    with pytest.raises(HarnessError, match=r"etcd m2 is not serving 2 s after its start"):
+    with pytest.raises(HarnessError, match=r"etcd m2 is not serving 6 s after its start"):
         ProcessCluster(3, slow, toxiproxy=str(tool("toxiproxy"))).start()
     nothing_left(tmp_path / "temp")
 
@@ -335,6 +337,27 @@ def test_a_full_disk_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         with pytest.raises(HarnessError, match=r"the disk that holds its data is full \(no space left on device\)"):
             new_cluster().start()
         nothing_left(small)
+
+
+@needs
+@pytest.mark.needs("mount")
+def test_a_disk_that_is_too_full_for_the_log_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kchaos.real.processes.RECOVERS_WITHIN_S", 60.0)
+    temp = tmp_path / "temp"
+    with small_disk(temp, 200), new_cluster(1) as cluster:
+        until(lambda: any(one.stat().st_size for one in temp.glob("*/m1/member/wal/*.tmp")), "the next WAL file exists")
+        cluster.pause("m1")
+        fill(temp / "filler")
+        fill(next(temp.glob("*/m1.log")))  # the rest of its last block
+        cluster.resume("m1")
+        with contextlib.suppress(OSError):  # it may exit before it answers
+            put(cluster, "m1", "k", "v" * 500_000)
+        until(lambda: cluster.state("m1") == "exited", "it ends")
+        assert "no space" not in cluster.log("m1")
+        assert "the disk that holds its data is full" in disturbed(cluster, "m1")
+        with pytest.raises(HarnessError, match="the disk that holds its data is full") as caught:
+            cluster.restart("m1")
+        assert not isinstance(caught.value, MemberExited)
 
 
 # signals

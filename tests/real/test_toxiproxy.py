@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import socketserver
 import threading
@@ -9,6 +10,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from types import MappingProxyType
 
 import pytest
 
@@ -169,7 +171,7 @@ def test_what_a_timeout_toxic_drops_was_received_and_not_sent(proxied: tuple[Tox
     api.add_toxic("p", "cut", "timeout", "upstream", {"timeout": 0})
     with dialled(proxy) as connection:
         connection.sendall(b"x" * 500)
-        time.sleep(0.1)
+        time.sleep(1)  # nothing shows when Toxiproxy has read them
         api.remove_toxic("p", "cut")
         assert connection.recv(10) == b""  # closed, since it has lost data
     until(lambda: api.passed().get(("p", "upstream")) == (before.received + 500, before.sent), "held bytes are counted")
@@ -241,7 +243,9 @@ def test_a_proxy_of_the_users_environment_is_not_asked(
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")
     monkeypatch.delenv("NO_PROXY", raising=False)
     monkeypatch.delenv("no_proxy", raising=False)
-    assert servers[0].api.version()
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "environ", MappingProxyType(os.environ))  # a change would break threads that read it
+        assert servers[0].api.version()
 
 
 @contextmanager
