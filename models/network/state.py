@@ -127,6 +127,8 @@ class NodeNetwork:
 
     def _sync(self, name: str) -> None:
         self._due.pop(name, None)
+        if name not in self.peers:
+            return
         if not self._reachable(name):
             self.sync_later(name, RETRY_S)
             return
@@ -149,6 +151,14 @@ class NodeNetwork:
         self.touched = True
         self.invalidate()
         self.record_changes()
+
+    def forget(self, name: str) -> None:
+        """Drop the tables of a machine that was removed."""
+        self.peers.pop(name, None)
+        self.home.pop(name, None)
+        if self._recorded.pop(name, None):
+            self._mark("overlay", node=name, wrong=[])
+        self.invalidate()
 
     def invalidate(self) -> None:
         """Clear the cached paths after a table has changed."""

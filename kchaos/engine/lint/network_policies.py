@@ -100,7 +100,7 @@ def _behind(world: _World, service: Obj) -> list[Pods]:
     return [one for one in world.pods if one.space == space and fits(one.labels) and not one.spec.get("hostNetwork")]
 
 
-def _ports(service: Obj, pods: Pods, wanted: int | None = None) -> list[Port]:
+def service_ports_of(service: Obj, pods: Pods, wanted: int | None = None) -> list[Port]:
     """Return the ports of pods that a Service (or one of its ports) leads to."""
     out: list[Port] = []
     declared = list(serving_ports(pods))
@@ -122,7 +122,7 @@ def _names(policies: Sequence[Obj]) -> str:
     return f"NetworkPolic{'y' if len(names) == 1 else 'ies'} {', '.join(names[:3])}{' …' if len(names) > 3 else ''}"
 
 
-def _verb(policies: Sequence[Obj], verb: str) -> str:
+def with_verb(policies: Sequence[Obj], verb: str) -> str:
     """Return the names of the policies, followed by the verb in singular or plural."""
     subject = _names(policies)
     return f"{subject} {verb}{'s' if subject.startswith('NetworkPolicy ') else ''}"
@@ -159,7 +159,7 @@ def _peers(world: _World, service: Obj) -> list[Obj] | None:
     found = [
         admits(world.policies, _subject(one), ports)
         for one in _behind(world, service)
-        if (ports := _ports(service, one))
+        if (ports := service_ports_of(service, one))
     ]
     if not found or any(peers is None for peers in found):
         return None
@@ -167,13 +167,13 @@ def _peers(world: _World, service: Obj) -> list[Obj] | None:
 
 
 def _admitted(world: _World, service: Obj, peers: list[Obj]) -> Iterator[Note]:
-    behind = [(one, _ports(service, one)) for one in _behind(world, service)]
+    behind = [(one, service_ports_of(service, one)) for one in _behind(world, service)]
     space, name = service["metadata"].get("namespace", ""), service["metadata"].get("name", "")
     bound = [policy for policy in world.policies if any(_selects(policy, one) for one, _ in behind)]
     numbers = ", ".join(dict.fromkeys(str(port.number) for _, ports in behind for port in ports))
     if not peers:
         text = (
-            f"Service {name} admits no client: {_verb(bound, 'block')} all traffic to port {numbers} of its pods; "
+            f"Service {name} admits no client: {with_verb(bound, 'block')} all traffic to port {numbers} of its pods; "
             f"no requests are sent to it"
         )
         hint = "add an ingress rule for its clients and this port, or leave the Service out"
@@ -278,7 +278,7 @@ def _blocked_dns(world: _World, callers: Sequence[tuple[Pods, list[ServiceRef]]]
         listed = ", ".join([*what][:3]) + (f" and {len(what) - 3} more" if len(what) > 3 else "")
         more = f" and {len(who) - 1} more look" if len(who) > 1 else " looks"
         text = (
-            f"{next(iter(who))}{more} up names ({listed}), and {_verb(policies, 'block')} DNS queries (UDP 53): "
+            f"{next(iter(who))}{more} up names ({listed}), and {with_verb(policies, 'block')} DNS queries (UDP 53): "
             f"no name resolves"
         )
         hint = "add an egress rule for port 53, protocol UDP and TCP, to kube-system"
@@ -308,7 +308,7 @@ def _consumer(
             name = one.service.partition("/")[2] + (f":{one.port}" if one.port else "")
             text = (
                 f"{pods.display_name} calls Service {name} ({manifest.file}:{manifest.at(one.path)}), "
-                f"and {_verb(blocked, 'block')} it"
+                f"and {with_verb(blocked, 'block')} it"
             )
             hint = "allow it: ingress for the Service's pods, or egress for the calling pods"
             yield from _note(world, "warning", blocked, text, hint, about)
@@ -320,7 +320,7 @@ def _blocked(world: _World, pods: Pods, named: ServiceRef) -> list[Obj]:
     found: list[Obj] = []
     behind = _behind(world, service)
     for one in behind:
-        ports = _ports(service, one, named.port)
+        ports = service_ports_of(service, one, named.port)
         blocking = blocks(world.policies, _subject(pods), _subject(one), ports, world.spaces) if ports else []
         if not blocking:
             return []

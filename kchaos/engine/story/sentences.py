@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from kchaos.check.property import Context
 from kchaos.engine.story.packets import Losses, failed_lookups, lost_paths
 from kchaos.engine.story.related_objects import WORKLOADS
+from kchaos.engine.story.sites import Sites
 from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import condition, ready, terminating
@@ -20,6 +21,7 @@ from kchaos.properties.common import workload_of
 LONGEST = 28
 """Most sentences in a story. The middle of a longer one is left out."""
 _WHO = {
+    "cluster-autoscaler": "the node autoscaler",
     "kubelet": "the kubelet",
     "scheduler": "the scheduler",
     "user": "the user",
@@ -93,6 +95,7 @@ class _StoryBuilder:
         self._kinds = kinds
         self._serving: dict[str, int] = {}
         self._losses = Losses()
+        self._sites = Sites(run, about, self._chaos_s)
         self._refusals: dict[str, None] = {}
 
     def describe(self) -> Iterator[Sentence]:
@@ -104,7 +107,7 @@ class _StoryBuilder:
             else:
                 yield from self._mark(entry)
             self._view.apply(entry)
-        for text in self._losses.describe(self._zones()):
+        for text in (*self._losses.describe(self._zones()), *self._sites.totals(self._end_s)):
             yield Sentence(self._end_s - self._chaos_s, f"in total, {text}")
 
     # -- the scene -----------------------------------------------------------------------------------------------------
@@ -183,6 +186,12 @@ class _StoryBuilder:
                 )
         elif mark.what == "traffic" and t >= 0 and self._reports_traffic(data["service"]):
             self._losses.add(data, self._chaos_s)
+        elif mark.what == "site":
+            yield from (Sentence(t, f"{what}:|{host}", what) for what, host in self._sites.site(mark))
+        elif mark.what == "entrance" and t >= 0:
+            yield from (Sentence(t, text) for text in self._sites.entrance(data))
+        elif mark.what == "node-scaling" and t >= 0:
+            yield Sentence(t, data["words"])
         elif mark.what == "corruption":
             yield Sentence(t, _corruption(data))
         elif mark.what == "call":
@@ -256,6 +265,8 @@ class _StoryBuilder:
             yield from self._pod(entry, t)
 
     def _node(self, entry: Write, t: float) -> Iterator[Sentence]:
+        if entry.type != "MODIFIED" or entry.actor == "cluster-autoscaler":
+            return  # its marks tell of new and removed nodes
         old = condition(entry.prev, "Ready") if entry.prev is not None else None
         new = condition(entry.obj, "Ready")
         name = entry.obj["metadata"]["name"]

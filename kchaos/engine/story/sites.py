@@ -1,0 +1,83 @@
+"""Tells which hosts were down, and what they and load balancers lost."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from kchaos.engine.story.packets import LISTED
+from kchaos.engine.story.related_objects import RelatedObjects
+from kchaos.history.record import Mark, Run
+from kchaos.history.view import View
+from kchaos.models.entrance.legs import DEAD_NODE, NO_LOCAL_POD
+from kchaos.models.entrance.routes import describe_hosts
+from kchaos.properties.sites import ALL
+
+_WRONG_NODES = {NO_LOCAL_POD: "whose last pod has left", DEAD_NODE: "that is down or cut off"}
+
+
+class Sites:
+    """Follows the ``site`` and ``entrance`` marks that concern the object ``about``."""
+
+    def __init__(self, run: Run, about: str, chaos_s: float) -> None:
+        view = View(run.header.initial)
+        self._related = RelatedObjects(view, about)
+        for pod in view.table("pods").values():
+            self._related.pod(pod)
+        self._chaos_s = chaos_s
+        self._broken: dict[str, float] = {}
+        """The share that each host lost even before chaos."""
+        self._open: dict[str, tuple[float, float, float]] = {}
+        """Since when a host loses which share, at which rate."""
+        self._totals: dict[str, tuple[float, float]] = {}
+        """Seconds with losses and lost requests, by host."""
+        self._down: set[str] = set()
+        self._told: dict[str, list[str]] = {}
+
+    def site(self, mark: Mark) -> Iterator[tuple[str, str]]:
+        """Yield (what happened, host) if a host goes down or comes back."""
+        host, share = mark.data["host"], sum(mark.data["lost"].values())
+        if mark.t < self._chaos_s:
+            self._broken[host] = share
+            return
+        self._close(host, mark.t)
+        added = share - self._broken.get(host, 0.0)
+        if added > 1 - ALL and any(map(self._concerns, mark.data["at"])):
+            self._open[host] = (mark.t, added, mark.data["rate"])
+            if share >= ALL and host not in self._down:
+                self._down.add(host)
+                yield "down for users", describe_hosts([host])
+        if share < ALL and host in self._down:
+            self._down.remove(host)
+            yield "up again for users", describe_hosts([host])
+
+    def entrance(self, data: Mapping[str, Any]) -> Iterator[str]:
+        """Yield a sentence if a load balancer begins to use a node in vain."""
+        service = data["service"]
+        before, self._told[service] = self._told.get(service, []), list(data["lost"])
+        for why, words in _WRONG_NODES.items():
+            if why in data["lost"] and why not in before and data["notice_s"] and self._related.service(service):
+                share = f"{100 * data['lost'][why]:.0f} %"
+                yield f"the load balancer of Service {service} sends {share} of its requests to a node {words}"
+
+    def totals(self, end_s: float) -> Iterator[str]:
+        """Describe the largest losses. Hosts with equal losses share a sentence."""
+        for host in list(self._open):
+            self._close(host, end_s)
+        alike: dict[str, list[str]] = {}
+        for host, (seconds, lost) in sorted(self._totals.items(), key=lambda one: (-round(one[1][1]), one[0])):
+            if lost > 0.5 or seconds > 0.5:
+                text = f"{lost:.0f} requests" if lost > 0.5 else f"requests for {seconds:.0f} s"
+                alike.setdefault(text, []).append(host)
+        for text, hosts in list(alike.items())[:LISTED]:
+            yield f"{describe_hosts(hosts)} {'each ' if hosts[1:] else ''}lost {text}"
+
+    def _concerns(self, ident: str) -> bool:
+        kind, _, key = ident.partition("/")
+        return self._related.service(key) if kind == "Service" else self._related.workload(ident)
+
+    def _close(self, host: str, t: float) -> None:
+        if host in self._open:
+            since, share, rate = self._open.pop(host)
+            seconds, lost = self._totals.get(host, (0.0, 0.0))
+            self._totals[host] = (seconds + t - since, lost + (t - since) * share * rate)

@@ -1,0 +1,84 @@
+"""A load balancer's choice of nodes, which follows their health checks with a delay.
+
+With externalTrafficPolicy Local a node passes while it has a ready pod (healthCheckNodePort); with Cluster, while it
+runs. See https://kubernetes.io/docs/reference/networking/virtual-ips/#external-traffic-policy.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+
+from kchaos.models.api.pods import annotations_of
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.entrance.controllers import EXPOSED
+
+INTERVAL_S, FAILURES = 5, 2
+NOTICE_S = float(INTERVAL_S * FAILURES)
+EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
+_INTERVALS = ("healthcheck-interval", "health-probe-interval", "check-interval-seconds", "/health-check-interval")
+_FAILURES = ("unhealthy-threshold", "health-probe-num-of-probe", "/health-check-retries")
+"""The ends of the annotations of AWS, Azure, DigitalOcean and Hetzner."""
+_AWS = "service.beta.kubernetes.io/aws-load-balancer-"
+
+
+def through_nodes(service: Obj) -> bool:
+    """Return whether requests from outside pass a node's rules. Some balancers send them straight to the pods."""
+    notes = annotations_of(service)
+    direct = notes.get(_AWS + "nlb-target-type") == "ip" or notes.get(_AWS + "type") == "nlb-ip"
+    return get(service, "spec", "type") in EXPOSED and not direct
+
+
+def is_local(service: Obj) -> bool:
+    """Return whether a node passes requests from outside only to its own pods."""
+    return get(service, "spec", "externalTrafficPolicy") == "Local" and through_nodes(service)
+
+
+def notice_s(service: Obj, assumed_s: float = NOTICE_S) -> float:
+    """Return how long a node that fails its health check still gets requests.
+
+    Clients of a node port are taken to try the next node. MetalLB watches the endpoints instead of checking nodes.
+    """
+    notes = annotations_of(service)
+    watches = any("metallb" in one for one in (*notes, get(service, "spec", "loadBalancerClass", default="")))
+    if get(service, "spec", "type") != "LoadBalancer" or watches:
+        return 0.0
+    numbers = {key: int(text) for key, value in notes.items() if (text := str(value).removesuffix("s")).isdecimal()}
+    interval, failures = (
+        next((value for key, value in numbers.items() if key.endswith(ends)), 0) for ends in (_INTERVALS, _FAILURES)
+    )
+    return float((interval or INTERVAL_S) * (failures or FAILURES)) if interval or failures else assumed_s
+
+
+def safe_wait_s(delay_s: float) -> int:
+    """Return how long a deleted pod must serve: the balancer's delay, and time for a slow kube-proxy."""
+    return math.ceil(delay_s) + 5
+
+
+class Balancer:
+    """The nodes that get one Service's requests. ``wake(delay_s)`` asks for another call of :meth:`nodes`.
+
+    A node leaves after failing for ``delay_s``, and joins after passing for half of that.
+    """
+
+    def __init__(self, delay_s: float, passing: Mapping[str, bool], wake: Callable[[float], None]) -> None:
+        self.delay_s = delay_s
+        self._wake = wake
+        self._used = dict(passing)
+        self._due_s: dict[str, float] = {}
+
+    def nodes(self, passing: Mapping[str, bool], now_s: float) -> list[str]:
+        """Return the nodes in use, given which pass now. If none is left, all are tried, as on AWS and Google Cloud."""
+        for node, passes in passing.items():
+            if passes == self._used.setdefault(node, False):
+                self._due_s.pop(node, None)
+                continue
+            if node not in self._due_s:
+                wait_s = self.delay_s / 2 if passes else self.delay_s
+                self._due_s[node] = now_s + wait_s
+                if wait_s:
+                    self._wake(wait_s)
+            if now_s >= self._due_s[node] - 1e-6:
+                self._used[node] = passes
+                del self._due_s[node]
+        return [node for node in passing if self._used[node]] or list(passing)

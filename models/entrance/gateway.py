@@ -1,0 +1,189 @@
+"""Attaches HTTPRoutes to the listeners of Gateways (https://gateway-api.sigs.k8s.io/reference/spec/).
+
+A Gateway that is not in the input is taken to be a shared one that accepts the route. Of the filters, only a redirect
+changes where a request ends: a rewrite happens after the backend is chosen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from kchaos.hints import closest
+from kchaos.models.api.selectors import compile_selector
+from kchaos.models.api.tree import Obj
+from kchaos.models.entrance import gateway_schema as schema
+from kchaos.models.entrance.backends import Backends
+from kchaos.models.entrance.routes import ANY_HOST, PREFIX, Problem, Redirect, Route, Target, covers, host_rank
+from kchaos.models.network.admits import NAME, Spaces
+
+
+class Gateways:
+    """The objects of Gateway API. Mistakes are added to ``problems``."""
+
+    def __init__(self, custom: Sequence[Obj], spaces: Spaces, backends: Backends, problems: list[Problem]) -> None:
+        self._spaces = spaces
+        self._backends = backends
+        self._problems = problems
+        self.classes = schema.read(custom, schema.GatewayClass, problems)
+        self.gateways = schema.read(custom, schema.Gateway, problems)
+        self._grants = schema.read(custom, schema.ReferenceGrant, problems)
+        self._routes = schema.read(custom, schema.HTTPRoute, problems)
+        self._conflicted = {ident: list(self._conflicts(ident, one)) for ident, one in self.gateways.items()}
+
+    def routes(self) -> Iterator[Route]:
+        """Yield the accepted routes. HTTPRoutes that are applied together have the same age, so their names decide."""
+        for source, spec in sorted(self._routes.items()):
+            rules = [one for at, rule in enumerate(spec.rules) for one in self._rule(source, f"spec.rules[{at}]", rule)]
+            places = [
+                place
+                for at, parent in enumerate(spec.parent_refs)
+                if parent.kind == "Gateway"  # a Service as parent is for traffic inside a mesh
+                for place in self._attach(source, f"spec.parentRefs[{at}]", parent, spec.hostnames or (ANY_HOST,))
+            ]
+            for owner, port, listener, host in dict.fromkeys(places):
+                for one in rules:
+                    yield one._replace(owner=owner, address=f"{owner}:{port}", listener=listener, host=host)
+
+    def _report(self, source: str, field: str, text: str, hint: str, level: str = "error") -> None:
+        self._problems.append(Problem(source, field, text, hint, level))
+
+    def _conflicts(self, ident: str, gateway: schema.Gateway) -> Iterator[str]:
+        """Yield the names of listeners that can't be told apart."""
+        for index, one in enumerate(gateway.listeners):
+            for other in gateway.listeners[:index]:
+                protocols = {one.protocol, other.protocol}
+                if one.port != other.port or "UDP" in protocols:
+                    continue
+                if len(protocols) > 1 and protocols != {"HTTPS", "TLS"}:
+                    what, hint = "with different protocols (ProtocolConflict)", "give each its own port"
+                elif one.hostname == other.hostname:
+                    what, hint = f"for host {one.hostname} (HostnameConflict)", "give each its own hostname or port"
+                else:
+                    continue
+                text = f"has listeners {other.name} and {one.name} on port {one.port} {what}: neither gets requests"
+                self._report(ident, f"spec.listeners[{index}]", text, hint)
+                yield from (one.name, other.name)
+
+    def _attach(
+        self, source: str, field: str, parent: schema.ParentRef, hosts: Sequence[str]
+    ) -> list[tuple[str, str, str, str]]:
+        """Return (Gateway, port, listener's host name, host) for each place at which a parent accepts a route."""
+        space = source.split("/")[1]
+        home = parent.namespace or space
+        owner = f"Gateway/{home}/{parent.name}"
+        if owner not in self.gateways:
+            self._misspelt(source, field, parent, home)
+            return [(owner, str(parent.port or parent.section_name), ANY_HOST, host) for host in hosts]
+        listeners = self.gateways[owner].listeners
+        named = [one for one in listeners if parent.section_name in ("", one.name) and parent.port in (None, one.port)]
+        for_http = [one for one in named if _takes_http(one)]
+        allowing = [one for one in for_http if self._allows(one, home, space)]
+        found = [
+            (one, max(host, one.hostname, key=host_rank))
+            for one in allowing
+            for host in hosts
+            if covers(one.hostname, host) or covers(host, one.hostname)
+        ]
+        gateway = f"Gateway {parent.name}"
+        if not named:
+            hint = "write one of: " + ", ".join(f"{one.name} (port {one.port})" for one in listeners)
+            self._report(source, field, f"names a listener that {gateway} does not have (NoMatchingParent)", hint)
+        elif not allowing:
+            hint = (
+                f"admit namespace {space} in the listener's allowedRoutes.namespaces"
+                if for_http
+                else "use a listener for HTTP or HTTPS whose allowedRoutes.kinds admit HTTPRoute"
+            )
+            self._report(source, field, f"is not accepted by {gateway} (NotAllowedByListeners)", hint)
+        elif not found:
+            hint = "write a host that fits " + " or ".join(dict.fromkeys(one.hostname for one in allowing))
+            self._report(source, "spec.hostnames", f"has no host of {gateway} (NoMatchingListenerHostname)", hint)
+        conflicted = self._conflicted[owner]
+        return [(owner, str(one.port), one.hostname, host) for one, host in found if one.name not in conflicted]
+
+    def _misspelt(self, source: str, field: str, parent: schema.ParentRef, home: str) -> None:
+        """Report an unknown Gateway if one of the input seems to be meant."""
+        known = [ident.split("/", 2)[1:] for ident in self.gateways]
+        other = next((space for space, name in known if name == parent.name and not parent.namespace), "")
+        # "internal" beside "external" is no typo
+        alike = [name for space, name in known if space == home and name[:1] == parent.name[:1]]
+        near = closest(parent.name, alike, cutoff=0.8)
+        if other or near:
+            text = f"names Gateway {parent.name}, which these files lack in namespace {home} (NoMatchingParent)"
+            self._report(
+                source, field, text, f"add namespace: {other}" if other else f"did you mean {near}?", "warning"
+            )
+
+    def _allows(self, listener: schema.Listener, home: str, space: str) -> bool:
+        allowed = listener.allowed_routes.namespaces
+        if allowed.origin != "Selector" or allowed.selector is None:
+            return allowed.origin == "All" or (allowed.origin == "Same" and home == space)
+        keys = {*allowed.selector.match_labels, *(one.key for one in allowed.selector.match_expressions)}
+        if space not in self._spaces and keys != {NAME}:
+            return True  # its labels are not known
+        return compile_selector(msgspec.to_builtins(allowed.selector))({**self._spaces.get(space, {}), NAME: space})
+
+    def _rule(self, source: str, field: str, rule: schema.Rule) -> Iterator[Route]:
+        """Yield a route, not yet attached, for each match of a rule."""
+        total = sum(one.weight for one in rule.backend_refs) or 1
+        targets = [
+            self._target(source, f"{field}.backendRefs[{at}]", one)._replace(share=one.weight / total)
+            for at, one in enumerate(rule.backend_refs)
+        ]
+        filters = [one.type for one in rule.filters]
+        if not any(one.share for one in targets):  # status 500, unless a filter responds
+            targets = [Target("", valid="RequestRedirect" in filters or "ExtensionRef" in filters)]
+        to = next((one.request_redirect for one in rule.filters if one.request_redirect is not None), None)
+        if to is not None and ("URLRewrite" in filters or rule.backend_refs):
+            text = "redirects and forwards in one rule (IncompatibleFilters)"
+            self._report(source, f"{field}.filters", text, "remove RequestRedirect, or else backendRefs and URLRewrite")
+            return
+        redirect = Redirect(to.hostname, to.path.replace_full_path, to.path.replace_prefix_match) if to else None
+        for at, one in enumerate(rule.matches or (schema.Match(),)):
+            conditions = [f"{pair.name.lower()}: {pair.value}" for pair in one.headers]
+            conditions += [f"{pair.name}={pair.value}" for pair in one.query_params]
+            yield Route(
+                source,
+                f"{field}.matches[{at}]",
+                owner="",
+                address="",
+                host="",
+                kind=PREFIX if one.path.type == "PathPrefix" else one.path.type,
+                path=one.path.value,
+                targets=tuple(targets),
+                method=one.method,
+                conditions=tuple(sorted(conditions)),
+                redirect=redirect,
+            )
+
+    def _target(self, source: str, field: str, ref: schema.BackendRef) -> Target:
+        if ref.kind != "Service" or ref.group not in ("", "core"):
+            return Target("")
+        space = source.split("/")[1]
+        home = ref.namespace or space
+        key = f"{home}/{ref.name}"
+        if ref.port is None:
+            self._report(source, field, f"is refused by the API server: no port for Service {ref.name}", "add port")
+        # A Service outside the input has its grant outside too.
+        elif home != space and key in self._backends.services and not self._granted(space, home, ref.name):
+            text = f"routes to Service {ref.name} in namespace {home}, which does not allow it (RefNotPermitted)"
+            hint = f"add a ReferenceGrant in {home}, from HTTPRoute in {space} to Service"
+            self._report(source, f"{field}.namespace", text, hint)
+        else:
+            return self._backends.target(source, field, key, ref.port)
+        return Target(key, valid=False)
+
+    def _granted(self, space: str, home: str, name: str) -> bool:
+        return any(
+            ident.split("/")[1] == home
+            and any((one.group, one.kind, one.namespace) == (schema.GROUP, "HTTPRoute", space) for one in grant.origins)
+            and any(one.kind == "Service" and one.name in ("", name) for one in grant.to)
+            for ident, grant in self._grants.items()
+        )
+
+
+def _takes_http(listener: schema.Listener) -> bool:
+    kinds = [one.kind for one in listener.allowed_routes.kinds]
+    return listener.protocol not in ("TCP", "UDP", "TLS") and (not kinds or "HTTPRoute" in kinds)
