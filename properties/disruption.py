@@ -112,7 +112,8 @@ class UnderFaults(BaseMonitor):
         if workload in self.context.facts.get("resized", ()):
             return False
         before: dict[str, int] | None = self.context.facts.get("ready_before")
-        return before is None or before.get(workload, 0) >= self.replicas(workload)
+        wanted: int = self.context.facts.get("pods_before", {}).get(workload) or self.replicas(workload)  # load scales
+        return before is None or before.get(workload, 0) >= wanted
 
     def ready_before(self, workload: str) -> int:
         """Return how many pods of a workload were ready before chaos."""

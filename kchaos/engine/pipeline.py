@@ -33,7 +33,9 @@ from kchaos.engine.inputs.settings import SettingsFile
 from kchaos.engine.inputs.size_limit import refuse_too_many
 from kchaos.engine.lint.idle import idle_notes
 from kchaos.engine.lint.jobs import job_notes, why_nothing_runs
+from kchaos.engine.lint.load import load_notes
 from kchaos.engine.lint.manifests import manifest_notes, not_modelled
+from kchaos.engine.lint.routes import route_notes
 from kchaos.engine.lint.settings import mismatched_settings, unknown_namespaces, unknown_workloads
 from kchaos.engine.lint.user_properties import refuse_unknown_keys
 from kchaos.engine.lint.webhooks import mismatched_webhooks
@@ -182,9 +184,11 @@ def input_notes(request: RunRequest, prepared: Prepared, done: CampaignRun) -> l
         *manifest_notes(loaded, booted, [one.obj for one in context.manifests], request.settings.webhooks),
     ]
     notes += job_notes(loaded, booted, jobs_hit_by_faults(done.examples))
+    notes += route_notes(loaded, system, booted)
     notes += idle_notes(loaded, booted)
     notes += mismatched_webhooks(request.settings, [*loaded.manifests, *context.manifests])
     notes += unknown_workloads(request.settings, booted)
+    notes += load_notes(request.settings, system, booted)
     notes += unknown_namespaces(request.settings, [*system.objects, *system.context])
     violated = dict.fromkeys(name for one in done.examples for _, v in one.violations for name in (v.object, v.root))
     notes += mismatched_settings(request.settings, loaded, violated)

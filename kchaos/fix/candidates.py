@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from kchaos.fix.recipes import pdbs, placement, probes, replicas, rollouts, volumes, webhooks
+from kchaos.fix.recipes import entrance, pdbs, placement, probes, replicas, rollouts, volumes, webhooks
 from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.properties.catalog import CATALOG
 
@@ -71,6 +71,9 @@ TABLE: tuple[Row, ...] = (
     Row("KC205", probes.prestop_sleep, K8S + "tutorials/services/pods-and-endpoint-termination-flow/"),
     Row("KC205", probes.readiness, K8S + "concepts/configuration/liveness-readiness-startup-probes/"),
     Row("KC205", probes.prestop_sleep_and_readiness, K8S + "tutorials/services/pods-and-endpoint-termination-flow/"),
+    # a load balancer sends requests to a node whose pods have left
+    Row("KC216", entrance.outlast_balancer, K8S + "reference/networking/virtual-ips/#traffic-to-terminating-endpoints"),
+    Row("KC216", entrance.use_all_nodes, K8S + "reference/networking/virtual-ips/#external-traffic-policy"),
     # a rollout never ends
     Row("KC204", rollouts.raise_quota, K8S + "concepts/policy/resource-quotas/"),
     Row(
@@ -115,6 +118,8 @@ TABLE: tuple[Row, ...] = (
 def options(weakness: Weakness, scene: Scene) -> list[Option]:
     """Return the possible fixes of a weakness, best first: keeps the user's intent, needs nothing, adds fewest pods."""
     found: dict[str, Option] = {}
+    if weakness.rule == "KC215":  # the outage of a controller is mended like any other
+        weakness = weakness._replace(rule="KC202")
     rule = USER_RULE if weakness.rule not in CATALOG else weakness.rule
     for row in TABLE:
         if row.rule != rule:

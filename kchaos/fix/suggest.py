@@ -158,7 +158,7 @@ def _changed(question: RunRequest, base: Attempt, found: Outcome, places: FixLoc
         "lines": changed_lines(diff),
         "pods": _pods(best.prepared) - _pods(base.prepared),
         "patches": kustomization(base.draft, draft, rendered, places.base, places.says) if rendered else {},
-        "nodes": len(best.prepared.cluster_nodes.topology.nodes) - len(base.prepared.cluster_nodes.topology.nodes),
+        "nodes": len(best.prepared.booted.image.nodes) - len(base.prepared.booted.image.nodes),
         "needs": tuple(dict.fromkeys(one.needs for one in options if one.needs)),
         "gives_up": tuple(
             dict.fromkeys(one.gives_up for one in options if one.gives_up and not _only_reverts(one, base.draft))

@@ -14,6 +14,7 @@ from kchaos.models.faults import (
     drain,
     jobs,
     links,
+    load,
     network,
     nodes,
     objects,
@@ -48,6 +49,7 @@ def catalog() -> Catalog[Cluster]:
         partitions,
         network,
         corruption,
+        load,
     ):
         for kind in module.KINDS:
             out.add(kind)

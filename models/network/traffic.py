@@ -102,6 +102,8 @@ class Traffic:
         self._all = True
         self._pods_changed: dict[str, None] = {}
         """The pods that changed since the last check. ``_all`` means that anything may have changed."""
+        self.reached: dict[str, dict[str, float] | None] = {}
+        """For the Services that are entered here: the share of the requests that reaches each pod, once known."""
         self.dns_dead = 0.0
         """The share of DNS replicas that are dead but still receive queries."""
 
@@ -198,6 +200,9 @@ class Traffic:
             lost["dns"] = unresolved
         share = (1.0 - unresolved) / len(tables)
         answering: dict[str, None] = {}
+        reached: dict[str, float] | None = None
+        if service in self.reached:
+            reached = self.reached[service] = {}
         ways: dict[tuple[str, str, str], float] = {}
         named = self._names.entries.get(service)
         for node, table in tables.items():
@@ -219,6 +224,8 @@ class Traffic:
                         ways[way] = ways.get(way, 0.0) + share * weight
                 else:
                     answering[backend.pod or backend.address] = None
+                    if reached is not None:
+                        reached[backend.pod] = reached.get(backend.pod, 0.0) + share * weight
         if self._flows:
             self._drop_flows(service, tables)
         worst = sorted(ways.items(), key=lambda one: (-one[1], one[0]))[:MAX_PATHS] if ways else ()

@@ -46,6 +46,8 @@ class Assumptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     """Labels that it sets on all other pods."""
     takeover_s: float = 10.0
     """From when the leader stops serving until another pod leads."""
+    balancer_notice_s: float = 10.0
+    """How long a load balancer still uses a node that fails its health check."""
     quorum_with: tuple[str, ...] = ()
     """Other workloads (namespace/name) whose pods are members of the same group: ``quorum`` counts them all."""
     manual_start: bool = False
@@ -77,6 +79,9 @@ def prestop_s(container: Obj, assumptions: Assumptions) -> float:
     if hook.get("sleep"):
         return float(hook["sleep"].get("seconds", 0))
     text = " ".join(str(part) for part in (hook.get("exec") or {}).get("command") or ())
+    # The hook of ingress-nginx waits for the controller, which serves on for as long as this option says.
+    if "wait-shutdown" in text and (grace := re.search(r"--shutdown-grace-period=(\d+)", str(container.get("args")))):
+        return float(grace[1]) + assumptions.prestop_s
     found = _SLEEP.search(text)
     if found is not None:
         return float(found[1]) * {"": 1, "s": 1, "m": 60, "h": 3600}[found[2]]

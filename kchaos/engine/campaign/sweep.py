@@ -20,6 +20,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.cluster import Cluster
 from kchaos.models.controlplane import MANAGER, SCHEDULER
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.load import DAY
 from kchaos.models.faults.objects import KLASS
 from kchaos.nemesis.fault import Catalog
 from kchaos.scenario import At, Step
@@ -96,6 +97,7 @@ def sweep(system: System, booted: Boot, faults: Sequence[str] | None = None, see
         for i in range(1, len(level1))
         for j in range(i + 1, len(level1))
         if level1[i][0].args != level1[j][0].args or level1[i][0].do != level1[j][0].do
+        if DAY not in (level1[i][0].do, level1[j][0].do)  # no fault lasts a day
     ]
     random.Random(f"{seed}/pairs").shuffle(pairs)
     # Two drains at once are common in practice, so some of these pairs come first.
@@ -126,7 +128,7 @@ def search_space(system: System, booted: Boot, faults: Sequence[str], seed: int,
     masters = system.topology.masters
     several = system._replace(topology=msgspec.structs.replace(system.topology, masters=max(3, masters)))
     targets: dict[str, tuple[str, ...]] = {}
-    for kind in (kinds.get(name) for name in faults):
+    for kind in (kinds.get(name) for name in faults if name != DAY):
         if found := tuple(targets_of(kind.name, several, booted, kinds)):
             targets[kind.name] = MASTERS if kind.target == "master" else found
         if kind.target == "node" and found:

@@ -24,26 +24,26 @@ import datetime
 import hashlib
 import re
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
-from kchaos.check.property import Severity
 from kchaos.engine.inputs.property_rules import IDENT
 from kchaos.engine.inputs.settings_calls import call_error, call_schema, operation_error, operation_schema
 from kchaos.engine.inputs.settings_docs import add_descriptions
+from kchaos.engine.inputs.settings_load import KEY, check_load, load_schema
 from kchaos.engine.inputs.settings_properties import Written, declarations, property_schema
+from kchaos.engine.inputs.settings_types import QUANTITY, at_field, convert
 from kchaos.errors import InvalidScenario, Location
-from kchaos.hints import closest, did_you_mean
+from kchaos.hints import closest
 from kchaos.models.api.validation.names import check_labels
 from kchaos.models.api.versions import SUPPORTED
 from kchaos.models.cluster import AssumptionTable
 from kchaos.models.manifests.notes import BY_ID
 from kchaos.models.manifests.text import decode
 from kchaos.models.manifests.yamltree import Document, Problem, line_of, parse
-from kchaos.models.node.apicall import VERBS, ApiCall
 from kchaos.models.node.assumptions import DEFAULTS, Assumptions, assume
-from kchaos.models.security.webhooks import RESPONSE_MODES, WebhookTable
+from kchaos.models.security.webhooks import WebhookTable
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.user.declared import Declared
 
@@ -52,7 +52,6 @@ WORKLOAD = r"[^/]+/[^/]+"
 """A key of ``workloads``: namespace/name."""
 OBJECT = r"(Deployment|StatefulSet|DaemonSet|ReplicaSet|ReplicationController|Pod)/[^/]+/[^/]+"
 """A workload that serves webhooks."""
-QUANTITY = r"[+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+|[numkMGTPE]|[KMGTPE]i)?"
 DATE = r"[0-9]{4}-(0[1-9]|1[0-2])-(0[1-9]|[12][0-9]|3[01])"
 CUSTOM = r"[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Z][A-Za-z0-9]*"
 """A key of ``custom_resources``: group/Kind, without a version."""
@@ -62,7 +61,6 @@ ON_ETCD = tuple(f"KC{number}" for number in range(401, 420))
 """By number, so that a simulation need not import their checkers."""
 IDS = tuple(sorted((*CATALOG, *BY_ID, *ON_ETCD)))
 """The ids of all built-in rules and properties."""
-T = TypeVar("T")
 
 
 class Accept(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -82,6 +80,7 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     kubernetes: str = ""
     defaults: dict[str, Any] = {}
     workloads: dict[str, dict[str, Any]] = {}
+    load: dict[str, dict[str, Any]] = {}
     webhooks: dict[str, dict[str, Any]] = {}
     custom_resources: dict[str, bool] = {}
     """``group/Kind`` -> whether its operator creates pods."""
@@ -188,18 +187,18 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
         raise InvalidScenario("not a mapping", location=Location(where, 1), hint="write for example `workloads:`")
     if value.get("version", 1) != 1 or isinstance(value.get("version"), bool):
         raise InvalidScenario(
-            "this version is not known", location=_at(where, node, "version"), hint="write version: 1"
+            "this version is not known", location=at_field(where, node, "version"), hint="write version: 1"
         )
     value = (
-        {**value, "kubernetes": _version(value["kubernetes"], _at(where, node, "kubernetes"))}
+        {**value, "kubernetes": _version(value["kubernetes"], at_field(where, node, "kubernetes"))}
         if "kubernetes" in value
         else value
     )
-    settings = _convert(value, Settings, where, node, "")
+    settings = convert(value, Settings, where, node, "")
     declared = declarations(
         settings.properties,
         value.get("properties", ()),
-        lambda i, field: _at(where, node, f"properties[{i}].{field}"),
+        lambda i, field: at_field(where, node, f"properties[{i}].{field}"),
         Path(where).parent,
     )
     user_ids = [one.id for one in declared]
@@ -207,12 +206,16 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
     for key, entry in settings.workloads.items():
         if re.fullmatch(WORKLOAD, key) is None:
             hint = f"write namespace/name, such as {key.partition('/')[2] if key.count('/') == 2 else 'default/web'}"
-            raise InvalidScenario(f"not a workload: {key}", location=_at(where, node, f"workloads.{key}"), hint=hint)
+            raise InvalidScenario(
+                f"not a workload: {key}", location=at_field(where, node, f"workloads.{key}"), hint=hint
+            )
         _check_assumptions(entry, where, node, f"workloads.{key}")
+    for key, entry in settings.load.items():
+        check_load(key, entry, where, node)
     for key in settings.custom_resources:
         if re.fullmatch(CUSTOM, key) is None:
             at, group, kind = (
-                _at(where, node, f'custom_resources["{key}"]'),
+                at_field(where, node, f'custom_resources["{key}"]'),
                 key.partition("/")[0],
                 key.rpartition("/")[2],
             )
@@ -223,22 +226,22 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
             raise InvalidScenario(f"not a custom resource kind: {key}", location=at, hint=hint)
     for key, entry in settings.webhooks.items():
         prefix = f'webhooks["{key}"]'
-        table = _convert(entry, WebhookTable, where, node, prefix)
+        table = convert(entry, WebhookTable, where, node, prefix)
         if table.down_with and re.fullmatch(OBJECT, table.down_with) is None:
             at, hint = (
-                _at(where, node, f"{prefix}.down_with"),
+                at_field(where, node, f"{prefix}.down_with"),
                 "write Kind/namespace/name, such as Deployment/default/web",
             )
             raise InvalidScenario(f"not a workload: {table.down_with}", location=at, hint=hint)
         for index, change in enumerate(table.patch):
             if (problem := operation_error(change)) is not None:
-                at = _at(where, node, f"{prefix}.patch[{index}]")
+                at = at_field(where, node, f"{prefix}.patch[{index}]")
                 raise InvalidScenario(
                     problem, location=at, hint='write for example {op: add, path: /metadata/labels, value: {a: "1"}}'
                 )
     for index, one in enumerate(settings.accept):
         if not one.id and not one.fingerprint:
-            at = _at(where, node, f"accept[{index}]")
+            at = at_field(where, node, f"accept[{index}]")
             raise InvalidScenario(
                 "an accepted finding needs its id or fingerprint", location=at, hint="write id: KC202"
             )
@@ -246,14 +249,14 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
             near = closest(one.id, user_ids) or closest(one.id.upper(), IDS)
             hint = (f"did you mean {near}? " if near else "") + "`kchaos properties` lists them"
             raise InvalidScenario(
-                f"no rule has the id {one.id}", location=_at(where, node, f"accept[{index}].id"), hint=hint
+                f"no rule has the id {one.id}", location=at_field(where, node, f"accept[{index}].id"), hint=hint
             )
         try:
             good = re.fullmatch(DATE, one.date) is not None and bool(datetime.date.fromisoformat(one.date))
         except ValueError:
             good = False
         if not good:
-            at = _at(where, node, f"accept[{index}].date")
+            at = at_field(where, node, f"accept[{index}].date")
             raise InvalidScenario(
                 f"{one.date!r} is not a date", location=at, hint="write year-month-day, such as 2026-11-01"
             )
@@ -270,6 +273,7 @@ def _lines(settings: Settings, node: Any) -> dict[str, int]:
         for index in range(len(entry.get("calls") or ()))
     ]
     paths += [f'webhooks["{key}"]{more}' for key in settings.webhooks for more in ("", ".patch", ".down_with")]
+    paths += [f'load["{key}"]' for key in settings.load]
     paths += [f"accept[{index}].object" for index in range(len(settings.accept))]
     return {path: line_of(node, path) for path in paths}
 
@@ -290,19 +294,19 @@ def _version(value: Any, at: Location) -> Any:
 
 
 def _check_assumptions(entry: dict[str, Any], where: str, node: Any, prefix: str) -> None:
-    found = _convert(entry, Assumptions, where, node, prefix)
+    found = convert(entry, Assumptions, where, node, prefix)
     for name, value in entry.items():
-        at = _at(where, node, f"{prefix}.{name}")
+        at = at_field(where, node, f"{prefix}.{name}")
         if isinstance(value, int | float) and value < 0:
             raise InvalidScenario(f"{name} can't be negative", location=at, hint="write 0 or more")
     if found.quorum is not None and found.quorum < 1:
         raise InvalidScenario(
             "quorum must be 1 or more",
-            location=_at(where, node, f"{prefix}.quorum"),
+            location=at_field(where, node, f"{prefix}.quorum"),
             hint="leave it out for the default",
         )
     if found.memory is not None and re.fullmatch(QUANTITY, found.memory) is None:
-        at = _at(where, node, f"{prefix}.memory")
+        at = at_field(where, node, f"{prefix}.memory")
         raise InvalidScenario(
             f"memory {found.memory!r} is not a quantity", location=at, hint='write for example "512Mi"'
         )
@@ -312,110 +316,20 @@ def _check_assumptions(entry: dict[str, Any], where: str, node: Any, prefix: str
         if errors:
             hint = "write valid pod labels, such as {role: master}"
             raise InvalidScenario(
-                f"{name}: {errors[0].body()}", location=_at(where, node, f"{prefix}.{name}"), hint=hint
+                f"{name}: {errors[0].body()}", location=at_field(where, node, f"{prefix}.{name}"), hint=hint
             )
     for index, other in enumerate(found.quorum_with):
         if re.fullmatch(WORKLOAD, other) is None:
-            at = _at(where, node, f"{prefix}.quorum_with[{index}]")
+            at = at_field(where, node, f"{prefix}.quorum_with[{index}]")
             raise InvalidScenario(
                 f"not a workload: {other}", location=at, hint="write namespace/name, such as default/etcd-1"
             )
     for index, call in enumerate(found.calls):
         if (wrong := call_error(call, entry["calls"][index])) is not None:
             field, problem, hint = wrong
-            raise InvalidScenario(problem, location=_at(where, node, f"{prefix}.calls[{index}].{field}"), hint=hint)
-
-
-def _convert(value: Any, type_: type[T], where: str, node: Any, prefix: str) -> T:
-    """Convert the value to the type, or raise InvalidScenario with the line of the invalid field."""
-    _check_keys(value, type_, where, node, f"{prefix}." if prefix else "")
-    try:
-        return msgspec.convert(value, type_)
-    except msgspec.ValidationError as error:
-        detail, _, path = str(error).partition(" - at `$")
-        path = prefix + path.rstrip("`")
-        at = _at(where, node, path.removeprefix("."))
-        if "[...]" in path:  # a value of a mapping; msgspec does not say which
-            group = path.partition("[...]")[0].removeprefix(".")
-            below = group.removeprefix(prefix).removeprefix(".")
-            fits = {"custom_resources": bool, "leader_labels": str, "follower_labels": str}.get(below, dict)
-            key = next((k for k, v in value.get(below, {}).items() if not isinstance(v, fits)), "")
-            path = f"{group}.{key}"
-            at = _at(where, node, f'{group}["{key}"]')
-        hint = _choices(detail, path) or _hint(detail)
-        raise InvalidScenario(
-            f"{path.removeprefix('.')}: {_reword(detail)}" if path else _reword(detail), location=at, hint=hint
-        ) from error
-
-
-_KINDS = {
-    "int": "a whole number",
-    "float": "a number",
-    "str": "text",
-    "bool": "true or false",
-    "object": "a mapping",
-    "array": "a list",
-    "null": "null",
-}
-
-
-def _reword(detail: str) -> str:
-    """Reword a msgspec error for users."""
-    found = re.fullmatch(r"Expected `(\w+)(?: \| null)?`, got `(\w+)`", detail)
-    least = re.fullmatch(r"Expected `(?:float|int)` >= ([\d.]+)", detail)
-    if least is not None:
-        return f"must be {float(least[1]):g} or more"
-    chosen = re.fullmatch(r"Invalid enum value '(.*)'", detail)
-    if chosen is not None:
-        return f"{chosen[1]} is not a valid choice"
-    if found is None:
-        return detail[:1].lower() + detail[1:].replace("`", "")
-    return f"must be {_KINDS.get(found[1], found[1])}, not {_KINDS.get(found[2], found[2])}"
-
-
-_CHOICES = {"verb": VERBS, "answers": RESPONSE_MODES, "severity": tuple(Severity)}
-"""The allowed values of enum fields."""
-
-
-def _choices(detail: str, path: str) -> str:
-    """Return the hint for an invalid enum value, or "" for any other error."""
-    choices = _CHOICES.get(path.rpartition(".")[2], ())
-    found = re.fullmatch(r"Invalid enum value '(.*)'", detail)
-    if found is None or not choices:
-        return ""
-    return did_you_mean(found[1], choices, f"write one of {', '.join(choices)}")
-
-
-def _hint(detail: str) -> str:
-    if "got `null`" in detail:
-        return "remove the key, or give it a value"
-    if detail.startswith(("Expected `str`", "Expected `str | null`")):
-        return "put it in quotes"
-    missing = re.search(r"missing required field `(\w+)`", detail)
-    return f"write {missing[1]}:" if missing else "`kchaos schema` prints what is allowed"
-
-
-def _at(where: str, node: Any, path: str) -> Location:
-    return Location(where, line_of(node, path) if node is not None else 0)
-
-
-_LISTS: dict[Any, dict[str, Any]] = {
-    Settings: {"accept": Accept, "properties": Written},
-    Assumptions: {"calls": ApiCall},
-}
-"""The item types of settings that are lists."""
-
-
-def _check_keys(value: Any, type_: Any, where: str, node: Any, prefix: str) -> None:
-    known = [field.name for field in msgspec.structs.fields(type_)]
-    for key in value:
-        if key not in known:
-            hint = did_you_mean(str(key), known, f"known: {', '.join(known)}")
-            raise InvalidScenario(f"unknown setting {key}", location=_at(where, node, f"{prefix}{key}"), hint=hint)
-    for name, below in _LISTS.get(type_, {}).items():
-        for index, one in enumerate(value[name] if isinstance(value.get(name), list) else ()):
-            if isinstance(one, dict):
-                _check_keys(one, below, where, node, f"{prefix}{name}[{index}].")
+            raise InvalidScenario(
+                problem, location=at_field(where, node, f"{prefix}.calls[{index}].{field}"), hint=hint
+            )
 
 
 def schema() -> dict[str, Any]:
@@ -460,7 +374,13 @@ def schema() -> dict[str, Any]:
         "additionalProperties": {"$ref": "#/$defs/Assumptions"},
         "propertyNames": {"pattern": f"^{WORKLOAD}$"},
     }
-    for name in ("defaults", "workloads", "webhooks"):
+    found["$defs"] |= load_schema()
+    properties["load"] = {
+        "type": "object",
+        "additionalProperties": {"$ref": "#/$defs/Load"},
+        "propertyNames": {"pattern": f"^{KEY}$"},
+    }
+    for name in ("defaults", "workloads", "load", "webhooks"):
         properties[name]["default"] = {}
     add_descriptions(found["$defs"])
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", "title": FILE, **found}

@@ -14,6 +14,10 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
             "The entry of a CronJob applies to all its Jobs; `namespace/NAME-run` applies only to those that are "
             "started manually."
         ),
+        "load": (
+            "Requests and their cost, by workload (`namespace/name`) or by host (`shop.example.com`, with or without "
+            "a path). Autoscalers then act, and faults strike at the peak."
+        ),
         "webhooks": (
             "How admission webhooks respond, by the name of a webhook (`webhooks[].name`) or of its configuration. "
             "Without an entry, a webhook whose Service selects pods in the input allows every request while they "
@@ -60,6 +64,7 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
         "leader_labels": "Labels that the application sets on its leader pod at run time. Services can select them.",
         "follower_labels": "Labels that the application sets on all other pods at run time.",
         "takeover_s": "Time from when the leader stops serving until another pod has its labels.",
+        "balancer_notice_s": "How long a Service's load balancer still uses a node that fails its health check.",
         "quorum_with": (
             "Other workloads (`namespace/name`) in the same quorum group, "
             "for when each member is a separate workload. `quorum` counts the pods of all of them, "
@@ -76,6 +81,33 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
             "it. A call with no response is reported during a fault, and is an error after healing. Without `calls`, "
             "roles and bindings are only checked statically (KC324)."
         ),
+    },
+    "Load": {
+        "requests_per_s": 'A number, or rates by time of day, joined by straight lines: `{"03:00": 20, "12:00": 400}`.',
+        "spike": "A sudden rise from the highest rate of the day. `{}` is ten times in a minute.",
+        "cpu_per_request_s": "CPU time of one request: the cores in use divided by the requests per second.",
+        "memory_per_request": "Memory that a request holds while it runs or waits in a pod, such as `2Mi`.",
+        "latency_s": "How long a request takes in an idle pod.",
+        "concurrency": "How many requests a pod can serve at once. If unset, only CPU limits it.",
+        "overload": (
+            "What happens above a pod's capacity. `refused`: the rest fails at once. `slower`: it waits, for at most "
+            "`timeout_s`. `out-of-memory`: it waits, and a full queue kills the container. "
+            "If unset: `refused`, but `slower` for a workload without a Service."
+        ),
+        "timeout_s": "How long a request may wait before it fails. If unset: 10, but 600 without a Service.",
+        "latency_budget_s": "Requests that take longer count against `error_budget`.",
+        "error_budget": "The share of requests that may fail or be slow in any five minutes.",
+        "metrics": (
+            "What an autoscaler's own metrics measure, by their names (KEDA: the trigger's name, else its type): "
+            "`requests` per second; the requests that are `running`, `waiting`, or both (`unfinished`); "
+            "or `busy_percent`, the part of the capacity in use."
+        ),
+    },
+    "Spike": {
+        "times": "The rate at the top, as a multiple of the highest rate of the day.",
+        "to": "The rate at the top in requests per second, instead of `times`.",
+        "within_s": "How long the rise takes.",
+        "for_s": "How long it stays at the top.",
     },
     "ApiCall": {
         "verb": (

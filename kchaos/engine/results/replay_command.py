@@ -11,6 +11,9 @@ WITH = "--with"
 FLAGS = {
     "nodes": "--nodes",
     "zones": "--zones",
+    "autoscale": "--autoscale",
+    "node_delay": "--node-delay",
+    "node_size": "--node-size",
     "topology": "--topology",
     "beside": "--context",
     "config": "--config",

@@ -128,5 +128,6 @@ def assumptions(system: System, booted: Boot, settings: Settings) -> dict[str, A
     return {
         "defaults": base,
         "workloads": settings.workloads,
+        **({"load": settings.load} if settings.load else {}),
         "storage_class": "standard: a zonal disk, created in the zone of its first pod",
     }

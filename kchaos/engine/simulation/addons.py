@@ -8,7 +8,8 @@ from typing import Any
 from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.entrance.start import start_entrance
-from kchaos.models.load.start import start_load
+from kchaos.models.load.addon import UnderLoad
+from kchaos.models.load.plan import Plan
 from kchaos.models.nodescaling.start import start_nodescaling
 from kchaos.models.podscaling.start import start_podscaling
 
@@ -25,9 +26,17 @@ def read_by_addons(custom: Iterable[Obj]) -> list[Obj]:
     return [one for one in custom if one["kind"] in READ.get(str(one.get("apiVersion")).partition("/")[0], ())]
 
 
-def start_addons(cluster: Cluster, inputs: Mapping[str, Any]) -> None:
+def start_addons(cluster: Cluster, inputs: Mapping[str, Any], load: Plan) -> None:
     """Start the add-ons, once the objects exist. The load follows the way in, and the autoscalers follow the load."""
     start_entrance(cluster, inputs)
-    start_load(cluster, inputs)
+    if load.targets:
+        cluster.addons.append(UnderLoad(cluster, load))
     start_podscaling(cluster, inputs)
     start_nodescaling(cluster, inputs)
+
+
+def settle_under_load(cluster: Cluster, at_most_s: float, quiet_s: float) -> None:
+    """Let the autoscalers adapt to the load, if there is any, and then take it away."""
+    if (load := cluster.addon(UnderLoad)) is not None:
+        cluster.run_until_quiet(at_most_s, quiet_s)
+        load.withdraw()

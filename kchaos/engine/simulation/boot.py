@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from kchaos.check.property import Property
 from kchaos.engine.environment.static_volumes import pinned_volumes
-from kchaos.engine.simulation.addons import start_addons
+from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import ended, labels, namespace, ready, terminating
 from kchaos.models.api.request import USER, Request
@@ -18,6 +18,8 @@ from kchaos.models.api.versions import Constants
 from kchaos.models.api.workloads import workload_id
 from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import AssumptionTable, Cluster, Image
+from kchaos.models.entrance.routing import controller_workloads
+from kchaos.models.load.plan import Plan
 from kchaos.models.node.static_pods import is_static, mirror
 from kchaos.models.security.webhooks import WebhookTable, webhook_address
 from kchaos.models.topology import Topology
@@ -26,6 +28,8 @@ from kchaos.models.webhookbackends import backed
 QUIET_S = 30.0
 """A cluster has settled after this long with only routine activity (a silent node is noticed within 25 s)."""
 BOOT_S = 900.0
+GROWTH_S = 3600.0
+"""Autoscalers have this long to adapt to the peak load."""
 STILL_S = 240.0
 """After this long without a change, only retries remain that always fail (a quota, an admission rule)."""
 BACKENDS_S = 300.0
@@ -92,6 +96,7 @@ class System(NamedTuple):
     webhooks: Mapping[str, WebhookTable] = {}
     properties: Sequence[Property] = ()
     """User-defined properties, checked in addition to the catalog."""
+    load: Plan = Plan()
 
 
 class Workload(NamedTuple):
@@ -173,7 +178,8 @@ def deploy(cluster: Cluster, system: System) -> Boot:
     if configurations:
         cluster.run_until_quiet(BACKENDS_S)
         refused += _apply(cluster, [*configurations, *later])
-    start_addons(cluster, system.inputs)
+    start_addons(cluster, system.inputs, system.load)
+    settle_under_load(cluster, GROWTH_S, QUIET_S)
     at_rest = cluster.run_until_quiet(BOOT_S, QUIET_S) or cluster.still(STILL_S)
     store = cluster.control.store
     for volume in pinned_volumes(
@@ -187,9 +193,10 @@ def deploy(cluster: Cluster, system: System) -> Boot:
     under_test = {f"{obj['kind']}/{obj['metadata'].get('namespace', '')}" for obj in system.objects}
     workloads: dict[str, Workload] = {}
     placed: dict[str, None] = {}
+    controllers = controller_workloads(system.inputs)  # even from --context: the site depends on them
     for _, pod in sorted(store.table("pods").items()):
         owner = workload_id(pod, store.get)
-        if f"{owner.rpartition('/')[0]}" not in under_test or ended(pod):
+        if (owner.rpartition("/")[0] not in under_test and owner not in controllers) or ended(pod):
             continue
         before = workloads.get(owner, Workload(0, False))
         workloads[owner] = Workload(before.replicas + 1, before.probed or has_probe(pod))

@@ -127,8 +127,8 @@ def _check_topology(topology: dict[str, Any]) -> None:
             if name not in known:
                 raise InvalidScenario(f"topology.nodes[{index}].{name} is not known", hint=did_you_mean(name, known))
     for name in topology:
-        if name not in ("nodes", "masters"):
-            raise InvalidScenario(f"topology.{name} is not known", hint="known: nodes, masters")
+        if name not in ("nodes", "masters", "autoscale"):
+            raise InvalidScenario(f"topology.{name} is not known", hint="known: nodes, masters, autoscale")
 
 
 def _check_step(where: str, step: Step, kind: Kind[Cluster], scope: Scope) -> None:
@@ -173,11 +173,12 @@ def scope_of(system: System) -> Scope:
     """Return the valid targets in a system, by type of target."""
     return {
         **FIXED_TARGETS,
-        "node": [node.name for node in system.topology.nodes],
+        "node": system.topology.possible_names,
+        "load": list(system.load.entries),
         "zone": system.topology.zones,
         "master": [f"master-{index}" for index in range(system.topology.masters)],
         "client": [
-            *(node.name for node in system.topology.nodes),
+            *system.topology.possible_names,
             *(f"master-{index}" for index in range(system.topology.masters)),
             "user",
         ],

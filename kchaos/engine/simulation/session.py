@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kchaos.check.property import Context, Monitors, Property, Violation
-from kchaos.engine.simulation.addons import start_addons
+from kchaos.engine.simulation.addons import settle_under_load, start_addons
 from kchaos.engine.simulation.boot import QUIET_S, Boot, System, ready_counts
 from kchaos.errors import HarnessError
 from kchaos.history.record import Run
@@ -27,13 +27,17 @@ from kchaos.models.apiserver.store import Event
 from kchaos.models.cluster import SOON_S, Cluster
 from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.jobs import job_of, rerunnable_jobs
+from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.faults.objects import ObjectOperation
+from kchaos.models.load.addon import UnderLoad
 from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Catalog, Evidence, Trait
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.properties.catalog import CATALOG
 from kchaos.properties.corruption import blame_corruption
+from kchaos.properties.idle_nodes import blame_scale_down
 from kchaos.properties.preemption import blame_preemption
+from kchaos.properties.sites import blame_controllers
 from kchaos.scenario import At, Nth, Scenario, Step
 from kchaos.sim.noise import Deviations, Noise
 from kchaos.sim.world import EPOCH_S
@@ -101,6 +105,7 @@ class Session:
         self._checked_entries = -1
         self.cluster = self._start_cluster(noise)
         self._loop = self.cluster.world.loop
+        self._load = self.cluster.addon(UnderLoad)
         self._began_s = self._loop.time()
         self._facts = self._known_facts()
         self._monitors = self._attach_monitors(
@@ -131,7 +136,7 @@ class Session:
             webhooks=system.webhooks,
             jobs=rerunnable_jobs(list(system.objects)),
         )
-        start_addons(cluster, system.inputs)
+        start_addons(cluster, system.inputs, system.load)
         return cluster
 
     def _known_facts(self) -> dict[str, Any]:
@@ -139,6 +144,15 @@ class Session:
             "epoch_s": EPOCH_S,
             "ready_before": self._booted.ready_before,
             "noise": self._scenario.noise.get("type", "quiet") != "quiet",
+            **(self._load_facts() if self._load is not None else {}),
+        }
+
+    def _load_facts(self) -> dict[str, Any]:
+        plan = self._system.load
+        return {
+            "load": plan,
+            "nodes_grow": self._system.topology.scaling is not None,
+            "pods_before": {key: one.replicas for key, one in self._booted.workloads.items() if key in plan.targets},
         }
 
     def _catalog(self) -> Catalog[Cluster]:
@@ -161,6 +175,8 @@ class Session:
         cluster.run_for(0.001)
         cluster.recorder.mark("phase", name="chaos")
         cluster.set_operator_present(False)
+        if self._load is not None:
+            self._load.begin()
         self._start_s = self._loop.time()
         if self._nemesis.listens:
             self._listen()
@@ -259,6 +275,8 @@ class Session:
         scenario = self.scenario
         self.advance(scenario.budget.chaos_at_least_s)
         self.rest(max(0.0, scenario.budget.chaos_s - self.t))
+        while self._load is not None and self._load.playing:  # a day or a spike is played to its end
+            self.advance(self.t + STEP_S)
         self._heal()
         self._settle(scenario)
         return self._conclude(scenario)
@@ -274,6 +292,7 @@ class Session:
     def _settle(self, scenario: Scenario) -> None:
         cluster = self.cluster
         cluster.recorder.mark("phase", name="settle")
+        settle_under_load(cluster, scenario.budget.settle_s, QUIET_S)
         cluster.run_until_quiet(scenario.budget.settle_s, QUIET_S)
         if not self._recovered():  # a back-off may still expire: kubelets retry within five minutes
             cluster.last_change_s = self._loop.time()  # count from healing, which a waiting kubelet misses
@@ -285,7 +304,7 @@ class Session:
         cluster = self.cluster
         steps = self._nemesis.report()
         self._facts["rollback_targets"] = self._targets("rollback")
-        self._facts["resized"] = self._targets(*faults_with(Trait.RESIZES))
+        self._facts["resized"] = self._resized()
         self._facts["at_rest"] = cluster.quiet(QUIET_S)
         cluster.recorder.mark("phase", name="final")
         self._check(True)
@@ -295,7 +314,9 @@ class Session:
         )
         deviations = cluster.world.picker.made() if cluster.world.picker is not None else Deviations()
         finished = cluster.recorder.finish()
-        found = blame_corruption(blame_preemption(violations), finished)
+        found = blame_corruption(blame_controllers(blame_preemption(violations)), finished)
+        if cluster.topology.scaling:
+            found = blame_scale_down(found, finished)
         return Outcome(
             scenario, finished, found, steps, self._loop.time() - self._began_s, self._monitors.exercised(), deviations
         )
@@ -314,10 +335,18 @@ class Session:
             for job in jobs
         ):
             return False
-        resized = self._targets(*faults_with(Trait.RESIZES))
+        resized = self._resized()
         return all(
             counts.get(owner, 0) >= count for owner, count in self._booted.ready_before.items() if owner not in resized
         )
+
+    def _resized(self) -> tuple[str, ...]:
+        """Return the workloads whose pods were taken away by users or by the load, and so not by a fault."""
+        by_users = self._targets(*faults_with(Trait.RESIZES))
+        if self._load is None:
+            return by_users
+        scaled = [key for key, one in self._load.plan.targets.items() if one.autoscaled and self._targets(DAY, SPIKE)]
+        return (*by_users, *scaled, *self._load.killed)
 
     def _targets(self, *names: str) -> tuple[str, ...]:
         """Return the targets of the steps with these fault names."""

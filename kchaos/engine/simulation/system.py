@@ -16,6 +16,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import constants
 from kchaos.models.cluster import AssumptionTable
+from kchaos.models.load.plan import plan_of
 from kchaos.models.node.assumptions import Assumptions, assume
 from kchaos.models.topology import Topology
 from kchaos.properties.user.declared import Declared, property_of
@@ -40,6 +41,7 @@ def inputs_of(
         "context": [*context, *objects_to_assume(objects, context)],
         "assumptions": {"defaults": settings.defaults, "workloads": settings.workloads},
         **({"custom": read} if (read := read_by_addons(custom)) else {}),
+        **({"load": settings.load} if settings.load else {}),
         **({"webhooks": settings.webhooks} if settings.webhooks else {}),
         **({PROPERTIES: msgspec.to_builtins(list(properties))} if properties else {}),
     }
@@ -57,6 +59,7 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
         table = {key: assume(base, overrides) for key, overrides in raw["workloads"].items()}
         objects, context = plain["objects"], plain["context"]
         declared = msgspec.convert(plain.get(PROPERTIES, []), list[Declared])
+        load = plan_of(plain)
     except (KeyError, TypeError, AttributeError, msgspec.ValidationError) as error:
         why = (
             wrong(error)
@@ -70,13 +73,24 @@ def build(topology: Mapping[str, Any], inputs: Mapping[str, Any]) -> System:
         ) from error
     starts = {"*": base.start_s, **{key: overrides.start_s for key, overrides in table.items()}}
     expected = {**settings.expectations(), **_requests(objects, table, base), "start_s": starts}
+    expected["rates"] |= load.rates
     assumed = AssumptionTable(table, base)
     expected["calls"] = bool(assumed.calls)
     hashed = {key: value for key, value in plain.items() if key != PROPERTIES}  # checks do not affect a run
     stamp = digest([hashed, msgspec.to_builtins(layout)])
     properties = [property_of(one) for one in declared]
     return System(
-        objects, layout, constants(plain["kubernetes"]), assumed, expected, context, stamp, plain, answers, properties
+        objects,
+        layout,
+        constants(plain["kubernetes"]),
+        assumed,
+        expected,
+        context,
+        stamp,
+        plain,
+        answers,
+        properties,
+        load,
     )
 
 

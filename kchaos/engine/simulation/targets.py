@@ -11,6 +11,7 @@ from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.controlplane import COMPONENTS
 from kchaos.models.faults.corruption import applies
+from kchaos.models.faults.load import LOAD, load_targets
 from kchaos.models.faults.objects import KLASS
 from kchaos.models.security.webhooks import webhook_address
 from kchaos.nemesis.fault import Catalog, Needs
@@ -37,15 +38,15 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
     nodes = booted.placed
     if kind.klass == KLASS:
         return  # it needs more than a target
-    if kind.target == "node":
-        yield from (node.name for node in system.topology.nodes if node.name in nodes)
+    if kind.klass == LOAD:
+        yield from load_targets(name, system.load)
+    elif kind.target == "node":
+        yield from (node.name for node in booted.image.nodes if node.name in nodes)
     elif kind.target == "zone" and len(system.topology.zones) < 2:
         return  # the loss of the only zone is the loss of the cluster
     elif kind.target == "zone":
         yield from dict.fromkeys(
-            node.zone
-            for node in sorted(system.topology.nodes, key=lambda n: n.zone)
-            if node.zone and node.name in nodes
+            node.zone for node in sorted(booted.image.nodes, key=lambda n: n.zone) if node.zone and node.name in nodes
         )
     elif kind.klass == "corruption":
         store = Store.from_image(booted.image.store)
@@ -57,7 +58,7 @@ def targets_of(name: str, system: System, booted: Boot, kinds: Catalog[Cluster])
     elif kind.target == "master":
         yield from (f"master-{i}" for i in range(system.topology.masters))
     elif kind.target == "client":
-        yield from (*(node.name for node in system.topology.nodes if node.name in nodes), "user")
+        yield from (*(node.name for node in booted.image.nodes if node.name in nodes), "user")
     elif kind.target == "webhook":
         yield from webhook_targets(system.objects)
     elif kind.target in FIXED_TARGETS:

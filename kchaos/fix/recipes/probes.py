@@ -68,7 +68,8 @@ def startup(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     yield Option("a startup probe", tuple(edits))
 
 
-def _sleep(seconds: int, kubernetes: str) -> Obj:
+def sleep_hook(seconds: int, kubernetes: str) -> Obj:
+    """Return a hook that sleeps, in a form that this version of Kubernetes knows."""
     version = tuple(int(part) for part in kubernetes.split(".")[:2])
     return {"sleep": {"seconds": seconds}} if version >= SLEEP_SINCE else {"exec": {"command": ["sleep", str(seconds)]}}
 
@@ -92,7 +93,7 @@ def _prestop_edits(subject: str, weakness: Weakness, scene: Scene) -> Iterator[t
         for path, container in containers(obj):
             hook = get(container, "lifecycle", "preStop")
             if not hook and (container.get("ports") or len(containers(obj)) == 1):
-                edits.append(set_field(subject, (*path, "lifecycle", "preStop"), _sleep(seconds, scene.kubernetes)))
+                edits.append(set_field(subject, (*path, "lifecycle", "preStop"), sleep_hook(seconds, scene.kubernetes)))
             elif hook and get(hook, "sleep", "seconds", default=seconds) < seconds:
                 edits.append(set_field(subject, (*path, "lifecycle", "preStop", "sleep", "seconds"), seconds))
         if edits and isinstance(grace, int) and grace < GRACE_S:

@@ -1,0 +1,59 @@
+"""Report entries of ``load`` that reach nothing or leave an autoscaler blind. A pass would then prove nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.simulation.boot import Boot, System
+from kchaos.hints import did_you_mean
+from kchaos.models.apiserver.store import key_of
+from kchaos.models.autoscalers import autoscaler, metric_names
+from kchaos.models.entrance.routing import hosts
+from kchaos.models.load.plan import Target, loadable, unstated_metrics
+from kchaos.models.load.stated import is_host
+from kchaos.models.manifests.notes import Note
+
+_STATE = {"cpu": "cpu_per_request_s", "memory": "memory_per_request"}
+
+
+def load_notes(settings: Settings, system: System, booted: Boot) -> Iterator[Note]:
+    """Return the notes about ``load``, with their lines in kchaos.yaml."""
+    plan = system.load
+
+    def note(key: str, level: str, text: str, hint: str, about: str) -> Note:
+        at = settings.at(f'load["{key}"]')
+        return Note("KC315", level, at.file, at.line, text, hint, f"load/{about}")
+
+    for key in plan.entries:
+        if not plan.reaches(key):
+            known = [*(key_of(one) for one in loadable(system.inputs)), *hosts(system.inputs)]
+            same = [one for one in known if one.endswith(f"/{key}")]
+            hint = did_you_mean(same[0] if same else key, known, f"write one of {', '.join(known[:5])}")
+            why = "no Ingress or HTTPRoute leads from it to a workload" if is_host(key) else "there is no such workload"
+            yield note(key, "unknown", f"the load on {key} was not applied: {why}", hint, key)
+    stored = booted.image.store.tables.get("horizontalpodautoscalers", {}).values()
+    for workload, target in plan.targets.items():
+        key, hpas = list(target.shares)[-1], [one for one in stored if autoscaler(one).target == workload]
+        if unstated := unstated_metrics(target, hpas):
+            text = f"{autoscaler(hpas[0])} scales on {', '.join(unstated)}, which the load on {key} does not move"
+            yield note(key, "unknown", text, _how_to_state(unstated[0]), f"{workload}/unstated")
+        if _unlimited(target):
+            text = f"nothing in the load on {key} limits what a pod can serve, so it is never overloaded"
+            yield note(key, "info", text, "add cpu_per_request_s or concurrency", f"{workload}/unlimited")
+    asked = [name for one in stored for name in metric_names(one)]
+    for key, entry in plan.entries.items():
+        for name in entry.metrics:
+            if name not in asked:
+                hint = did_you_mean(name, asked, "remove it")
+                yield note(key, "warning", f"no autoscaler asks for the metric {name}", hint, f"{key}/{name}")
+
+
+def _how_to_state(metric: str) -> str:
+    if metric in _STATE:
+        return f"add {_STATE[metric]}"
+    return f'add metrics: {{"{metric}": X}}, where X is requests, running, waiting, unfinished or busy_percent'
+
+
+def _unlimited(target: Target) -> bool:
+    return target.stated.concurrency is None and not any(one.cpu_per_request_s for one in target.costs.values())

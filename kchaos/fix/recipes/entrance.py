@@ -1,0 +1,63 @@
+"""Recipes for load balancers that send requests to nodes whose pods have left."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+
+from kchaos.fix.edits import Edit, Op
+from kchaos.fix.recipes.common import set_field
+from kchaos.fix.recipes.probes import GRACE_S, NEEDS_SLEEP, sleep_hook
+from kchaos.fix.weakness import Option, Scene, Weakness, containers, pod_path
+from kchaos.models.api.tree import get
+from kchaos.models.entrance.balancer import safe_wait_s
+from kchaos.models.node.assumptions import DEFAULTS, prestop_s
+
+EXIT_S = 10
+"""The part of the grace period that is left for the process to end."""
+_SLEEP = re.compile(r"\bsleep [\d.]+s?\b")
+
+
+def outlast_balancer(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Delay the end of a pod until the load balancer has dropped its node. An existing command still runs."""
+    obj, notice = scene.obj(subject), re.search(r"takes ([\d.]+) s to notice", weakness.summary)
+    if obj is None or notice is None:
+        return
+    seconds, edits, needs = safe_wait_s(float(notice[1])), [], ""
+    for path, container in containers(obj):
+        if prestop_s(container, DEFAULTS) >= seconds:
+            continue
+        at, hook = (*path, "lifecycle", "preStop"), get(container, "lifecycle", "preStop")
+        command = get(hook, "exec", "command")
+        if not hook:
+            edits.append(set_field(subject, at, sleep_hook(seconds, scene.kubernetes)))
+            needs = needs or (NEEDS_SLEEP if "exec" in edits[-1].value else "")
+        elif "sleep" in hook:
+            edits.append(set_field(subject, (*at, "sleep", "seconds"), seconds))
+        elif command and "sha256:" not in str(command):  # a hidden secret can't be written back
+            edits.append(set_field(subject, (*at, "exec", "command"), _after_sleep(command, seconds)))
+            needs = needs if "sleep" in str(command) else "`sh` and `sleep` in the image"
+    grace = (*pod_path(obj), "terminationGracePeriodSeconds")
+    if get(obj, *grace, default=GRACE_S) < seconds + EXIT_S:
+        edits.append(set_field(subject, grace, seconds + EXIT_S))
+    yield Option(f"a preStop hook that waits {seconds} s", tuple(edits), "", needs)
+
+
+def _after_sleep(command: list[str], seconds: int) -> list[str]:
+    if command[0].rpartition("/")[2] == "sleep":
+        return [command[0], str(seconds)]
+    if _SLEEP.search(command[-1]):
+        return [*command[:-1], _SLEEP.sub(f"sleep {seconds}", command[-1], count=1)]
+    return ["sh", "-c", f"sleep {seconds}; exec {shlex.join(command)}"]
+
+
+def use_all_nodes(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Let every node pass requests on to the pods of other nodes."""
+    service = scene.obj(weakness.object)
+    if service is None or subject != scene.subjects(weakness)[0]:  # one edit, however many workloads it selects
+        return
+    edits = [set_field(weakness.object, ("spec", "externalTrafficPolicy"), "Cluster")]
+    if get(service, "spec", "healthCheckNodePort"):
+        edits.append(Edit(Op.REMOVE, weakness.object, ("spec", "healthCheckNodePort")))
+    yield Option("externalTrafficPolicy Cluster", tuple(edits), "the clients' addresses: pods see those of nodes")

@@ -1,0 +1,245 @@
+"""Properties of workloads under ``load``: they stay within their error and latency budgets.
+
+Requests that are sent to a dead node are lost whatever the manifests say. So after a failure only overload counts;
+in planned operations and changes of load, every request does.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property, partial
+
+from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Severity, Violation
+from kchaos.history.record import Mark
+from kchaos.models.api.tree import Obj
+from kchaos.models.autoscalers import autoscaler
+from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
+from kchaos.models.load.history import MARKS, WINDOW_S, LoadHistory, Span, total, worst_share
+from kchaos.models.load.plan import Plan, unstated_metrics
+from kchaos.properties.common import declare
+from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
+from kchaos.properties.load_causes import Cause, Setting, cause_of, explain, pods_needed
+
+PEAK, OPERATION, GROWTH, FAILURE, REPLICAS, QUOTA = (f"KC{number}" for number in range(220, 226))
+RIVALS = "KC227"
+_FAULTS = {
+    **dict.fromkeys(("rollout", "rollback", "slow-start", "image-pull-failure"), "rollout"),
+    **dict.fromkeys((SPIKE, DAY), "load"),
+    "drain": "drain",
+}
+_WANTED = ("scale", "scale-up", "scale-down", "delete")
+"""Whoever sets the size by hand accepts what follows."""
+_EXCEEDED = re.compile(r"exceeded quota: ([^,]+)")
+
+
+class LoadJudge(UnderFaults):
+    """Follows the load of one run for all properties, and gives each failure to one of them."""
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.plan: Plan = context.facts["load"]
+        self.history = LoadHistory()
+        self._killed: dict[str, float] = {}
+        self._quotas: dict[str, str] = {}
+        self._hpas: list[Obj] = []
+        """As they were before any fault."""
+
+    def marks(self) -> Handlers:
+        """Follow the load, its kills, and refusals by quotas."""
+        return {**super().marks(), **dict.fromkeys(MARKS, self._load), "load-oom": self._oom, "event": self._event}
+
+    def _phase(self, mark: Mark) -> Iterable[Violation]:
+        if mark.data["name"] == "chaos":
+            self._hpas = list(self.context.view.table("horizontalpodautoscalers").values())
+        return super()._phase(mark)
+
+    def _load(self, mark: Mark) -> Iterable[Violation]:
+        self.history.add(mark)
+        return ()
+
+    def _oom(self, mark: Mark) -> Iterable[Violation]:
+        self._killed.setdefault(mark.data["workload"], mark.t)
+        return ()
+
+    def _event(self, mark: Mark) -> Iterable[Violation]:
+        if found := _EXCEEDED.search(mark.data["message"]):
+            self._quotas[mark.data["namespace"]] = found[1]
+        return ()
+
+    def hpas(self, workload: str) -> list[Obj]:
+        """Return the autoscalers of a workload."""
+        return [one for one in self._hpas if autoscaler(one).target == workload]
+
+    @cached_property
+    def spans(self) -> dict[str, list[Span]]:
+        """Return the history of the finished run, without the workloads that never came up."""
+        found = self.history.spans().items()
+        return {workload: spans for workload, spans in found if self.was_up(workload) or not spans[0].state.wanted}
+
+    @cached_property
+    def violations(self) -> list[tuple[str, Violation]]:
+        """Return the violations of the finished run, each with the id of its property."""
+        return [one for workload, spans in self.spans.items() for one in self._judge(workload, spans)]
+
+    def _judge(self, workload: str, spans: Sequence[Span]) -> Iterable[tuple[str, Violation]]:
+        stated, before = self.plan.targets[workload].stated, spans[0].state
+        own = [one["name"] for one in self.faults if one["args"].get("target") == workload]
+        fails_anyway = max(before.excess, before.slow) > stated.error_budget * before.offered
+        if self.faults and (fails_anyway or any(name in _WANTED for name in own)):
+            return
+        fault = _FAULTS.get(self.faults[0]["name"], "other") if self.faults else ""
+        quota = self._quotas.get(workload.split("/")[1], "")
+        setting = Setting(workload, self.hpas(workload), before, fault, quota, workload in self._killed)
+        if not self.faults:  # the run ends early because nothing changes any more
+            spans = [*spans[:-1], spans[-1]._replace(length_s=max(spans[-1].length_s, WINDOW_S - spans[-1].start_s))]
+        spans = [self._counted(one, setting) for one in spans]
+        bad = [
+            one.length_s * (one.state.refused + one.state.lost + one.state.slow) + one.state.dropped for one in spans
+        ]
+        share = worst_share(spans, bad) if sum(bad) >= 1 else 0.0
+        if REAPPLY in own and not self.multiple_faults:
+            yield from self._reset(setting, spans, share)
+        elif share > stated.error_budget:
+            yield self._over_budget(setting, spans, bad, share)
+
+    def _counted(self, span: Span, setting: Setting) -> Span:
+        """Return a span without the losses that no manifest prevents, or that no-outage judges."""
+        if setting.fault in ("", "load") or span.t >= self._killed.get(setting.workload, float("inf")):
+            return span
+        judged = setting.before.wanted > 1 or self.settings_of(setting.workload).get("outage_s")
+        if self.planned and (span.state.serving or not judged):
+            return span
+        return span._replace(state=span.state._replace(lost=0.0, dropped=0.0))
+
+    def _harm(self, workload: str, spans: Sequence[Span], share: float) -> tuple[str, dict[str, float]]:
+        """Return the failed and slow requests in words and in figures."""
+        stated = self.plan.targets[workload].stated
+        failed = total(spans, lambda one: one.refused + one.lost) + sum(one.state.dropped for one in spans)
+        slow, latency_s = total(spans, lambda one: one.slow), max(one.state.latency_s for one in spans)
+        parts = [f"{failed:,.0f} requests failed"] if failed >= 0.5 else []
+        if slow >= 0.5:
+            parts.append(f"{slow:,.0f} requests took over {stated.latency_budget_s:g} s (up to {latency_s:.3g} s)")
+        text = f"{' and '.join(parts)}, {100 * share:.3g} % in five minutes (budget {100 * stated.error_budget:g} %)"
+        figures = {"lost_requests": round(failed, 1), "slow_requests": round(slow, 1), "worst_share": round(share, 4)}
+        return text, figures | {"latency_s": latency_s}
+
+    def _over_budget(
+        self, setting: Setting, spans: Sequence[Span], bad: Sequence[float], share: float
+    ) -> tuple[str, Violation]:
+        failing = [(cause_of(one, setting), count, one) for one, count in zip(spans, bad, strict=True) if count]
+        cause = max(Cause, key=lambda cause: sum(count for one, count, _ in failing if one is cause))
+        worst = max((one for one in failing if one[0] is cause), key=lambda one: one[1])[2].state
+        needed, scaler = pods_needed(spans), setting.scaler
+        if setting.killed and not any(one.state.excess for one in spans if one.t <= self._killed[setting.workload]):
+            cause = Cause.MEMORY
+        elif cause in (Cause.LATE, Cause.TARGET) and scaler is not None and needed > scaler.maximum:
+            cause = Cause.MAXIMUM
+        elif cause is Cause.LATE and max(one.state.wanted for one in spans) == min(one.state.wanted for one in spans):
+            cause = Cause.TARGET
+        why, advice = explain(self.context, cause, setting, spans, needed)
+        harm, figures = self._harm(setting.workload, spans, share)
+        when = f"during {describe_faults(self.faults)}" if self.faults else "at the peak, without any fault"
+        peak = max(one.state.offered for one in spans)
+        reasons = [
+            f"{peak:,.6g} requests/s need {needed} pod{'s' * (needed > 1)}, and {worst.serving} served"
+            if needed > worst.serving and cause is not Cause.ON_THE_WAY
+            else "",
+            "overloaded pods ran out of memory" if setting.killed and cause is not Cause.MEMORY else "",
+            why,
+        ]
+        text = "; ".join(filter(None, reasons)) or f"requests queued in its {worst.serving} pods"
+        unstated = unstated_metrics(self.plan.targets[setting.workload], setting.hpas)
+        if unstated:
+            advice = f"say in kchaos.yaml how load moves {', '.join(unstated)}: until then its autoscaler sees nothing"
+        rule = {"": PEAK, "load": GROWTH}.get(setting.fault, OPERATION if self.planned else FAILURE)
+        rule = FAILURE if self.multiple_faults else {Cause.QUOTA: QUOTA, Cause.RIVALS: RIVALS}.get(cause, rule)
+        return rule, Violation(
+            t=failing[0][2].t,
+            object=setting.workload,
+            summary=f"{harm} {when}: {text}",
+            severity=Severity.INFO if self.multiple_faults or unstated else Severity.ERROR,
+            root=MULTIPLE_FAULTS if self.multiple_faults else setting.workload,
+            advice="" if self.multiple_faults else advice,
+            figures={**figures, "cause": cause.value, "pods_needed": needed},
+        )
+
+    def _reset(self, setting: Setting, spans: Sequence[Span], share: float) -> Iterable[tuple[str, Violation]]:
+        target = self.plan.targets[setting.workload]
+        written = target.obj["spec"].get("replicas")
+        reset = next((one for one in spans if one.state.wanted == written), None)
+        if reset is None or written >= setting.before.wanted:
+            return
+        harm, figures = self._harm(setting.workload, spans, share)
+        over = share > target.stated.error_budget
+        violation = Violation(
+            t=reset.t,
+            object=setting.workload,
+            summary=f"every apply at the peak sets it from {setting.before.wanted} pods back to {written}, "
+            f"against {setting.scaler}" + (f": {harm}" if over else ""),
+            severity=Severity.ERROR if over else Severity.WARNING,
+            advice="remove spec.replicas from the manifest, and before that from `kubectl apply edit-last-applied`, "
+            "or the next apply sets it to 1",
+            figures=figures,
+        )
+        yield REPLICAS, violation
+
+
+class UnderLoadMonitor(BaseMonitor):
+    """One property's part of the judge's violations. The first one of a run feeds the judge."""
+
+    def __init__(self, context: Context, rule: str) -> None:
+        super().__init__(context)
+        self._rule = rule
+        self._feeds = LoadJudge not in context.shared
+        if self._feeds:
+            context.shared[LoadJudge] = LoadJudge(context)
+        self.judge: LoadJudge = context.shared[LoadJudge]
+
+    @classmethod
+    def of(cls, rule: str, context: Context) -> Monitor:
+        """Return the monitor, or an idle one if there is no load."""
+        return cls(context, rule) if "load" in context.facts else BaseMonitor(context)
+
+    def marks(self) -> Handlers:
+        """Return the judge's handlers, once."""
+        return self.judge.marks() if self._feeds else {}
+
+    def finish(self, t: float) -> Iterable[Violation]:
+        """Return this property's violations."""
+        return [violation for rule, violation in self.judge.violations if rule == self._rule]
+
+
+HPA = "https://kubernetes.io/docs/tasks/run-application/horizontal-pod-autoscale/"
+_CLAIMS: Mapping[str, tuple[str, str, str]] = {
+    PEAK: (
+        "carries-peak",
+        "At its peak load, a workload stays within its error and latency budget.",
+        "https://sre.google/sre-book/handling-overload/",
+    ),
+    OPERATION: (
+        "rolls-at-peak",
+        "A rollout or drain at peak load stays within the error and latency budget.",
+        "https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#max-unavailable",
+    ),
+    GROWTH: ("keeps-up", "Scaling keeps up with a spike, and with the curve of the day.", HPA + "#algorithm-details"),
+    FAILURE: (
+        "spare-capacity",
+        "The pods that are left after the loss of a pod, node or zone carry the peak load.",
+        "https://sre.google/sre-book/addressing-cascading-failures/",
+    ),
+    REPLICAS: (
+        "replicas-left-alone",
+        "Applying the manifests at peak load does not undo the autoscaler's work.",
+        HPA + "#migrating-deployments-and-statefulsets-to-horizontal-autoscaling",
+    ),
+    QUOTA: (
+        "quota-has-room",
+        "No ResourceQuota refuses the pods that the load needs.",
+        "https://kubernetes.io/docs/concepts/policy/resource-quotas/",
+    ),
+}
+PROPERTIES = tuple(
+    declare(rule, "", *claim, partial(UnderLoadMonitor.of, rule), Guarantee.WITHOUT_FAULTS)
+    for rule, claim in _CLAIMS.items()
+)

@@ -1,0 +1,161 @@
+"""Why a workload under load fails requests, and what to change."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+from kchaos.check.property import Context
+from kchaos.models.api.pods import condition
+from kchaos.models.api.tree import Obj
+from kchaos.models.autoscalers import Autoscaler, autoscaler
+from kchaos.models.load.history import Span, State
+from kchaos.properties.advice import lost_requests_advice
+
+SMALLEST = "--fix finds the smallest number that survives"
+
+
+class Cause(StrEnum):
+    """The value of a finding's figure ``cause``."""
+
+    QUOTA = "quota"
+    RIVALS = "two autoscalers"
+    NO_METRIC = "no metric"
+    NO_ROOM = "no room"
+    MAXIMUM = "maximum"
+    TARGET = "target"
+    FROM_ZERO = "from zero"
+    LATE = "late"
+    TOO_FEW = "too few"
+    UNEVEN = "uneven"
+    STRATEGY = "strategy"
+    SEVERAL_EVICTED = "several evicted"
+    ON_THE_WAY = "on the way"
+    MEMORY = "memory"
+
+
+class Setting(NamedTuple):
+    """The circumstances of one workload in one run."""
+
+    workload: str
+    hpas: Sequence[Obj]
+    before: State
+    """When chaos began."""
+    fault: str
+    """``rollout``, ``drain``, ``load``, ``other``, or nothing."""
+    quota: str
+    """The ResourceQuota that refused its pods."""
+    killed: bool
+
+    @property
+    def scaler(self) -> Autoscaler | None:
+        """Return its autoscaler."""
+        return autoscaler(self.hpas[0]) if self.hpas else None
+
+    @property
+    def inactive(self) -> str:
+        """Return why its autoscaler gets no metric, if it gets none."""
+        found = (condition(self.hpas[0], "ScalingActive") if self.hpas else None) or {}
+        return str(found["reason"]) if found.get("reason", "").startswith("FailedGet") else ""
+
+
+def pods_needed(spans: Sequence[Span]) -> int:
+    """Return how many pods must serve at the highest rate; 0 if nothing limits a pod."""
+    each = max((one.state.capacity or 0.0) / max(1, one.state.serving) for one in spans)
+    return math.ceil(round(max(one.state.offered for one in spans) / each, 4)) if each else 0
+
+
+def cause_of(span: Span, setting: Setting) -> Cause:
+    """Return why requests fail in one span."""
+    state, before, scaler = span.state, setting.before, setting.scaler
+    if setting.fault == "load" and not state.serving and not setting.killed and scaler and scaler.scales_to_zero:
+        return Cause.FROM_ZERO
+    if state.lost > state.refused + state.slow and not setting.killed:
+        return Cause.TOO_FEW if before.wanted == 1 and setting.fault == "drain" else Cause.ON_THE_WAY
+    if setting.fault == "rollout" and state.serving < before.serving:
+        return Cause.STRATEGY if setting.workload.startswith("Deployment/") else Cause.TOO_FEW
+    if setting.fault == "drain" and state.serving < before.serving - 1:
+        return Cause.SEVERAL_EVICTED
+    if setting.quota and state.pods < state.wanted:
+        return Cause.QUOTA
+    if state.unplaced:
+        return Cause.NO_ROOM
+    if state.excess and state.offered <= (state.capacity or 0.0) and not setting.killed:
+        return Cause.UNEVEN
+    if scaler is None or setting.fault not in ("", "load"):
+        return Cause.TOO_FEW
+    if len(setting.hpas) > 1:
+        return Cause.RIVALS
+    if setting.inactive and not setting.killed:
+        return Cause.NO_METRIC
+    if state.serving >= scaler.maximum:
+        return Cause.MAXIMUM
+    return Cause.LATE if setting.fault else Cause.TARGET
+
+
+def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Span], needed: int) -> tuple[str, str]:
+    """Return the cause in words, and the advice."""
+    scaler, states = setting.scaler, [one.state for one in spans]
+    minimum = f"{scaler.field} in {scaler}" if scaler else "replicas"
+    more = f"raise {minimum} ({SMALLEST})"
+    if setting.workload.startswith(("DaemonSet/", "Pod/")):
+        more = "let each pod serve more, or run it as a Deployment, whose pods can be multiplied"
+    top = minimum.replace("min", "max", 1)
+    starts = context.settings.get("start_s", {})
+    start_s = starts.get(setting.workload.partition("/")[2], starts.get("*", 0.0))
+    if cause is Cause.ON_THE_WAY:
+        return "they went to pods that were starting or stopping", lost_requests_advice(context, [setting.workload])
+    return {
+        Cause.QUOTA: (
+            f"ResourceQuota {setting.quota} refused more pods",
+            f"raise ResourceQuota {setting.quota} to hold {max(one.wanted for one in states)} pods and a rollout's surge",
+        ),
+        Cause.RIVALS: (
+            f"{' and '.join(str(autoscaler(one)) for one in setting.hpas)} block each other (AmbiguousSelector)",
+            "keep one autoscaler, and list all metrics in it",
+        ),
+        Cause.NO_METRIC: (
+            f"{scaler} cannot scale ({setting.inactive})",
+            "give every container a request for the resource that the autoscaler watches",
+        ),
+        Cause.NO_ROOM: (
+            f"{max(one.unplaced for one in states)} more found no node",
+            f"keep spare nodes, or {more} so that the nodes are there beforehand"
+            if context.facts.get("nodes_grow") and max(one.nodes for one in states) > min(one.nodes for one in states)
+            else "make room: add nodes or allow more of them (--nodes, --autoscale), or loosen where the pods may run",
+        ),
+        Cause.MAXIMUM: (
+            f"{scaler} stops at {scaler.maximum if scaler else 0}",
+            f"raise {top}" + (f" above {needed}" if scaler and needed >= scaler.maximum else ""),
+        ),
+        Cause.TARGET: (
+            f"{scaler} sees no need for more",
+            f"lower the target of {scaler}, or scale on a metric that shows full pods, or {more}",
+        ),
+        Cause.FROM_ZERO: ("it had been scaled to zero", f"{more}, or put a proxy that holds requests in front"),
+        Cause.LATE: (
+            f"{scaler} grew it from {min(one.wanted for one in states)} to {max(one.wanted for one in states)} "
+            f"too late, with {start_s:g} s to start a pod",
+            f"{more}; a lower target, a quicker start and no limits in behavior.scaleUp also help",
+        ),
+        Cause.TOO_FEW: ("", more),
+        Cause.UNEVEN: (
+            "some pods got more than their share",
+            "spread the requests evenly: kept connections, session affinity and traffic policy Local all favour "
+            f"some pods; or {more}",
+        ),
+        Cause.STRATEGY: (
+            "the rollout stops pods before their successors serve",
+            "use a rolling update with maxUnavailable: 0, maxSurge: 1 or more, and a readinessProbe",
+        ),
+        Cause.SEVERAL_EVICTED: (
+            "the drain evicts several pods at once",
+            f"allow one eviction at a time with a PodDisruptionBudget, and if that leaves too few, {more}",
+        ),
+        Cause.MEMORY: (
+            "the requests inside a pod outgrow its memory limit",
+            f"raise the memory limit, or let a pod take fewer requests at once, or {more}",
+        ),
+    }[cause]
