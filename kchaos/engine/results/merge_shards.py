@@ -8,8 +8,8 @@ from __future__ import annotations
 import itertools
 import re
 import shlex
-from collections.abc import Iterable, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -25,6 +25,7 @@ from kchaos.engine.findings.outages import FIGURE, describe_other_outages, other
 from kchaos.engine.findings.sensitivity import Flips
 from kchaos.engine.results import recovery
 from kchaos.engine.results.baseline import decide_verdict
+from kchaos.engine.results.load import merge_load
 from kchaos.engine.results.matrix import merge_matrices
 from kchaos.engine.results.result import (
     Cell,
@@ -38,10 +39,10 @@ from kchaos.engine.results.result import (
 )
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.results.user_properties import undecided_in
-from kchaos.engine.story.timeline import Timeline
 from kchaos.errors import InvalidScenario
 from kchaos.models.faults.catalog import catalog
 
+T = TypeVar("T")
 SHARED_FIELDS = ("kchaos", "seed", "kubernetes", "topology", "inputs", "assumptions", "fail_on")
 """Fields that must be equal in all shards of a run."""
 _MORE = re.compile(r" \(and \d+ more like it\)$")
@@ -86,10 +87,12 @@ def merge(results: Sequence[Result]) -> Result:
         properties=_properties(parts),
         baseline=baseline,
         matrix=merge_matrices([one.matrix for one in parts]),
-        timelines=_timelines(parts, findings),
+        timelines=dict(list(_supplied(parts, findings, lambda one: one.timelines).items())[:TIMELINES]),
+        load=merge_load(one.load for one in parts),
+        load_of_findings=_supplied(parts, findings, lambda one: one.load_of_findings),
         flips=_flips(parts),
         duration_s=max(one.duration_s for one in parts),
-        scenarios=_scenarios(parts, findings),
+        scenarios=_supplied(parts, findings, lambda one: one.scenarios),
     )
 
 
@@ -315,28 +318,22 @@ def _coverage(parts: Sequence[Result]) -> CoverageResult:
     )
 
 
-def _timelines(parts: Sequence[Result], findings: Sequence[Finding]) -> dict[str, Timeline]:
-    """Return the timelines of the worst findings, each from the shard that supplied the finding."""
-    out: dict[str, Timeline] = {}
+def _supplied(
+    parts: Sequence[Result], findings: Sequence[Finding], field: Callable[[Result], Mapping[str, T]]
+) -> dict[str, T]:
+    """Return each finding's entry in a field, from the shard that supplied the finding."""
+    out: dict[str, T] = {}
     for finding in findings:
-        for one in parts:
-            supplied = any(
-                local.fingerprint == finding.fingerprint and local.replay == finding.replay for local in one.findings
-            )
-            if len(out) < TIMELINES and supplied and finding.fingerprint in one.timelines:
-                out.setdefault(finding.fingerprint, one.timelines[finding.fingerprint])
+        found = [
+            (local.fault != finding.fault, field(one)[finding.fingerprint])
+            for one in parts
+            if finding.fingerprint in field(one)
+            for local in one.findings
+            if (local.fingerprint, local.replay) == (finding.fingerprint, finding.replay)
+        ]
+        if found:  # the shards' replay files can have the same name
+            out[finding.fingerprint] = min(found, key=lambda one: one[0])[1]
     return out
-
-
-def _scenarios(parts: Sequence[Result], findings: Sequence[Finding]) -> dict[str, dict[str, Any]]:
-    """Return the scenario of each finding, from the shard that supplied the finding."""
-    return {
-        finding.fingerprint: one.scenarios[finding.fingerprint]
-        for finding in findings
-        for one in reversed(parts)
-        if finding.fingerprint in one.scenarios
-        and any(local.fingerprint == finding.fingerprint and local.replay == finding.replay for local in one.findings)
-    }
 
 
 def _flips(parts: Sequence[Result]) -> Flips:

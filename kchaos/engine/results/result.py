@@ -14,10 +14,12 @@ import msgspec
 from kchaos import __version__
 from kchaos.check.verdict import Finding
 from kchaos.engine.findings.sensitivity import Flips
+from kchaos.engine.results.load import LoadResult
 from kchaos.engine.results.matrix import Matrix
 from kchaos.engine.results.recovery import Recovery
 from kchaos.engine.results.store import StoreResult
 from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.engine.simulation.load_figures import LoadFigures
 from kchaos.engine.story.timeline import Timeline
 
 SCHEMA_VERSION = 1
@@ -326,6 +328,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """
     timelines: dict[str, Timeline] = {}
     """Diagram data for the five worst findings that have a run, by fingerprint."""
+    load: tuple[LoadResult, ...] = ()
+    """With ``load`` in kchaos.yaml: the workloads under load."""
+    load_of_findings: dict[str, LoadFigures] = {}
+    """Figures and chart of each finding about load that has a run, by fingerprint."""
     flips: Flips = Flips()
     """How the findings depend on the assumptions."""
     baseline: BaselineResult | None = None

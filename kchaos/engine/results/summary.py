@@ -12,11 +12,13 @@ from kchaos.engine.campaign.examples import CaseKind
 from kchaos.engine.campaign.rounds import CampaignRun
 from kchaos.engine.campaign.shard import Shard
 from kchaos.engine.inputs.settings import Settings
+from kchaos.engine.results.load import reached
 from kchaos.engine.results.recovery import recoveries
 from kchaos.engine.results.result import Cell, Counts, CoverageResult, FaultResult, NoteResult, WorkloadResult
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.manifests.notes import Note
 from kchaos.nemesis.fault import Catalog
 
@@ -66,9 +68,11 @@ def workloads(booted: Boot, done: CampaignRun, manifests: dict[str, Any]) -> tup
         for service, lost in one.figures.lost.items():
             for workload in booted.backing.get(service, ()):
                 lost_by[workload] = max(lost_by.get(workload, 0.0), lost)
+        lost_by |= {workload: load.failed for workload, load in one.figures.load.items()}
         for workload, row in cells.items():
             target = one.steps[0].args.get("target")
-            if "/" in str(target) and target != workload and workload not in one.figures.outage_s:
+            hit = workload in one.figures.outage_s or reached(one, workload)
+            if not hit and (fault in (SPIKE, DAY) or ("/" in str(target) and target != workload)):
                 continue
             before = row.get(fault, Cell())
             severity, rule = severities.get(workload, (None, ""))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from kchaos.engine.simulation.load_figures import LoadFigures, measure_load
 from kchaos.history.record import Mark, Run
 
 DEFAULT_RATE = 10.0
@@ -26,10 +27,12 @@ class Figures(NamedTuple):
     outage_s: dict[str, float]
     lost: dict[str, float]
     back: dict[str, RecoveryTime]
+    load: dict[str, LoadFigures] = {}
+    """By workload under load. For these, use ``failed``: ``lost`` knows neither overload nor changing rates."""
 
 
-def measure(run: Run, rates: Mapping[str, float]) -> Figures:
-    """Return the figures of chaos, healing and settling."""
+def measure(run: Run, rates: Mapping[str, float], charts: bool = False) -> Figures:
+    """Return the figures of chaos, healing and settling. Charts of the load are too large to keep for every run."""
     members = _ServingPods()
     lost: dict[str, float] = {}
     chaos_s: float | None = None
@@ -45,6 +48,8 @@ def measure(run: Run, rates: Mapping[str, float]) -> Figures:
             members.phase(data["name"])
         elif what == "members":
             members.count(entry.t, data["workload"], int(data["serving"]))
+        elif what == "load":
+            members.want(entry.t, data["workload"], data["wanted"])
         elif what == "traffic" and chaos_s is not None:
             length = data["end"] - max(data["start"], chaos_s)
             if length > 0 and data["lost"]:
@@ -55,6 +60,7 @@ def measure(run: Run, rates: Mapping[str, float]) -> Figures:
         {k: round(v, 1) for k, v in members.outage.items()},
         {k: round(v, 1) for k, v in lost.items() if v >= 0.05},
         dict(members.back),
+        measure_load(run, charts) if members.wanted else {},
     )
 
 
@@ -65,7 +71,9 @@ class _ServingPods:
         self._phase = ""
         self._serving: dict[str, int] = {}
         self._full: dict[str, int] = {}
-        """Serving pods when chaos began."""
+        """Serving pods when chaos began, or fewer once it was scaled down under load."""
+        self.wanted: dict[str, int] = {}
+        """The replicas of the workloads under load."""
         self._down_since: dict[str, float] = {}
         self._degraded_since: dict[str, float] = {}
         self.outage: dict[str, float] = {}
@@ -77,15 +85,23 @@ class _ServingPods:
         if name == "chaos":
             self._full = dict(self._serving)
 
+    def want(self, t: float, workload: str, wanted: int) -> None:
+        """Record the replicas of a workload under load. Pods that are no longer wanted are not missing."""
+        self.wanted[workload] = wanted
+        if wanted < self._full.get(workload, 0):
+            self._full[workload] = wanted
+        self.count(t, workload, self._serving.get(workload, 0))
+
     def count(self, t: float, workload: str, count: int) -> None:
         """Record a workload's new number of serving pods."""
         before = self._serving.get(workload, 0)
         self._serving[workload] = count
         if self._phase in ("", "boot"):
             return
-        if count == 0 and before > 0:
+        down = count == 0 and self.wanted.get(workload) != 0
+        if down and before > 0:
             self._down_since[workload] = t
-        elif count > 0 and workload in self._down_since:
+        elif not down and workload in self._down_since:
             self.outage[workload] = self.outage.get(workload, 0.0) + t - self._down_since.pop(workload)
         full = self._full.get(workload, 0)
         if count < full:
