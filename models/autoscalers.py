@@ -1,4 +1,4 @@
-"""Finds a workload's autoscalers and their replica bounds, which override the replica count in the manifest.
+"""Finds a workload's autoscalers with their metrics and bounds, which override the manifest's replica count.
 
 All functions are pure. KEDA creates a HorizontalPodAutoscaler for each ScaledObject (keda: controllers/keda/hpa.go).
 :func:`keda_autoscalers` does the same, so other code handles only one kind of object, with a label that names its
@@ -10,17 +10,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from kchaos.models.api.custom import well_formed
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.scaled_objects import PAUSED_AT, ScaledObject, is_scaled_object
 
 SCALED_OBJECT = "scaledobject.keda.sh/name"
 """The label on an autoscaler created by KEDA; its value is the name of the ScaledObject."""
-PAUSED, PAUSED_AT = "autoscaling.keda.sh/paused", "autoscaling.keda.sh/paused-replicas"
-"""Annotations that pause KEDA, the second at a given replica count.
-
-Source: keda.sh/docs/latest/concepts/scaling-deployments/#pausing-autoscaling
-"""
-KEDA_MAXIMUM = 100
 
 
 class Autoscaler(NamedTuple):
@@ -163,54 +159,33 @@ def counted_requests(pod_spec: Obj, source: Obj) -> dict[str, int | None]:
 _SCALES_TO_ZERO = "kchaos.io/scales-to-zero"
 
 
-def is_scaled_object(obj: Obj) -> bool:
-    """Return whether an object is KEDA's ScaledObject."""
-    return obj["kind"] == "ScaledObject" and str(obj.get("apiVersion", "")).startswith("keda.sh/")
-
-
 def keda_autoscalers(objects: Iterable[Obj]) -> list[Obj]:
     """Return the HorizontalPodAutoscalers that KEDA creates for the unpaused ScaledObjects among ``objects``."""
-    return [
-        _hpa_for(obj)
-        for obj in objects
-        if is_scaled_object(obj) and get(obj, "spec", "scaleTargetRef", "name") and not _paused(obj)
-    ]
+    return [hpa_for(one) for one in well_formed(objects, is_scaled_object, ScaledObject) if not one.hands_off]
 
 
-def _paused(obj: Obj) -> bool:
-    notes = get(obj, "metadata", "annotations", default={})
-    return PAUSED_AT not in notes and str(notes.get(PAUSED, "")).lower() == "true"
-
-
-def _hpa_for(obj: Obj) -> Obj:
-    meta, spec = obj["metadata"], obj["spec"]
-    ref, notes = spec["scaleTargetRef"], meta.get("annotations") or {}
-    least = _count(spec.get("minReplicaCount"), 0)
-    low, high = max(1, least), _count(spec.get("maxReplicaCount"), KEDA_MAXIMUM)
-    marks: dict[str, str] = {}
-    if str(notes.get(PAUSED_AT, "")).isdecimal():
-        low = high = max(1, int(notes[PAUSED_AT]))
-        marks[PAUSED_AT] = str(int(notes[PAUSED_AT]))
-    elif least == 0 or spec.get("idleReplicaCount") == 0:
-        marks[_SCALES_TO_ZERO] = "true"
-    name = str(meta.get("name", ""))
+def hpa_for(scaled: ScaledObject) -> Obj:
+    """Return the HorizontalPodAutoscaler of a ScaledObject."""
+    name, spec, ref = scaled.metadata.name, scaled.spec, scaled.spec.scale_target_ref
+    (low, high), behavior = scaled.bounds, scaled.behavior()
+    marks = {_SCALES_TO_ZERO: "true"} if scaled.scales_to_zero else {}
+    if scaled.paused_at is not None:
+        marks[PAUSED_AT] = str(scaled.paused_at)
     return {
         "apiVersion": "autoscaling/v2",
         "kind": "HorizontalPodAutoscaler",
         "metadata": {
-            "name": f"keda-hpa-{name}"[:63].rstrip("-."),
-            "namespace": meta.get("namespace", "default"),
+            "name": spec.advanced.horizontal_pod_autoscaler_config.name or f"keda-hpa-{name}"[:63].rstrip("-."),
+            "namespace": scaled.metadata.namespace,
             "labels": {"app.kubernetes.io/managed-by": "keda-operator", SCALED_OBJECT: name[:63]},
             **({"annotations": marks} if marks else {}),
         },
         "spec": {
-            "scaleTargetRef": {
-                "apiVersion": ref.get("apiVersion", "apps/v1"),
-                "kind": ref.get("kind", "Deployment"),
-                "name": ref["name"],
-            },
+            "scaleTargetRef": {"apiVersion": ref.api_version or "apps/v1", "kind": ref.kind, "name": ref.name},
             "minReplicas": low,
-            "maxReplicas": max(low, high),
+            "maxReplicas": high,
+            **({"metrics": [one.metric() for one in spec.triggers]} if spec.triggers else {}),
+            **({"behavior": behavior} if behavior is not None else {}),
         },
     }
 

@@ -9,7 +9,7 @@ from typing import Any
 import click
 import msgspec
 
-from kchaos.engine.support.output import terminal_safe
+from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import InvalidScenario, KchaosError, Location
 from kchaos.models.conform.judge import Fact, judge
 from kchaos.models.conform.network.stories import failed_facts, is_network, judge_network, name_of
@@ -53,8 +53,23 @@ def _failed_facts(story: dict[str, Any], why: str) -> list[Fact]:
     return [fact._replace(holds=False, seen=why) for fact in judge(story, [])]
 
 
-def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
-    """Check all stories. Exit 1 if any fact does not hold, 2 if there is no story."""
+def _write_log(folder: Path, story: Path, lines: list[dict[str, Any]], written: dict[str, Path]) -> None:
+    """Write a story's log under the name of its file. ``written`` holds the stories that have a log already."""
+    if (first := written.setdefault(story.stem, story)) != story:
+        hint = "check them separately, each with its own --log"
+        raise InvalidScenario(f"its log would replace that of {first}", location=Location(str(story)), hint=hint)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        data = msgspec.json.Encoder().encode_lines(lines)
+        write_atomically(folder / f"{story.stem}.jsonl", lambda path: path.write_bytes(data))
+    except OSError as error:
+        text, hint = f"can't write the logs: {error.strerror or error}", "give --log a folder that you can write to"
+        raise InvalidScenario(text, location=Location(str(folder)), hint=hint) from error
+
+
+def conform(paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | None = None) -> int:
+    """Check all stories. Exit 1 if any fact does not hold, 2 if there is no story. ``log`` is a folder for logs."""
+    written: dict[str, Path] = {}
     groups: dict[str, list[int]] = {}
     stories: list[dict[str, Any]] = []
     for path in _stories(paths):
@@ -63,14 +78,18 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool) -> int:
             continue
         failure = ""
         facts: list[Fact] = []
+        lines: list[dict[str, Any]] = []
         try:
-            facts = judge_network(story) if is_network(story) else judge(story, run_story(story))
+            lines = [] if is_network(story) else run_story(story)
+            facts = judge_network(story) if is_network(story) else judge(story, lines)
         except KchaosError as error:
             failure = str(error)
         except Exception as error:  # a bug fails this story's facts, but must not hide the other stories
             failure = f"{type(error).__name__}: {error}"
         if failure:
             facts = _failed_facts(story, failure)
+        if log is not None and not is_network(story):
+            _write_log(Path(log), path, lines, written)
         held = sum(fact.holds for fact in facts)
         group = str(story.get("group", "other"))
         totals = groups.setdefault(group, [0, 0, 0])

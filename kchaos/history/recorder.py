@@ -23,6 +23,11 @@ class Recorder:
         """Return the time on the run's clock, in seconds."""
         return self._now()
 
+    @property
+    def header(self) -> Header:
+        """Return the header of the run."""
+        return self._header
+
     def write(self, type_: str, resource: str, key: str, rv: int, actor: str, obj: Any, prev: Any) -> None:
         """Record one committed change."""
         self._add(Write(self._now(), type_, resource, key, rv, actor, obj, prev))

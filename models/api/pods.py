@@ -141,3 +141,8 @@ def restarts(pod: Obj) -> int:
     """Return the sum of the containers' restart counts."""
     statuses: list[Any] = (pod.get("status") or {}).get("containerStatuses") or []
     return sum(int(one.get("restartCount", 0)) for one in statuses)
+
+
+def container_resources(pod: Obj) -> list[Obj | None]:
+    """Return the part of a pod that a resize changes."""
+    return [one.get("resources") for one in pod["spec"]["containers"]]

@@ -132,17 +132,19 @@ def _list(amounts: Iterable[tuple[str, object]]) -> str:
     return ",".join(f"{name}={amount}" for name, amount in sorted(amounts))
 
 
-def check_quota(store: StoreView, request: Request, resource: Resource, obj: Obj) -> None:
-    """Charge ``obj`` to each matching quota of its namespace. Raises 403 with the real server's message."""
+def check_quota(store: StoreView, request: Request, resource: Resource, obj: Obj, old: Obj | None = None) -> None:
+    """Charge ``obj``, or its growth since ``old``, to each matching quota. Raises the real server's 403."""
     prefix = request.namespace + "/"
     quotas = [q for key, q in sorted(store.table("resourcequotas").items()) if key.startswith(prefix)]
     if not quotas:
         return
     used = usage_of(resource, obj)
+    had = usage_of(resource, old) if old is not None else {}
+    added = {name: amount - had.get(name, 0) for name, amount in used.items() if amount > had.get(name, -1)}
     charged: list[Obj] = []
     for quota in quotas:
         hard = (quota.get("status") or {}).get("hard") or quota["spec"].get("hard") or {}
-        limited = {name: amount for name, amount in used.items() if name in hard}
+        limited = {name: amount for name, amount in added.items() if name in hard}
         if resource.plural == "pods" and matches_scopes(quota, resource, obj):
             wanted = [n for n in hard if n in COMPUTE or n.startswith(("requests.", "limits."))]
             missing = sorted(n for n in wanted if n not in used and (n in COMPUTE or n.split(".", 1)[1] in COMPUTE))

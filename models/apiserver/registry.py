@@ -21,6 +21,7 @@ from kchaos.models.api.validation import status_error, validate_create, validate
 from kchaos.models.apiserver import admission
 from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
+from kchaos.models.apiserver.resize import admit_resize
 from kchaos.models.apiserver.store import Key, StoreView
 from kchaos.models.apiserver.strategy import ServiceAllocator, job_status_error, prepare_create, prepare_update
 from kchaos.models.security.request_stages import Security
@@ -142,6 +143,9 @@ class Registry:
         for plugin in admission.CREATE:
             obj = plugin(self._store, request, resource, obj)
         obj = self._security.webhooks.mutate(resource, request, obj, "CREATE")
+        for mutate in self._security.pod_mutators if resource.plural == "pods" else ():
+            if (changed := mutate(obj)) is not obj:
+                obj = prepare_create(resource, changed)  # its QoS class may differ
         if resource.group == RBAC:
             self._security.confirm(request, obj, None)
         if errors := validate_create(obj):
@@ -178,6 +182,8 @@ class Registry:
             )
             raise conflict(resource.group, resource.plural, request.name, why)
         new = prepare_update(resource, body, old, request.subresource)
+        if request.subresource == "resize" and resource.plural == "pods":
+            return self._write(resource, request, admit_resize(self._store, request, resource, new, old), old)
         if request.subresource == "status" and resource.plural == "jobs" and (why := job_status_error(new["status"])):
             raise ApiError("Invalid", f'Job.batch "{request.name}" is invalid: {why}')
         if request.subresource != "status":

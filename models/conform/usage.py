@@ -42,7 +42,7 @@ class Usage:
 
     def _publish(self) -> None:
         samples = {
-            key: PodSample(_each_container(pod, step.get("cpu")), _each_container(pod, step.get("memory")))
+            key: PodSample({one["name"]: float(exact(step["cpu"])) for one in pod["spec"]["containers"]}, {})
             for space, step in self._steps
             for key, pod in self._store.table("pods").items()
             if key.startswith(f"{space}/") and phase(pod) == "Running" and not terminating(pod)
@@ -50,7 +50,3 @@ class Usage:
         }
         for workload in autoscalers(self._store.table("horizontalpodautoscalers").values()):
             self._metrics.publish(workload, Scrape(samples))
-
-
-def _each_container(pod: Obj, amount: str | None) -> dict[str, float]:
-    return {} if amount is None else {one["name"]: float(exact(amount)) for one in pod["spec"]["containers"]}

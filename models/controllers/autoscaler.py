@@ -4,6 +4,7 @@ Source: pkg/controller/podautoscaler/horizontal.go. An autoscaler is first synce
 15 s. A sync that would change nothing sends no request and does not keep the cluster from settling.
 
 A workload that has no scrape is only kept between the minimum and the maximum, and no condition mentions metrics.
+One whose scrape is taken away is left as it is.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from kchaos.models.controllers.autoscaler_behavior import LATE_S, LONGEST_S, His
 from kchaos.models.controllers.autoscaler_decide import Decision, Reasons
 from kchaos.models.controllers.autoscaler_metrics import Observed
 from kchaos.models.controllers.base import Context, Controller
-from kchaos.models.metrics import SCRAPE_S
+from kchaos.models.metrics import SCRAPE_S, Scrape
 from kchaos.runtime import Timer
 
 SYNC_S = 15.0
@@ -36,9 +37,9 @@ CONFLICT_RETRIES = 4
 
 @dataclass
 class _State:
-    """An autoscaler whose workload has a scrape."""
+    """An autoscaler whose workload has or had a scrape."""
 
-    due_s: float
+    due_s: float = 0.0
     timer: Timer | None = None
     history: History | None = None
     warnings: Reasons = ()
@@ -79,8 +80,10 @@ class HorizontalPodAutoscalers(Controller):
         if new is None:
             self._first_s.pop(key_of(old or {}), None)
             self._forget(key_of(old or {}))
-        else:
-            self._schedule_sync(new)
+            return
+        if old is not None and old["spec"]["scaleTargetRef"] != new["spec"]["scaleTargetRef"]:
+            self._forget(key_of(new))
+        self._schedule_sync(new)
 
     def _target_changed(self, kind: str, old: Obj | None, new: Obj | None) -> None:
         if new is not None and (old is None or old["spec"].get("replicas") != new["spec"].get("replicas")):
@@ -101,10 +104,11 @@ class HorizontalPodAutoscalers(Controller):
         wait_s = SYNC_S - (now_s - self._first_s.setdefault(key, now_s)) % SYNC_S
         if one.target in self.ctx.metrics.scrapes:
             self._queue.cancel_delayed(key)
-            self._set_timer(key, self._states.setdefault(key, _State(now_s + wait_s)), background=False)
-            return
-        self._forget(key)
-        if (target := self._target(one)) is not None:
+            state = self._states.setdefault(key, _State())
+            if state.timer is None:
+                state.due_s = now_s + wait_s
+            self._set_timer(key, state, background=False)
+        elif key not in self._states and (target := self._target(one)) is not None:
             replicas = _replicas(target)
             current = decide.status_is_current(scaler.get("status") or {}, replicas)
             if self._bounded(one, replicas) != replicas or not current:
@@ -119,6 +123,9 @@ class HorizontalPodAutoscalers(Controller):
     def _tick(self, key: str, state: _State) -> None:
         """Decide from the caches, and ask the API server only if there is something to write."""
         scaler, now_s = self._scalers.items[key], self.rt.now()
+        if autoscaler(scaler).target not in self.ctx.metrics.scrapes:  # the load was taken away
+            state.timer = None
+            return
         state.due_s = (state.due_s if now_s - state.due_s < LATE_S else now_s) + SYNC_S
         status, target = scaler.get("status") or {}, self._target(autoscaler(scaler))
         if target is None:
@@ -154,7 +161,7 @@ class HorizontalPodAutoscalers(Controller):
         pods = [pod for pod in self._pods.values() if selects(labels(pod)) and namespace(pod) == space]
         # A selector can also match the pods of another workload.
         samples = {key: sample for scrape in scrapes.values() for key, sample in scrape.pods.items()}
-        scrape = scrapes[autoscaler(scaler).target]._replace(pods=samples)
+        scrape = scrapes.get(autoscaler(scaler).target, Scrape({}))._replace(pods=samples)
         return Observed(_replicas(target), _existing(target), pods, scrape, self.rt.wall(), self.sample_age_s())
 
     def _sharing(self, scaler: Obj, pods: Sequence[Obj]) -> list[Obj]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from kchaos.models.api.pods import namespace, terminating
+from kchaos.models.api.pods import container_resources, namespace, terminating
 from kchaos.models.api.quantity import canonical
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.times import parse
@@ -99,7 +99,8 @@ class ResourceQuotaController(Controller):
     def _frees(kind: str, old: Obj, new: Obj) -> bool:
         """Return whether an update changes what is charged (quota_monitor.go: UpdateFilter)."""
         if kind == "pods":
-            return counts_for_quota(old) and not counts_for_quota(new)
+            resized = old["spec"] is not new["spec"] and container_resources(old) != container_resources(new)
+            return resized or (counts_for_quota(old) and not counts_for_quota(new))
         if kind in ("services", "persistentvolumeclaims"):
             return bool(old["spec"] != new["spec"])
         return False

@@ -235,6 +235,21 @@ def may_create_pods(api_version: str, kind: str) -> bool:
     return pod_creator(api_version, kind) is not None or not known
 
 
+_SIMULATED = {
+    "keda.sh/ScaledObject": "simulated as the autoscaler that KEDA creates for it",
+    "autoscaling.k8s.io/VerticalPodAutoscaler": "simulated, with a simpler recommender",
+    **{
+        f"gateway.networking.k8s.io/{kind}": "simulated as far as it routes requests"
+        for kind in ("GatewayClass", "Gateway", "HTTPRoute", "ReferenceGrant")
+    },
+}
+
+
+def simulated_as(obj: Obj) -> str:
+    """Return how a custom resource is simulated, or an empty string if it is not."""
+    return _SIMULATED.get(f"{group_of(obj['apiVersion'])}/{obj['kind']}", "")
+
+
 def is_custom(api_version: str, kind: str = "") -> bool:
     """Return whether a kind may be custom: its group has a dot and is not built in.
 

@@ -18,8 +18,14 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj, drop, get, put
-from kchaos.models.autoscalers import is_scaled_object
-from kchaos.models.manifests.custom_resources import folders, folders_were_read, group_of, is_custom, pod_creator
+from kchaos.models.manifests.custom_resources import (
+    folders,
+    folders_were_read,
+    group_of,
+    is_custom,
+    pod_creator,
+    simulated_as,
+)
 from kchaos.models.manifests.edits import with_namespace, without_field
 from kchaos.models.manifests.encrypted import SOPS, as_decrypted, encryption_tool, is_opaque
 from kchaos.models.manifests.lookalikes import in_row, instead_of, name_of, odd_values
@@ -401,6 +407,8 @@ class _Loader:
                 self._no_metadata(file, line, obj, node)
                 return
             obj = with_namespace(obj, self._space) if self._space else obj
+            if simulated_as(obj) and kind != "GatewayClass" and not obj["metadata"].get("namespace"):
+                obj = with_namespace(obj, self._home)
             self._custom.append(Manifest(redact(obj), file, line, node))
             return
         known = by_kind(None, kind)
@@ -430,11 +438,7 @@ class _Loader:
             self._podless.setdefault("what it deploys is among these files", []).append(one)
             pods = False
         elif not pods:
-            summary = (
-                "simulated as the autoscaler that KEDA creates for it"
-                if is_scaled_object(one.obj)
-                else "creates no pods: not modelled"
-            )
+            summary = simulated_as(one.obj) or "creates no pods: not modelled"
             self._podless.setdefault(summary, []).append(one)
         return one._replace(pods=pods)
 

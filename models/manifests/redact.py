@@ -2,6 +2,7 @@
 
 This covers ``data`` and ``stringData`` of Secrets, ``value`` of environment variables, and kubectl's last-applied
 annotation. It also covers ConfigMap keys and command options whose name suggests a password, token, secret or key.
+Of the metadata of KEDA's triggers, only what the model reads is kept.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import re
 from typing import Any
 
 from kchaos.models.api.tree import Obj
+from kchaos.models.scaled_objects import is_read, is_scaled_object
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -51,8 +53,25 @@ def redact(obj: Obj) -> Obj:
             for key, value in obj["data"].items()
         }
         obj = {**obj, "data": data}
+    if is_scaled_object(obj):
+        obj = {key: value if key == "metadata" else _triggers(value) for key, value in obj.items()}
     found: Obj = _env(obj)
     return found
+
+
+def _triggers(tree: Any, inside: bool = False) -> Any:
+    """Hash what triggers say about their sources, even if it is wrongly indented. ``inside`` is below ``triggers``."""
+    if isinstance(tree, list):
+        return [_triggers(one, inside) for one in tree]
+    if not isinstance(tree, dict):
+        return hashed(tree) if inside and tree is not None else tree
+    kept = ("name", "metricType") if "metadata" in tree or "type" in tree else ()
+    return {
+        key: value
+        if is_read(str(key), value) or (key in kept and isinstance(value, str))
+        else _triggers(value, inside or key in ("triggers", "metadata"))
+        for key, value in tree.items()
+    }
 
 
 def _encoded(value: Any) -> Any:

@@ -59,6 +59,8 @@ class Security:
         self.node = NodeAuthorizer(tables)
         self.authenticator = Authenticator(tables, static)
         self.webhooks = Webhooks(tables)
+        self.pod_mutators: list[Callable[[Obj], Obj]] = []
+        """The webhooks of add-ons, which change new pods and never fail."""
         self.enforced = enforced
         self.custom: dict[str, str] = {}
         """Groups of kinds that CustomResourceDefinitions define, by plural."""

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from types import MappingProxyType
 
+from kchaos.engine.lint.autoscalers import autoscaler_notes
 from kchaos.engine.lint.cluster_classes import classes
 from kchaos.engine.lint.custom_resources import operators
 from kchaos.engine.lint.external_pods import PodSources, pod_sources
@@ -16,19 +17,20 @@ from kchaos.engine.lint.references import references
 from kchaos.engine.lint.webhooks import WebhookSettings, not_called, unknown_webhooks
 from kchaos.engine.simulation.boot import Boot
 from kchaos.hints import closest
-from kchaos.models.api.ids import object_id
+from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.manifests.custom_resources import pod_creator
+from kchaos.models.manifests.custom_resources import pod_creator, simulated_as
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
 from kchaos.models.manifests.placeholders import placeholder
 
-_SCALES = "the minimum and maximum are enforced; scaling under load is not simulated"
+_SCALES = "only the minimum and maximum are enforced, unless kchaos.yaml states the load"
 NOT_MODELLED = {
     "HorizontalPodAutoscaler": _SCALES,
     "ScaledObject": _SCALES,
-    "Ingress": "requests go to the Services directly",
+    "VerticalPodAutoscaler": "only minAllowed and maxAllowed are enforced, unless kchaos.yaml states the load",
+    "VirtualService": "Istio's own routes are not followed: requests go to the Services directly",
     "ValidatingAdmissionPolicy": "it is not evaluated",
     "APIService": "its API is not served",
     "Role": "pods send only the API requests listed in kchaos.yaml (calls)",
@@ -58,6 +60,7 @@ def manifest_notes(
         {f"{r.obj['kind']}/{r.obj['metadata'].get('name')}" for r in booted.refused},
     )
     out += classes(loaded.manifests, booted)
+    out += autoscaler_notes(loaded, booted.image.store.tables, others)
     out += _gates(loaded.manifests)
     out += _unscheduled_daemonsets(loaded.manifests, booted)
     refused = [object_id(one.obj) for one in booted.refused]
@@ -293,15 +296,28 @@ def _alike(one: str, other: str) -> bool:
     return bool(one and other) and (swapped or difflib.SequenceMatcher(None, one, other).ratio() >= 0.75)
 
 
-def not_modelled(loaded: Loaded, webhooks: WebhookSettings = MappingProxyType({})) -> list[str]:
-    """Describe the input's kinds that are not simulated, and the webhooks that are not called."""
+def _scales_one_of(one: Manifest, workloads: Container[str]) -> bool:
+    ref = get(one.obj, "spec", "scaleTargetRef") or get(one.obj, "spec", "targetRef")
+    target = f"{get(ref, 'kind', default='Deployment')}/{given_namespace(one.obj)}/{get(ref, 'name')}"
+    return one.obj["kind"] in NOT_MODELLED and target in workloads
+
+
+def not_modelled(
+    loaded: Loaded, webhooks: WebhookSettings = MappingProxyType({}), under_load: Container[str] = ()
+) -> list[str]:
+    """Describe the input's kinds that are not simulated, and the webhooks that are not called.
+
+    The autoscalers of the workloads in ``under_load`` are simulated.
+    """
     counts: dict[str, int] = {}
     for one in loaded.manifests:
-        counts[one.obj["kind"]] = counts.get(one.obj["kind"], 0) + 1
+        if not _scales_one_of(one, under_load):
+            counts[one.obj["kind"]] = counts.get(one.obj["kind"], 0) + 1
     out = [f"{kind} ({count}): {NOT_MODELLED[kind]}" for kind, count in sorted(counts.items()) if kind in NOT_MODELLED]
     out += not_called(loaded, webhooks)
     for one in loaded.custom:
-        if not one.pods:
+        simulated = _scales_one_of(one, under_load) if one.obj["kind"] in NOT_MODELLED else simulated_as(one.obj)
+        if not one.pods and not simulated:
             counts[f"*{one.obj['kind']}"] = counts.get(f"*{one.obj['kind']}", 0) + 1
     customs = [(kind[1:], count) for kind, count in sorted(counts.items()) if kind.startswith("*")]
     deploying = {

@@ -1,0 +1,76 @@
+"""Autoscalers that cannot work are reported at their line, and those that can are not."""
+
+from __future__ import annotations
+
+import pytest
+
+from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.lint.manifests import manifest_notes, not_modelled
+from kchaos.engine.pipeline import prepare
+from kchaos.engine.request import RunRequest
+from kchaos.models.manifests.load import Text
+from kchaos.models.manifests.notes import Note
+from tests.models.podscaling.shop import TARGET, document, hpa, keda, vpa, web
+from tests.support import loaded
+
+CPU = 'triggers: [{type: cpu, metricType: Utilization, metadata: {value: "50"}}]'
+TYPO = TARGET.replace("web", "wep")
+SIDECAR = "initContainers: [{name: log, image: log, restartPolicy: Always}]"
+OF_APP = (
+    "metrics: [{type: ContainerResource, containerResource: "
+    "{name: cpu, container: app, target: {type: Utilization, averageUtilization: 50}}}]"
+)
+BAD = [
+    (web() + hpa(target=TYPO), "wep", "(FailedGetScale) (did you mean web?)"),
+    (web() + hpa(target=TARGET.replace("Deployment", "StatefulSet")), "StatefulSet", "write kind: Deployment"),
+    (web() + hpa(target=TARGET.replace("Deployment", "DaemonSet")), "DaemonSet", "cannot scale"),
+    (web() + keda(CPU, target=TYPO), "wep", "ScaledObjectCheckFailed"),
+    (web() + vpa(target=TYPO), "wep", "ConfigUnsupported"),
+    (web(1, "") + keda(CPU), "triggers", "container app (FailedGetResourceMetric)"),
+    (web(more=SIDECAR) + hpa(), "spec", "no request in container log"),
+    (web() + hpa(OF_APP.replace("app", "api")), "metrics", "FailedGetContainerResourceMetric"),
+    (web() + hpa() + hpa(name="other"), "scaleTargetRef", "(AmbiguousSelector)"),
+    (web() + hpa() + keda(CPU), "scaleTargetRef", "with ScaledObject queue"),
+    (web() + vpa() + vpa(name="other"), "targetRef", "only the older"),
+    (web() + vpa("updatePolicy: {updateMode: Off}"), "updateMode", "in quotes"),
+    (web() + vpa("resourcePolicy: {containerPolicies: [{minAllowed: {cpu: lots}}]}"), "lots", "not an amount"),
+    (web() + keda("triggers: 7"), "triggers", "expected `array`"),
+    (web() + keda(CPU, target="[web]"), "[web]", "expected `object`"),
+]
+DEFAULTS = document("v1", "LimitRange", "all", "limits: [{type: Container, default: {cpu: 1}}]")
+GOOD = {
+    "limits": web(1, "limits: {cpu: 1}") + hpa(),
+    "LimitRange": web(1, "") + DEFAULTS + hpa(),
+    "pod-level": web(1, "", "resources: {requests: {cpu: 1}}") + hpa(),
+    "one container": web(more=SIDECAR) + hpa(OF_APP),
+    "init container": web(more="initContainers: [{name: init, image: init}]") + hpa(),
+    "old version": web() + hpa(target=TARGET.replace("v1", "v1beta1")),
+    "custom target": web() + hpa(target="{apiVersion: argoproj.io/v1alpha1, kind: Rollout, name: shop}"),
+    "queue": web(1, "") + keda("triggers: [{type: kafka}]", "advanced:"),
+    "taken over": web() + hpa() + keda(CPU, "advanced: {horizontalPodAutoscalerConfig: {name: web}}"),
+    "one is off": web() + vpa() + vpa('updatePolicy: {updateMode: "Off"}', name="other"),
+}
+
+
+def notes(text: str) -> list[Note]:
+    texts = [Text("app.yaml", text.encode())]
+    done = prepare(RunRequest(texts=texts, cluster_nodes=lambda many: nodes_from_counts(1, 1, many), namespace="shop"))
+    return [one for one in manifest_notes(done.loaded, done.booted) if one.level != "info"]
+
+
+@pytest.mark.parametrize(("text", "in_line", "said"), BAD, ids=[row[2] for row in BAD])
+def test_reported(text: str, in_line: str, said: str) -> None:
+    (note,) = notes(text)
+    assert (note.rule, note.file) == ("KC325", "app.yaml") and said in str(note)
+    assert in_line in text.splitlines()[note.line - 1]
+
+
+@pytest.mark.parametrize("name", GOOD)
+def test_not_reported(name: str) -> None:
+    assert notes(GOOD[name]) == []
+
+
+def test_modelled_only_under_load() -> None:
+    files = loaded(web() + hpa() + keda(CPU) + vpa())
+    assert len(not_modelled(files)) == 3
+    assert not_modelled(files, under_load=["Deployment/default/web"]) == []
