@@ -4,7 +4,8 @@ It records three marks. The first two hold until the next one about the same thi
 
 - ``entrance``: the shares that are ``lost`` before they reach a controller's pods, or those of a Service with policy
   Local;
-- ``site``: the shares of a host's requests that are ``lost``, and the Services and workloads ``at`` which they are;
+- ``site``: the shares of a host's requests that are ``lost``, the Services and workloads ``at`` which they are, and
+  the paths that are ``down``;
 - ``routed``: the Ingress rule that each of some sample requests takes.
 """
 
@@ -35,10 +36,11 @@ class Entrance(Addon):
     def __init__(self, cluster: Cluster, inputs: Mapping[str, Any]) -> None:
         self._cluster = cluster
         self._store = cluster.control.store
-        self._inputs = inputs
+        self._given = [*inputs.get("context", ()), *inputs.get("objects", ())]
+        self._custom = inputs.get("custom", ())
         self._loaded = {key.partition("/")[0] for key in inputs.get("load", ())}
         self._read_routes()
-        self._legs = Legs(cluster, self._routing.spaces)
+        self._legs = Legs(cluster, self._given, self._routing.spaces)
         self._entered: dict[Controller, Flow] = {}
         """The first leg of everything that was ever asked for: balancers and affinity depend on the past."""
         self._forwarded: dict[tuple[str, Port, str], Flow] = {}
@@ -68,21 +70,20 @@ class Entrance(Addon):
         for one, hosts in self._watched.items():
             self._record_entrance(one, hosts)
         for host in self._routing.hosts:
-            flow, at = self._trace(host, "")
+            flow, at, down = self._trace(host, "")
             lost = _rounded(flow.lost)
-            if self._recorded.get(host, ({}, [])) != (lost, at):
-                self._recorded[host] = (lost, at)
+            if self._recorded.get(host, ({}, [], [])) != (lost, at, down):
+                self._recorded[host] = (lost, at, down)
                 # The load model counts the requests that it sends.
                 rate = 0.0 if host in self._loaded else self._cluster.assumptions.default.requests_per_s
-                self._cluster.recorder.mark("site", host=host, lost=lost, at=at, rate=rate)
+                self._cluster.recorder.mark("site", host=host, lost=lost, at=at, down=down, rate=rate)
 
     def _read_routes(self) -> None:
         """Take Ingresses and Services from the store: the API server may have refused some, and steps change them."""
-        given = [*self._inputs.get("context", ()), *self._inputs.get("objects", ())]
         services = self._store.table("services")
-        objects = [one for one in given if one["kind"] not in ("Ingress", "Service")]
+        objects = [one for one in self._given if one["kind"] not in ("Ingress", "Service")]
         objects += [*services.values(), *self._store.table("ingresses").values()]
-        self._routing = Routing(objects, self._inputs.get("custom", ()))
+        self._routing = Routing(objects, self._custom)
         self._sampled = False
         self._watched: dict[Controller, set[str]] = {}
         for route in self._routing.routes:
@@ -114,11 +115,12 @@ class Entrance(Addon):
             self._forwarded[key] = self._legs.to_endpoints(*key)
         return self._forwarded[key]
 
-    def _trace(self, host: str, path: str) -> tuple[Flow, list[str]]:
-        """Return the flow of requests, and the ids of the objects at which some are lost."""
+    def _trace(self, host: str, path: str) -> tuple[Flow, list[str], list[str]]:
+        """Return the flow of requests, the ids of the objects at which some are lost, and the paths that lose all."""
         targets = self._routing.targets(host, path)
         flow = Flow({}, {} if targets else {NO_ROUTE: 1.0}, {})
         at: set[str] = set()
+        working: set[str] = set()
         for route, target in targets:
             proxies = {"": 1.0}  # the stand-in
             if controller := self._routing.controllers.get(route.owner):
@@ -132,7 +134,9 @@ class Entrance(Addon):
                 _add_all(flow.lost, lost, target.share * share)
                 if lost:
                     at.add(f"Service/{target.service}")
-        return flow, sorted(at)
+                if pods or not lost:
+                    working.add(route.path)
+        return flow, sorted(at), sorted({route.path or "/" for route, _ in targets if route.path not in working})
 
     def _record_entrance(self, to: Controller, hosts: set[str]) -> None:
         lost = _rounded(self._enter(to).lost)

@@ -7,14 +7,16 @@ runs. See https://kubernetes.io/docs/reference/networking/virtual-ips/#external-
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
-from kchaos.models.api.pods import annotations_of
+from kchaos.models.api.pods import annotations_of, name, namespace
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.cluster import AssumptionTable
 from kchaos.models.entrance.controllers import EXPOSED
+from kchaos.models.webhookbackends import backed
 
 INTERVAL_S, FAILURES = 5, 2
-NOTICE_S = float(INTERVAL_S * FAILURES)
+"""Used if a Service's annotations give only one of the two."""
 EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 _INTERVALS = ("healthcheck-interval", "health-probe-interval", "check-interval-seconds", "/health-check-interval")
 _FAILURES = ("unhealthy-threshold", "health-probe-num-of-probe", "/health-check-retries")
@@ -34,7 +36,7 @@ def is_local(service: Obj) -> bool:
     return get(service, "spec", "externalTrafficPolicy") == "Local" and through_nodes(service)
 
 
-def notice_s(service: Obj, assumed_s: float = NOTICE_S) -> float:
+def notice_s(service: Obj, assumptions: AssumptionTable, objects: Iterable[Obj]) -> float:
     """Return how long a node that fails its health check still gets requests.
 
     Clients of a node port are taken to try the next node. MetalLB watches the endpoints instead of checking nodes.
@@ -47,7 +49,13 @@ def notice_s(service: Obj, assumed_s: float = NOTICE_S) -> float:
     interval, failures = (
         next((value for key, value in numbers.items() if key.endswith(ends)), 0) for ends in (_INTERVALS, _FAILURES)
     )
-    return float((interval or INTERVAL_S) * (failures or FAILURES)) if interval or failures else assumed_s
+    if interval or failures:
+        return float((interval or INTERVAL_S) * (failures or FAILURES))
+    # kchaos.yaml may give it under the name of the Service, or of a workload among ``objects`` that it selects.
+    named = [service, *(one for one in objects if backed(service, [one]))]
+    given = (assumptions.named(namespace(one), name(one)).balancer_notice_s for one in named)
+    usual_s = assumptions.default.balancer_notice_s
+    return next((one for one in given if one != usual_s), usual_s)
 
 
 def safe_wait_s(delay_s: float) -> int:

@@ -51,7 +51,8 @@ def add(table: dict[str, float], key: str, share: float) -> None:
 class Legs:
     """Follows requests through a cluster as it is now. ``spaces`` are the namespaces whose labels are known."""
 
-    def __init__(self, cluster: Cluster, spaces: Spaces) -> None:
+    def __init__(self, cluster: Cluster, objects: Sequence[Obj], spaces: Spaces) -> None:
+        self._objects = objects
         self._cluster = cluster
         self._store = cluster.control.store
         self._loop = cluster.world.loop
@@ -78,7 +79,8 @@ class Legs:
             for node, found in rules.items()
         }
         if (key, wanted) not in self.balancers:
-            self.balancers[key, wanted] = Balancer(notice_s(service), passing, self._wake)
+            delay_s = notice_s(service, self._cluster.assumptions, self._objects)
+            self.balancers[key, wanted] = Balancer(delay_s, passing, self._wake)
         nodes = self.balancers[key, wanted].nodes(passing, self._loop.time())
         flow = Flow({}, {} if nodes else {DEAD_NODE: 1.0}, {})
         for node in nodes:
@@ -110,7 +112,9 @@ class Legs:
     def pool(self, service: Obj) -> list[str]:
         """Return the nodes that may get a Service's requests from outside."""
         nodes = self._store.table("nodes")
-        known = [name for name in self._cluster.kubelets if name in nodes]
+        known = [
+            name for name in self._cluster.kubelets if name in nodes and name not in self._cluster.machines.in_transit
+        ]
         if service["spec"].get("type") != "LoadBalancer":
             return known
         return [name for name in known if EXCLUDED not in labels(nodes[name])] or known
@@ -145,6 +149,8 @@ class Legs:
         for one, part in zip(endpoints, self._shares(node, port, endpoints), strict=True):
             if part:
                 why = self._cluster.why_fails(_backend(one, port.protocol), node)
+                if why == "refused" and one.terminating and port.external_local:
+                    why = NO_LOCAL_POD  # the node's last pod is still in the rules, but has stopped listening
                 add(flow.lost if why else flow.pods, why or one.pod, share * part)
 
     def _shares(self, node: str, port: ServicePort, endpoints: Sequence[Endpoint]) -> list[float]:

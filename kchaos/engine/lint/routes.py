@@ -107,7 +107,9 @@ def _balancers(routing: Routing, system: System) -> Iterator[Problem]:
     """State the delay of each load balancer that has one."""
     carrying = {one.service for one in routing.controllers.values()}
     for key, service in routing.backends.services.items():
-        if (is_local(service) or key in carrying) and (delay_s := notice_s(service)):
+        if (is_local(service) or key in carrying) and (
+            delay_s := notice_s(service, system.assumptions, system.objects)
+        ):
             text = f"is assumed to have a load balancer that drops a failing node after {delay_s:g} s"
             yield Problem(f"Service/{key}", "spec.type", text, "", "info")
 

@@ -26,6 +26,7 @@ class Lanes:
 
     def __init__(self, view: View, about: str) -> None:
         self.related = RelatedObjects(view, about)
+        self._view = view
         self._open: dict[tuple[str, str], list[Part]] = {}
         self._bars: dict[str, list[Bar]] = {}
         self.nodes: dict[str, str] = {}
@@ -48,6 +49,8 @@ class Lanes:
         if not self.shows(pod):
             return False
         node = str(pod["spec"].get("nodeName") or UNPLACED)
+        if node not in self.nodes and (added := self._view.get("nodes", node)) is not None:
+            self.nodes[node] = str(get(added, "metadata", "labels", "topology.kubernetes.io/zone", default=""))
         if node != UNPLACED and (key, UNPLACED) in self._open:
             self._close((key, UNPLACED), now)
         parts = self._open.get((key, node))

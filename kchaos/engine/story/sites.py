@@ -13,7 +13,7 @@ from kchaos.models.entrance.legs import DEAD_NODE, NO_LOCAL_POD
 from kchaos.models.entrance.routes import describe_hosts
 from kchaos.properties.sites import ALL
 
-_WRONG_NODES = {NO_LOCAL_POD: "whose last pod has left", DEAD_NODE: "that is down or cut off"}
+_WRONG_NODES = {NO_LOCAL_POD: "whose last pod has stopped", DEAD_NODE: "that is down or cut off"}
 
 
 class Sites:
@@ -25,39 +25,44 @@ class Sites:
         for pod in view.table("pods").values():
             self._related.pod(pod)
         self._chaos_s = chaos_s
-        self._broken: dict[str, float] = {}
-        """The share that each host lost even before chaos."""
+        self._broken: dict[str, tuple[float, list[str]]] = {}
+        """The share and paths that each host lost even before chaos."""
         self._open: dict[str, tuple[float, float, float]] = {}
         """Since when a host loses which share, at which rate."""
         self._totals: dict[str, tuple[float, float]] = {}
         """Seconds with losses and lost requests, by host."""
-        self._down: set[str] = set()
-        self._told: dict[str, list[str]] = {}
+        self._down: dict[str, list[str]] = {}
+        self._losses: dict[str, Mapping[str, float]] = {}
 
     def site(self, mark: Mark) -> Iterator[tuple[str, str]]:
-        """Yield (what happened, host) if a host goes down or comes back."""
+        """Yield (what happened, to what) if a host or one of its paths goes down or comes back."""
         host, share = mark.data["host"], sum(mark.data["lost"].values())
+        name = describe_hosts([host])
+        down = [name] if share >= ALL else [f"{path} of {name}" for path in mark.data["down"]]
         if mark.t < self._chaos_s:
-            self._broken[host] = share
+            self._broken[host] = (share, down)
             return
         self._close(host, mark.t)
-        added = share - self._broken.get(host, 0.0)
-        if added > 1 - ALL and any(map(self._concerns, mark.data["at"])):
-            self._open[host] = (mark.t, added, mark.data["rate"])
-            if share >= ALL and host not in self._down:
-                self._down.add(host)
-                yield "down for users", describe_hosts([host])
-        if share < ALL and host in self._down:
-            self._down.remove(host)
-            yield "up again for users", describe_hosts([host])
+        broken_share, broken_paths = self._broken.get(host, (0.0, []))
+        told = self._down.setdefault(host, [])
+        for one in [one for one in told if one not in down and share < ALL]:
+            told.remove(one)
+            yield "up again for users", one
+        if share - broken_share > 1 - ALL and any(map(self._concerns, mark.data["at"])):
+            self._open[host] = (mark.t, share - broken_share, mark.data["rate"])
+            for one in [one for one in down if one not in (*told, *broken_paths)]:
+                told.append(one)
+                yield "down for users", one
 
     def entrance(self, data: Mapping[str, Any]) -> Iterator[str]:
         """Yield a sentence if a load balancer begins to use a node in vain."""
-        service = data["service"]
-        before, self._told[service] = self._told.get(service, []), list(data["lost"])
+        service, lost = data["service"], data["lost"]
+        before, self._losses[service] = self._losses.get(service, {}), lost
+        if not data["notice_s"] or before.keys() - {"refused"} or not self._related.service(service):
+            return
         for why, words in _WRONG_NODES.items():
-            if why in data["lost"] and why not in before and data["notice_s"] and self._related.service(service):
-                share = f"{100 * data['lost'][why]:.0f} %"
+            if why in lost and (why == NO_LOCAL_POD or sum(lost.values()) < ALL):
+                share = f"{100 * lost[why]:.0f} %"
                 yield f"the load balancer of Service {service} sends {share} of its requests to a node {words}"
 
     def totals(self, end_s: float) -> Iterator[str]:
