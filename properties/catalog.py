@@ -6,6 +6,7 @@ from kchaos.check.property import Property
 from kchaos.properties import (
     api_calls,
     api_machinery,
+    autoscalers,
     availability,
     cluster,
     corruption,
@@ -56,6 +57,7 @@ MODULES = (
     corruption,
     data_loss,
     quorum,
+    autoscalers,
     load,
     scaling_conflicts,
     idle_nodes,

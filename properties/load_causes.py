@@ -102,6 +102,8 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
     more = f"raise {minimum} ({SMALLEST})"
     if setting.workload.startswith(("DaemonSet/", "Pod/")):
         more = "let each pod serve more, or run it as a Deployment, whose pods can be multiplied"
+    most = max(one.wanted for one in states)
+    stays = scaler is not None and most == setting.before.wanted and setting.fault == "other" and not setting.killed
     top = minimum.replace("min", "max", 1)
     starts = context.settings.get("start_s", {})
     start_s = starts.get(setting.workload.partition("/")[2], starts.get("*", 0.0))
@@ -110,7 +112,7 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
     return {
         Cause.QUOTA: (
             f"ResourceQuota {setting.quota} refused more pods",
-            f"raise ResourceQuota {setting.quota} to hold {max(one.wanted for one in states)} pods and a rollout's surge",
+            f"raise ResourceQuota {setting.quota} to hold {most} pods and a rollout's surge",
         ),
         Cause.RIVALS: (
             f"{' and '.join(str(autoscaler(one)) for one in setting.hpas)} block each other (AmbiguousSelector)",
@@ -136,11 +138,11 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
         ),
         Cause.FROM_ZERO: ("it had been scaled to zero", f"{more}, or put a proxy that holds requests in front"),
         Cause.LATE: (
-            f"{scaler} grew it from {min(one.wanted for one in states)} to {max(one.wanted for one in states)} "
+            f"{scaler} grew it from {min(one.wanted for one in states)} to {most} "
             f"too late, with {start_s:g} s to start a pod",
             f"{more}; a lower target, a quicker start and no limits in behavior.scaleUp also help",
         ),
-        Cause.TOO_FEW: ("", more),
+        Cause.TOO_FEW: (_why_it_stays(scaler, most) if scaler and stays else "", more),
         Cause.UNEVEN: (
             "some pods got more than their share",
             "spread the requests evenly: kept connections, session affinity and traffic policy Local all favour "
@@ -159,3 +161,9 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
             f"raise the memory limit, or let a pod take fewer requests at once, or {more}",
         ),
     }[cause]
+
+
+def _why_it_stays(scaler: Autoscaler, replicas: int) -> str:
+    if replicas >= scaler.maximum:
+        return f"{scaler} is at its maximum"
+    return f"{scaler} added none, and counts pods without metrics as idle"

@@ -11,8 +11,9 @@ from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import labels, name, namespace
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.autoscalers import autoscaler, metrics_of
+from kchaos.models.autoscalers import autoscaler
 from kchaos.models.faults.load import DAY
+from kchaos.models.load.plan import resource_metrics
 from kchaos.properties.common import declare, workload_of
 from kchaos.properties.load import HPA, RIVALS, UnderLoadMonitor
 
@@ -83,8 +84,7 @@ class _OneAutoscaler(UnderLoadMonitor):
 
 def _by_utilization(hpa: Obj) -> list[str]:
     """Return the resources whose usage an autoscaler divides by their requests."""
-    sources = [one.get("resource") or one.get("containerResource") or {} for one in metrics_of(hpa)]
-    return [one["name"] for one in sources if get(one, "target", "averageUtilization")]
+    return [one["name"] for one in resource_metrics(hpa) if get(one, "target", "averageUtilization")]
 
 
 class _Settles(UnderLoadMonitor):

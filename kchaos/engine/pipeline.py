@@ -42,6 +42,7 @@ from kchaos.engine.lint.webhooks import mismatched_webhooks
 from kchaos.engine.request import Listener, PartialResult, Prepared, RunOutput, RunRequest
 from kchaos.engine.results.baseline import apply_baseline, decide_verdict
 from kchaos.engine.results.corpus import CorpusEntry, cases, entries_from_result, replay_summary
+from kchaos.engine.results.load import load_of_findings, load_results
 from kchaos.engine.results.matrix import matrix
 from kchaos.engine.results.merge_shards import unfinished
 from kchaos.engine.results.result import Result
@@ -55,6 +56,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.autoscalers import keda_autoscalers
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.load.plan import fully_grown, plan_of
 from kchaos.models.manifests.load import Loaded, load
 from kchaos.models.manifests.notes import Note
 from kchaos.properties.catalog import CATALOG
@@ -93,9 +95,11 @@ def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Lis
     generated = keda_autoscalers(custom)
     manifests = [*loaded.manifests, *context.manifests]
     refuse_too_many(manifests)
-    nodes = request.cluster_nodes([*objects, *generated])
+    around = [one.obj for one in context.manifests]
+    plan = plan_of({"objects": objects, "context": around, "custom": custom, "load": request.settings.load})
+    nodes = request.cluster_nodes(fully_grown([*objects, *generated], plan))
     refuse_too_many(manifests, nodes.topology.nodes)
-    beside = [*nodes.objects, *generated, *(one.obj for one in context.manifests)]
+    beside = [*nodes.objects, *generated, *around]
     names = {one.id for one in loaded.manifests}
     declared = merge_properties(request.settings.declared(), request.properties)
     inputs = inputs_of(
@@ -239,6 +243,7 @@ def _conclude(
     try:
         rates = prepared.system.settings.get("rates", {})
         result = msgspec.structs.replace(result, timelines=timelines(stories.findings, stories.replays, rates))
+        result = msgspec.structs.replace(result, load_of_findings=load_of_findings(stories.findings, stories.replays))
         if stopped is None:
             result = msgspec.structs.replace(
                 result, flips=_flips(request, variants, shown, stories, found, Verdict(result.verdict))
@@ -294,8 +299,9 @@ def _build_result(
         workloads=workloads(booted, done, manifests),
         findings=findings,
         faults=faults(done),
+        load=load_results(done.examples),
         notes=note_results(notes),
-        not_modelled=tuple(not_modelled(loaded, request.settings.webhooks)),
+        not_modelled=tuple(not_modelled(loaded, request.settings.webhooks, system.load.targets)),
         assumptions=assumptions(system, booted, request.settings),
         command=request.command,
         again=request.again,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.models.api.ids import object_id
@@ -10,10 +10,14 @@ from kchaos.models.api.pods import name, namespace
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.workloads import SCALED
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.autoscalers import autoscalers, metric_names, metrics_of
+from kchaos.models.autoscalers import autoscaler, autoscalers, metric_names, metrics_of
 from kchaos.models.entrance.routing import routed_services
 from kchaos.models.load.stated import Load, host_and_path, is_host, merged
+from kchaos.models.vertical_autoscalers import resized_by
 from kchaos.models.webhookbackends import backed
+
+MOST_GROWN = 200
+"""A higher maximum usually means "no limit"."""
 
 
 class Target(NamedTuple):
@@ -36,9 +40,9 @@ class Target(NamedTuple):
 class Plan(NamedTuple):
     """The entries of ``load``, their targets by ``Kind/namespace/name``, and each Service's rate at the peak."""
 
-    entries: dict[str, Load] = {}
-    targets: dict[str, Target] = {}
-    rates: dict[str, float] = {}
+    entries: Mapping[str, Load] = {}
+    targets: Mapping[str, Target] = {}
+    rates: Mapping[str, float] = {}
 
     def reaches(self, key: str) -> bool:
         """Return whether an entry applies to any workload."""
@@ -84,28 +88,40 @@ def plan_of(inputs: Mapping[str, Any]) -> Plan:
             {key: merged(written.get(own, {}), written[key]) for key in shares},
             shares,
             workload in scalers,
-            {},
+            resized_by(inputs, workload),
         )
     return Plan(entries, targets, rates)
 
 
-def unstated_metrics(target: Target, hpas: Iterable[Obj]) -> list[str]:
+def unstated_metrics(target: Target, hpas: Sequence[Obj]) -> list[str]:
     """Return the metrics that a workload's autoscalers would need kchaos.yaml to state. One resource is enough."""
     costs = target.costs.values()
     moves = {
         "cpu": any(one.cpu_per_request_s for one in costs),
         "memory": any(one.memory_per_request != "0" for one in costs),
     }
+    names = [one for hpa in hpas for one in metric_names(hpa)]
+    resources = [one["name"] for hpa in hpas for one in resource_metrics(hpa)]
+    if not names and not any(moves.get(one) for one in resources):
+        return list(dict.fromkeys(resources))
+    return [one for one in dict.fromkeys(names) if one not in target.stated.metrics]
+
+
+def resource_metrics(hpa: Obj) -> list[Obj]:
+    """Return the sources of an autoscaler's metrics for CPU and memory."""
+    return [one[key] for one in metrics_of(hpa) for key in ("resource", "containerResource") if one.get(key)]
+
+
+def fully_grown(objects: Iterable[Obj], plan: Plan) -> list[Obj]:
+    """Return the objects with the autoscalers under load at their maximum. Default nodes must have room for that."""
     out = []
-    for hpa in hpas:
-        names = metric_names(hpa)
-        out += [one for one in names if one not in target.stated.metrics]
-        resources = [
-            one[key]["name"] for one in metrics_of(hpa) for key in ("resource", "containerResource") if one.get(key)
-        ]
-        if not names and not any(moves.get(one) for one in resources):
-            out += resources
-    return list(dict.fromkeys(out))
+    for obj in objects:
+        one = autoscaler(obj) if obj["kind"] == "HorizontalPodAutoscaler" else None
+        if one is not None and one.target in plan.targets:
+            out.append({**obj, "spec": {**obj["spec"], "minReplicas": max(one.minimum, min(one.maximum, MOST_GROWN))}})
+        else:
+            out.append(obj)
+    return out
 
 
 def _preference(service: Obj) -> tuple[bool, bool, int]:

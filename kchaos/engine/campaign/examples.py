@@ -152,7 +152,7 @@ def example(variants: Variants, number: int, case: Case) -> tuple[Example, Outco
         steps = encode(msgspec.to_builtins(case.scenario)).decode()
         error.add_note(f"in example {number} ({case.sort}, {case.masters} masters): {steps}")
         raise
-    figures = measure(outcome.run, system.settings.get("rates", {}))
+    figures = measure(outcome.run, system.settings.get("rates", {}), charts=case.sort is CaseKind.LEVEL1)
     found = tuple(
         (prop.id, violation) for prop, violation in downgrade_model_bugs(outcome.violations, case.scenario.steps)
     )

@@ -15,6 +15,7 @@ from kchaos.engine.inputs.settings import Accept
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.manifests.notes import BY_ID, Note
 from kchaos.properties.catalog import CATALOG
+from kchaos.properties.load import FAILURE, GROWTH, OPERATION, PEAK
 from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.properties.released import unaltered
 
@@ -190,12 +191,14 @@ def _reasons(accepts: Sequence[Accept], ident: str, current: str, affected: Sequ
 
 
 def drop_consequences(shown: Sequence[FindingWithExample]) -> list[FindingWithExample]:
-    """Drop findings about pods that wait for volumes, if another finding explains why the volumes are missing."""
+    """Drop findings that another one explains: waiting for missing volumes, and overload that needs no fault."""
+    overloaded = {one.finding.object for one in shown if one.finding.id == PEAK}
     explained = any(one.finding.id == "KC314" and one.finding.severity is Severity.ERROR for one in shown)
     return [
         one
         for one in shown
         if not (explained and one.finding.id == "KC201" and any(text in one.finding.summary for text in UNBOUND))
+        and not (one.finding.id in (OPERATION, GROWTH, FAILURE) and overloaded.issuperset(one.finding.affected))
     ]
 
 

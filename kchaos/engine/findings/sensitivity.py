@@ -15,10 +15,11 @@ import msgspec
 from kchaos.check.property import Property, Severity, Violation
 from kchaos.engine.findings.grouping import accepted
 from kchaos.engine.inputs.settings import Accept
-from kchaos.engine.simulation.boot import Boot, System
+from kchaos.engine.simulation.boot import Boot, System, boot
 from kchaos.engine.simulation.session import run
 from kchaos.engine.simulation.system import build
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.load.curves import DAY_S
 from kchaos.scenario import Scenario
 
 TRIES = 24
@@ -108,6 +109,7 @@ class Change(NamedTuple):
     was: str
     value: str
     assumptions: dict[str, Any]
+    load: dict[str, Any] | None = None
 
 
 def tries_of(examples: int, budget: int | None) -> int:
@@ -147,13 +149,16 @@ _Found = Mapping[tuple[str, str], Violation]
 
 def _violations(one: DecidingScenario, change: Change | None) -> _Found:
     """Return the worst violation of each property by each root cause."""
-    system = one.system
+    system, booted = one.system, one.booted
     if change is not None:
-        system = build(msgspec.to_builtins(system.topology), {**system.inputs, "assumptions": change.assumptions})
+        changed = {"assumptions": change.assumptions, **({"load": change.load} if change.load else {})}
+        system = build(msgspec.to_builtins(system.topology), {**system.inputs, **changed})
+        if change.load:  # the autoscalers would have come to another size
+            booted = boot(system, one.scenario.seed)
     found: dict[tuple[str, str], Violation] = {}
     pairs = one.violations
     if pairs is None or change is not None:
-        pairs = run(system, one.booted, one.scenario).violations
+        pairs = run(system, booted, one.scenario).violations
     for prop, violation in pairs:
         key = (prop.id, violation.root or violation.object)
         if key not in found or violation.severity.rank < found[key].severity.rank:
@@ -213,8 +218,12 @@ def _changes(system: System) -> Iterator[Change]:
     """Yield the changes that can affect the system, the most informative first."""
     specified: dict[str, Any] = system.inputs["assumptions"]
     defaults = msgspec.to_builtins(system.assumptions.default)
+    if any(one.concurrency or one.cpu_per_request_s for one in system.load.entries.values()):
+        for factor, word in ((0.5, "half"), (2.0, "double")):
+            load = {key: _with_capacity(entry, factor) for key, entry in system.inputs["load"].items()}
+            yield Change("what a pod can serve", "as stated", word, specified, load)
     for name, factor in _ORDER:
-        if not _matters(name, system.objects):
+        if not _matters(name, system.objects) or (name == "requests_per_s" and system.load.targets):
             continue
         value = _changed_value(name, defaults[name], factor)
         if value is None:
@@ -226,6 +235,16 @@ def _changes(system: System) -> Iterator[Change]:
         overridden = sum(name in overrides for overrides in specified["workloads"].values())
         more = f" (and likewise in {overridden} workload{'s' if overridden > 1 else ''})" if overridden else ""
         yield Change(name, _format_value(defaults[name]), _format_value(value) + more, changed)
+
+
+def _with_capacity(entry: Mapping[str, Any], factor: float) -> dict[str, Any]:
+    """Return an entry of ``load`` whose pods serve ``factor`` times as much."""
+    out = dict(entry)
+    if entry.get("concurrency"):
+        out["concurrency"] = min(10**9, max(1, round(entry["concurrency"] * factor)))
+    if entry.get("cpu_per_request_s"):
+        out["cpu_per_request_s"] = min(DAY_S, entry["cpu_per_request_s"] / factor)
+    return out
 
 
 def _change_overrides(overrides: Mapping[str, Any], name: str, factor: float) -> dict[str, Any]:

@@ -8,10 +8,11 @@ from collections.abc import Sequence
 import msgspec
 
 from kchaos.history.record import Mark, Run
-from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.catalog import catalog, faults_with
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.load.curves import DAY_S
 from kchaos.models.load.history import WINDOW_S, Span
+from kchaos.nemesis.fault import Trait
 
 POINTS = 240
 EVENTS = 6
@@ -86,7 +87,8 @@ def _extremes(points: Sequence[Point]) -> list[Point]:
 
 def _events(run: Run, chaos_s: float) -> tuple[tuple[float, str], ...]:
     """Return the faults' times, with skipped time counted. The curve itself shows a day, and the end of a spike."""
-    kinds, offset_s = catalog(), -chaos_s
+    unhealed = {SPIKE, *faults_with(Trait.AT_ONCE | Trait.KILLS_POD), *(one.name for one in catalog() if one.operation)}
+    offset_s = -chaos_s
     found: dict[tuple[float, str], None] = {}
     for mark in (one for one in run.entries if isinstance(one, Mark)):
         data, t = mark.data, round(mark.t + offset_s, 2)
@@ -97,6 +99,6 @@ def _events(run: Run, chaos_s: float) -> tuple[tuple[float, str], ...]:
         elif mark.what == "fault" and (name := data["name"]) != DAY:
             if data["action"] == "injected":
                 found[t, name] = None
-            elif data["action"] == "healed" and name != SPIKE and not (name in kinds and kinds.get(name).operation):
+            elif data["action"] == "healed" and name not in unhealed:
                 found[t, f"{name} healed"] = None
     return tuple(found)[:EVENTS]
