@@ -35,6 +35,7 @@ class Drains(UnderFaults):
         self._scale_ups = ScaleUps(context)
 
     def marks(self) -> Handlers:
+        """Also follow drains and the node autoscaler."""
         return {**super().marks(), "operation": self._operation, "event": self._scale_ups.event}
 
     def _operation(self, mark: Mark) -> Iterable[Violation]:
@@ -52,7 +53,7 @@ class Drains(UnderFaults):
             owner = blocked.data["owner"]
             if self._scale_ups.on_its_way(owner):
                 return
-            restless = self.context.facts.get("etcd") or owner in self.context.facts.get("resized", ())
+            restless = self.context.facts.get("etcd") or owner in self.context.facts.get("pods_before", {})
             if restless and mark.t - blocked.t < BLOCKED_S and self._changing(owner, mark.t):
                 return
             first = next((one["args"].get("target") for one in self.faults if one["name"] == "drain"), data["target"])

@@ -77,11 +77,20 @@ def blame_scale_down(found: Sequence[tuple[Property, Violation]], run: Run) -> l
     """Name the autoscaler's drain in the outages and lost requests that it caused, long after the fault."""
     drains = list(_drains(run))
     blame = {"KC202": _outage, "KC205": _lost_requests}
-    return [(prop, blame[prop.id](one, drains, run) if prop.id in blame else one) for prop, one in found]
+    return [
+        (prop, blame[prop.id](one, drains, run) if prop.id in blame else one)
+        for prop, one in found
+        # A DaemonSet is meant to end with the last node of its pool.
+        if not (prop.id == "KC202" and one.object.startswith("DaemonSet/") and _cause(one, drains))
+    ]
+
+
+def _cause(one: Violation, drains: Sequence[_Drain]) -> _Drain | None:
+    return next((it for it in drains if it.start_s <= one.t <= it.end_s and one.object in it.workloads), None)
 
 
 def _outage(one: Violation, drains: Sequence[_Drain], run: Run) -> Violation:
-    drain = next((it for it in drains if it.start_s <= one.t <= it.end_s and one.object in it.workloads), None)
+    drain = _cause(one, drains)
     if drain is None:
         return one
     text = one.summary.replace(" during ", f" during the node autoscaler's drain of {drain.node}, after ", 1)

@@ -10,6 +10,7 @@ from kchaos.history.record import Mark
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, controller_of, ended, is_true, ready, terminating
 from kchaos.models.api.resources import plural_of, plurals
+from kchaos.models.api.times import parse
 from kchaos.models.api.tree import get
 from kchaos.models.api.workloads import SCALED
 from kchaos.properties.advice import (
@@ -28,6 +29,8 @@ from kchaos.properties.preemption import ZONAL
 
 STALL_REASONS = ("FailedCreate", "FailedScheduling", "FailedAttachVolume", "ReplicaSetCreateError")
 PLURALS = plurals("Pod", "Deployment", "ReplicaSet", "StatefulSet", "DaemonSet")
+NEW_POD_S = 60.0
+"""A pod that an autoscaler made this recently may still find room."""
 OUTAGE = re.compile("deadline exceeded|request timed out|connection (refused|lost)")
 """Errors of a control plane that is down for a moment. They do not explain why a rollout stays stuck."""
 
@@ -200,16 +203,20 @@ class _Placed(UnderFaults):
         for pod in _unscheduled(self.context):
             summary = f"{pod['metadata']['name']} can't be scheduled: {self._text(pod, room)}"
             owner = workload_of(self.context, pod)
-            if _follows_load(self.context, owner) and owner not in self._never_placed:
+            grown = _follows_load(self.context, owner) and owner not in self._never_placed
+            if self._scale_ups.on_its_way(owner) or (grown and self._age_s(pod, t) < NEW_POD_S):
                 continue
             yield Violation(
                 t=t,
                 object=owner,
                 summary=summary,
-                severity=Severity.ERROR,
+                severity=Severity.WARNING if grown else Severity.ERROR,
                 root=f"placement {owner}",
                 advice=self._scale_ups.advice(owner) or scheduling_advice(summary),
             )
+
+    def _age_s(self, pod: Obj, t: float) -> float:
+        return float(self.context.facts.get("epoch_s", 0.0)) + t - parse(pod["metadata"]["creationTimestamp"])
 
     def _forgotten(self, t: float) -> Iterable[Violation]:
         """Report pods that the scheduler has neither bound nor marked unschedulable long after healing."""
@@ -286,8 +293,8 @@ class _ComesUp(UnderFaults):
 
 
 def _follows_load(context: Context, workload: str) -> bool:
-    """Return whether the load decides a workload's size. The properties of scaling judge the pods that it lacks."""
-    return workload in context.facts.get("resized", ())
+    """Return whether the load decides a workload's size. Then a run may end while it grows."""
+    return workload in context.facts.get("pods_before", {})
 
 
 def _unscheduled(context: Context) -> list[Obj]:

@@ -14,7 +14,7 @@ import heapq
 from collections.abc import Callable
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.pods import ended, is_true, name, namespace, terminating, uid
+from kchaos.models.api.pods import container_resources, ended, is_true, name, namespace, terminating, uid
 from kchaos.models.api.request import Request, component
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import Constants
@@ -139,6 +139,8 @@ class Scheduler:
                 or get(old, "metadata", "labels") != get(new, "metadata", "labels")
             ):
                 self._requeue_affine()
+            elif old["spec"] is not new["spec"] and container_resources(old) != container_resources(new):
+                self._requeue_all()  # resized in place
             return
         if terminating(new):
             self._drop(key)

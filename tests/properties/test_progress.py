@@ -338,3 +338,14 @@ def test_a_rollout_that_stops_at_its_partition_is_finished():
     outcome = one(system_of(PARTED.text), step("rollout", "StatefulSet/default/store"))
     assert outcome.steps[0]["status"] == "bit"
     assert "KC204" not in [prop.id for prop, _ in outcome.violations]
+
+
+@pytest.mark.parametrize(("waited_s", "expected"), [(5.0, []), (100.0, [("KC201", Severity.WARNING)])])
+def test_a_run_may_end_while_the_load_adds_pods(waited_s: float, expected: list[tuple[str, Severity]]) -> None:
+    web = deployment(replicas=3)
+    owner = replica_set("web-1", 3, web)
+    facts = {"pods_before": {WEB: 1}, "ready_before": {WEB: 1}}
+    history = History(web, owner, pod("web-1-a", "node-1", ready=True, owner=owner), facts=facts)
+    history.put(pod("web-1-b", owner=owner))
+    history.t = waited_s
+    assert [(prop.id, found.severity) for prop, found in about(history.end(), "KC201", "KC206")] == expected
