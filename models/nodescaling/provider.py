@@ -90,7 +90,8 @@ class Provider:
         if found := obstacles(self._informers, node, pods):
             return f"{name(found[0].obj)} can't be evicted ({found[0].cause})"
         workloads = sorted({workload_id(pod, self._cluster.control.store.get) for pod in pods})
-        self._mark(key, "draining", f"the node autoscaler drains {key}, which is idle", workloads=workloads)
+        if pods:
+            self._mark(key, "draining", f"the node autoscaler drains {key}, which is idle", workloads=workloads)
         if why := await self._evict([pod for pod in pods if not is_daemon(pod)]):
             return why
         left = await self._pods_on(key)
