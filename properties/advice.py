@@ -271,7 +271,10 @@ def outage_advice(context: Context, workload: str, faults: Iterable[dict[str, An
         return remedy("one disk for all", claim=claim)
     if obj is not None and names & faults_with(Trait.TAKES_NODE) and (place := pinned_to(context, obj, names)):
         return remedy("kept in one place", place=place, more=UNLESS_PINNED)
-    return _spread_advice(names, before) if names & faults_with(Trait.TAKES_NODE) else ""
+    advice = _spread_advice(names, before) if names & faults_with(Trait.TAKES_NODE) else ""
+    if advice and get(pod_spec(obj or {}), "affinity", "podAffinity", "requiredDuringSchedulingIgnoredDuringExecution"):
+        advice += ", in place of the required podAffinity"
+    return advice
 
 
 def quorum_advice(context: Context, workload: str, faults: list[dict[str, Any]], before: Spread = UNKNOWN) -> str:

@@ -76,7 +76,7 @@ class Balancer:
         self._due_s: dict[str, float] = {}
 
     def nodes(self, passing: Mapping[str, bool], now_s: float) -> list[str]:
-        """Return the nodes in use, given which pass now. If none is left, all are tried, as on AWS and Google Cloud."""
+        """Return the nodes in use, given which pass now."""
         for node, passes in passing.items():
             if passes == self._used.setdefault(node, False):
                 self._due_s.pop(node, None)
@@ -89,4 +89,4 @@ class Balancer:
             if now_s >= self._due_s[node] - 1e-6:
                 self._used[node] = passes
                 del self._due_s[node]
-        return [node for node in passing if self._used[node]] or list(passing)
+        return [node for node in passing if self._used[node]]

@@ -81,10 +81,13 @@ class Legs:
         if (key, wanted) not in self.balancers:
             delay_s = notice_s(service, self._cluster.assumptions, self._objects)
             self.balancers[key, wanted] = Balancer(delay_s, passing, self._wake)
-        nodes = self.balancers[key, wanted].nodes(passing, self._loop.time())
+        used = self.balancers[key, wanted].nodes(passing, self._loop.time())
+        nodes = used or list(passing)  # if none is left, all are tried, as on AWS and Google Cloud
         flow = Flow({}, {} if nodes else {DEAD_NODE: 1.0}, {})
         for node in nodes:
             self._through_node(flow, node, port, rules[node], 1 / len(nodes))
+        if not used and NO_LOCAL_POD in flow.lost:  # for want of ready pods, not because the balancer is late
+            add(flow.lost, "no endpoints", flow.lost.pop(NO_LOCAL_POD))
         return flow
 
     def to_endpoints(self, key: str, wanted: Port, proxy: str = "") -> Flow:

@@ -1,4 +1,4 @@
-"""Nine situations that no linter sees are found; their healthy twins pass with ``--fail-on warning``."""
+"""Situations that no linter sees are found; their healthy twins pass with ``--fail-on warning``."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import pytest
 
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.rounds import BudgetOption
+from tests.marks import soak
 from tests.support import SITUATIONS, ask, one, step, system_of
 
 EXPECTED = {
@@ -19,8 +20,12 @@ EXPECTED = {
     "one-replica": ("KC202", "warning", "its only pod was down"),
     "quota-blocks-surge": ("KC204", "error", "exceeded quota"),
     "webhook-deadlock": ("KC208", "error", "can be created any more"),
+    "ingress-on-one-node": ("KC215", "error", "api.example.com and shop.example.com did not respond"),
+    "balancer-outlives-pod": ("KC216", "warning", "takes 10 s to notice"),
 }
-
+LONG = ("balancer-outlives-pod", "ingress-on-one-node")
+"""tests/properties/test_sites.py tries these with one fault."""
+NAMES = [*sorted(EXPECTED.keys() - LONG), *soak(*LONG)]
 
 LEVEL1 = BudgetOption(1, level1=True)
 """Single faults and operations, without pairs or random scenarios."""
@@ -29,7 +34,7 @@ BUDGETS = [pytest.param(LEVEL1, id="level 1"), pytest.param(BudgetOption(), mark
 
 @pytest.mark.slow
 @pytest.mark.parametrize("budget", BUDGETS)
-@pytest.mark.parametrize("name", sorted(EXPECTED))
+@pytest.mark.parametrize("name", NAMES)
 def test_the_situation_is_found(name: str, budget: BudgetOption) -> None:
     """The finding has the expected rule, severity and text, a file and line, and a story."""
     ident, severity, words = EXPECTED[name]
@@ -44,7 +49,7 @@ def test_the_situation_is_found(name: str, budget: BudgetOption) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("budget", BUDGETS)
-@pytest.mark.parametrize("name", sorted(EXPECTED))
+@pytest.mark.parametrize("name", NAMES)
 def test_the_healthy_twin_passes(name: str, budget: BudgetOption) -> None:
     """A false alarm is a defect like a miss."""
     result = ask([SITUATIONS / f"{name}.healthy.yaml"], fail_on=Severity.WARNING, budget=budget).result

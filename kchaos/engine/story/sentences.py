@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
+from kchaos.engine.story.load import LoadStory
 from kchaos.engine.story.packets import Losses, failed_lookups, lost_paths
 from kchaos.engine.story.related_objects import WORKLOADS
 from kchaos.engine.story.sites import Sites
@@ -15,6 +16,7 @@ from kchaos.history.view import View
 from kchaos.models.api.pods import condition, ready, terminating
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
 from kchaos.nemesis.fault import Catalog
 from kchaos.properties.common import workload_of
 
@@ -38,22 +40,27 @@ class Sentence(NamedTuple):
     t: float
     text: str
     key: str = ""
+    clock: str = ""
+    """The time of day, if a day of load was played."""
 
 
 def sentences(run: Run, about: str = "", kinds: Catalog[Any] | None = None) -> list[Sentence]:
     """Return the sentences of a run's story. ``about`` (``Kind/namespace/name``) limits them to one object."""
-    lines = _merge(list(_StoryBuilder(run, about, kinds or catalog()).describe()))
+    load = LoadStory(run, about)
+    lines = _merge(list(_StoryBuilder(run, about, kinds or catalog(), each_pod=not load.sums_up_pods).describe()))
+    if more := [Sentence(t, text) for t, text in load.lines()]:
+        lines = sorted([*lines, *more], key=lambda one: one.t)
     if len(lines) > LONGEST:
         left = len(lines) - LONGEST + 1
         half = LONGEST // 2
         middle = Sentence(lines[half].t, f"… {left} more events …")
         lines = [*lines[:half], middle, *lines[half + left :]]
-    return lines
+    return [one._replace(clock=load.clock(one.t)) for one in lines]
 
 
 def numbered(lines: Sequence[Sentence]) -> list[str]:
     """Format sentences with number and time: ``3. 1.0 s: ready: web-1``."""
-    return [f"{index}. {_time(one.t)}: {one.text}" for index, one in enumerate(lines, 1)]
+    return [f"{index}. {one.clock or _time(one.t)}: {one.text}" for index, one in enumerate(lines, 1)]
 
 
 def story(run: Run, about: str = "", kinds: Catalog[Any] | None = None) -> list[str]:
@@ -83,7 +90,8 @@ def _merge(sentences: list[Sentence]) -> list[Sentence]:
 
 
 class _StoryBuilder:
-    def __init__(self, run: Run, about: str, kinds: Catalog[Any]) -> None:
+    def __init__(self, run: Run, about: str, kinds: Catalog[Any], each_pod: bool) -> None:
+        self._each_pod = each_pod
         self._run = run
         self._about = about
         self._view = View(run.header.initial)
@@ -129,7 +137,7 @@ class _StoryBuilder:
         }
 
     def _scene(self) -> Iterator[Sentence]:
-        if self._all:
+        if self._all or not self._each_pod:
             return
         zones = self._zones()
         places = []
@@ -154,7 +162,7 @@ class _StoryBuilder:
             yield from self._fault(data, t)
         elif mark.what == "operation":
             yield from self._operation(data, t)
-        elif mark.what == "members":
+        elif mark.what == "members" and self._each_pod:
             workload, count = data["workload"], int(data["serving"])
             before = self._serving.get(workload)
             self._serving[workload] = count
@@ -237,6 +245,8 @@ class _StoryBuilder:
             yield Sentence(t, f"{name} of {_target(data)}: {summary}{_format_arguments(data['args'])}")
         elif data["action"] == "unresolved":
             yield Sentence(t, f"{name} of {data['args'].get('target', '')} does nothing: {data['why']}")
+        elif name in (SPIKE, DAY, REAPPLY):
+            return  # they end by themselves, before the healing
         elif data["action"] == "healed" and not (name in self._kinds and self._kinds.get(name).operation):
             yield Sentence(t, f"{name} is over: healed")
 
@@ -261,7 +271,7 @@ class _StoryBuilder:
         t = entry.t - self._chaos_s
         if entry.resource == "nodes":
             yield from self._node(entry, t)
-        elif entry.resource == "pods" and self._is_relevant(entry.obj):
+        elif entry.resource == "pods" and self._each_pod and self._is_relevant(entry.obj):
             yield from self._pod(entry, t)
 
     def _node(self, entry: Write, t: float) -> Iterator[Sentence]:
