@@ -39,6 +39,11 @@ nav:
       - wal.md
       - power-cuts.md
       - on-etcd.md
+  - Traffic:
+      - load.md
+      - autoscalers.md
+      - node-autoscaling.md
+      - ingress.md
   - Output:
       - report.md
       - result.md
@@ -75,3 +80,4 @@ nav:
           - adr/0009-control-plane-on-etcd.md
           - adr/0010-disk-model.md
           - adr/0011-operations-on-etcd.md
+          - adr/0012-load-as-a-fluid.md

@@ -6,6 +6,7 @@ in planned operations and changes of load, every request does.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, partial
@@ -17,9 +18,10 @@ from kchaos.models.autoscalers import autoscaler
 from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
 from kchaos.models.load.history import MARKS, WINDOW_S, LoadHistory, Span, total, worst_share
 from kchaos.models.load.plan import Plan, unstated_metrics
+from kchaos.models.nodescaling.grow import AT_MAXIMUM
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
-from kchaos.properties.load_causes import Cause, Setting, cause_of, explain, pods_needed
+from kchaos.properties.load_causes import Cause, Setting, explain, main_cause, pods_needed
 
 PEAK, OPERATION, GROWTH, FAILURE, REPLICAS, QUOTA = (f"KC{number}" for number in range(220, 226))
 RIVALS = "KC227"
@@ -42,6 +44,7 @@ class LoadJudge(UnderFaults):
         self.history = LoadHistory()
         self._killed: dict[str, float] = {}
         self._quotas: dict[str, str] = {}
+        self._nodes_at_maximum = False
         self._hpas: list[Obj] = []
         """As they were before any fault."""
 
@@ -63,6 +66,7 @@ class LoadJudge(UnderFaults):
         return ()
 
     def _event(self, mark: Mark) -> Iterable[Violation]:
+        self._nodes_at_maximum |= AT_MAXIMUM in mark.data["message"]
         if found := _EXCEEDED.search(mark.data["message"]):
             self._quotas[mark.data["namespace"]] = found[1]
         return ()
@@ -85,12 +89,20 @@ class LoadJudge(UnderFaults):
     def _judge(self, workload: str, spans: Sequence[Span]) -> Iterable[tuple[str, Violation]]:
         stated, before = self.plan.targets[workload].stated, spans[0].state
         own = [one["name"] for one in self.faults if one["args"].get("target") == workload]
-        fails_anyway = max(before.excess, before.slow) > stated.error_budget * before.offered
+        fails_anyway = max(before.excess, before.slow, before.lost) > stated.error_budget * before.offered
         if self.faults and (fails_anyway or any(name in _WANTED for name in own)):
             return
         fault = _FAULTS.get(self.faults[0]["name"], "other") if self.faults else ""
         quota = self._quotas.get(workload.split("/")[1], "")
-        setting = Setting(workload, self.hpas(workload), before, fault, quota, workload in self._killed)
+        setting = Setting(
+            workload,
+            self.hpas(workload),
+            before,
+            fault,
+            quota,
+            self._killed.get(workload, math.inf),
+            self._nodes_at_maximum,
+        )
         if not self.faults:  # the run ends early because nothing changes any more
             spans = [*spans[:-1], spans[-1]._replace(length_s=max(spans[-1].length_s, WINDOW_S - spans[-1].start_s))]
         spans = [self._counted(one, setting) for one in spans]
@@ -105,7 +117,7 @@ class LoadJudge(UnderFaults):
 
     def _counted(self, span: Span, setting: Setting) -> Span:
         """Return a span without the losses that no manifest prevents, or that no-outage judges."""
-        if setting.fault in ("", "load") or span.t >= self._killed.get(setting.workload, float("inf")):
+        if setting.fault in ("", "load") or span.t >= setting.killed_t:
             return span
         judged = setting.before.wanted > 1 or self.settings_of(setting.workload).get("outage_s")
         if self.planned and (span.state.serving or not judged):
@@ -127,23 +139,15 @@ class LoadJudge(UnderFaults):
     def _over_budget(
         self, setting: Setting, spans: Sequence[Span], bad: Sequence[float], share: float
     ) -> tuple[str, Violation]:
-        failing = [(cause_of(one, setting), count, one) for one, count in zip(spans, bad, strict=True) if count]
-        cause = max(Cause, key=lambda cause: sum(count for one, count, _ in failing if one is cause))
-        worst = max((one for one in failing if one[0] is cause), key=lambda one: one[1])[2].state
-        needed, scaler = pods_needed(spans), setting.scaler
-        if setting.killed and not any(one.state.excess for one in spans if one.t <= self._killed[setting.workload]):
-            cause = Cause.MEMORY
-        elif cause in (Cause.LATE, Cause.TARGET) and scaler is not None and needed > scaler.maximum:
-            cause = Cause.MAXIMUM
-        elif cause is Cause.LATE and max(one.state.wanted for one in spans) == min(one.state.wanted for one in spans):
-            cause = Cause.TARGET
+        needed = pods_needed(spans)
+        cause, worst = main_cause(spans, bad, setting)
         why, advice = explain(self.context, cause, setting, spans, needed)
         harm, figures = self._harm(setting.workload, spans, share)
         when = f"during {describe_faults(self.faults)}" if self.faults else "at the peak, without any fault"
         peak = max(one.state.offered for one in spans)
         reasons = [
             f"{peak:,.6g} requests/s need {needed} pod{'s' * (needed > 1)}, and {worst.serving} served"
-            if needed > worst.serving and cause is not Cause.ON_THE_WAY
+            if needed > worst.serving and cause not in (Cause.ON_THE_WAY, Cause.WAY_IN)
             else "",
             "overloaded pods ran out of memory" if setting.killed and cause is not Cause.MEMORY else "",
             why,
@@ -155,7 +159,7 @@ class LoadJudge(UnderFaults):
         rule = {"": PEAK, "load": GROWTH}.get(setting.fault, OPERATION if self.planned else FAILURE)
         rule = FAILURE if self.multiple_faults else {Cause.QUOTA: QUOTA, Cause.RIVALS: RIVALS}.get(cause, rule)
         return rule, Violation(
-            t=failing[0][2].t,
+            t=next(one.t for one, count in zip(spans, bad, strict=True) if count),
             object=setting.workload,
             summary=f"{harm} {when}: {text}",
             severity=Severity.INFO if self.multiple_faults or unstated else Severity.ERROR,

@@ -11,10 +11,12 @@ from kchaos.check.property import Context
 from kchaos.models.api.pods import condition
 from kchaos.models.api.tree import Obj
 from kchaos.models.autoscalers import Autoscaler, autoscaler
+from kchaos.models.datastores import stores
 from kchaos.models.load.history import Span, State
-from kchaos.properties.advice import lost_requests_advice
+from kchaos.properties.advice import lost_requests_advice, workload_object
 
 SMALLEST = "--fix finds the smallest number that survives"
+WAY_IN = "mend the findings about what is in front of it: load balancer, ingress controller or NetworkPolicies"
 
 
 class Cause(StrEnum):
@@ -33,6 +35,7 @@ class Cause(StrEnum):
     STRATEGY = "strategy"
     SEVERAL_EVICTED = "several evicted"
     ON_THE_WAY = "on the way"
+    WAY_IN = "way in"
     MEMORY = "memory"
 
 
@@ -47,7 +50,14 @@ class Setting(NamedTuple):
     """``rollout``, ``drain``, ``load``, ``other``, or nothing."""
     quota: str
     """The ResourceQuota that refused its pods."""
-    killed: bool
+    killed_t: float
+    """When requests first made a pod run out of memory; infinite if they never did."""
+    nodes_at_maximum: bool
+
+    @property
+    def killed(self) -> bool:
+        """Return whether any pod ran out of memory."""
+        return math.isfinite(self.killed_t)
 
     @property
     def scaler(self) -> Autoscaler | None:
@@ -67,13 +77,38 @@ def pods_needed(spans: Sequence[Span]) -> int:
     return math.ceil(round(max(one.state.offered for one in spans) / each, 4)) if each else 0
 
 
-def cause_of(span: Span, setting: Setting) -> Cause:
+def main_cause(spans: Sequence[Span], bad: Sequence[float], setting: Setting) -> tuple[Cause, State]:
+    """Return the cause of most bad requests, given their number in each span, and its worst state."""
+    failing: list[tuple[Cause, float, State]] = []
+    origin: Span | None = None
+    for span, count in zip(spans, bad, strict=True):
+        state = span.state
+        if state.excess and (origin is None or state.offered > (state.capacity or 0.0)):
+            origin = span
+        if count:  # a backlog outlasts the overload that built it
+            source = origin if origin is not None and state.slow else span
+            failing.append((_cause_of(source, setting), count, source.state))
+    cause = max(Cause, key=lambda cause: sum(count for one, count, _ in failing if one is cause))
+    worst = max((one for one in failing if one[0] is cause), key=lambda one: one[1])[2]
+    if setting.killed and not any(one.state.excess for one in spans if one.t <= setting.killed_t):
+        cause = Cause.MEMORY
+    elif cause in (Cause.LATE, Cause.TARGET) and setting.scaler and pods_needed(spans) > setting.scaler.maximum:
+        cause = Cause.MAXIMUM
+    elif cause is Cause.LATE and len({one.state.wanted for one in spans}) == 1 and not setting.killed:
+        cause = Cause.TARGET
+    elif cause is Cause.ON_THE_WAY and len({(one.state.serving, one.state.pods) for one in spans}) == 1:
+        cause = Cause.WAY_IN
+    return cause, worst
+
+
+def _cause_of(span: Span, setting: Setting) -> Cause:
     """Return why requests fail in one span."""
     state, before, scaler = span.state, setting.before, setting.scaler
     if setting.fault == "load" and not state.serving and not setting.killed and scaler and scaler.scales_to_zero:
         return Cause.FROM_ZERO
     if state.lost > state.refused + state.slow and not setting.killed:
-        return Cause.TOO_FEW if before.wanted == 1 and setting.fault == "drain" else Cause.ON_THE_WAY
+        no_surge = setting.fault == "drain" or not setting.workload.startswith("Deployment/")
+        return Cause.TOO_FEW if before.wanted == 1 and not state.serving and no_surge else Cause.ON_THE_WAY
     if setting.fault == "rollout" and state.serving < before.serving:
         return Cause.STRATEGY if setting.workload.startswith("Deployment/") else Cause.TOO_FEW
     if setting.fault == "drain" and state.serving < before.serving - 1:
@@ -100,15 +135,22 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
     scaler, states = setting.scaler, [one.state for one in spans]
     minimum = f"{scaler.field} in {scaler}" if scaler else "replicas"
     more = f"raise {minimum} ({SMALLEST})"
-    if setting.workload.startswith(("DaemonSet/", "Pod/")):
+    obj = workload_object(context, setting.workload)
+    if scaler is None and obj is not None and any(one.single for one in stores(obj, {})):
+        more = "let each pod serve more, or use the database's own replication: more replicas would not share data"
+    elif setting.workload.startswith(("DaemonSet/", "Pod/")):
         more = "let each pod serve more, or run it as a Deployment, whose pods can be multiplied"
     most = max(one.wanted for one in states)
     stays = scaler is not None and most == setting.before.wanted and setting.fault == "other" and not setting.killed
     top = minimum.replace("min", "max", 1)
     starts = context.settings.get("start_s", {})
     start_s = starts.get(setting.workload.partition("/")[2], starts.get("*", 0.0))
-    if cause is Cause.ON_THE_WAY:
-        return "they went to pods that were starting or stopping", lost_requests_advice(context, [setting.workload])
+    if cause is Cause.ON_THE_WAY and (advice := lost_requests_advice(context, [setting.workload])):
+        return "they went to pods that were starting or stopping", advice
+    if cause in (Cause.ON_THE_WAY, Cause.WAY_IN):
+        return "they never reached its pods", WAY_IN
+    if cause is Cause.TOO_FEW and scaler is None and setting.fault == "load":
+        return "it has no autoscaler", more
     return {
         Cause.QUOTA: (
             f"ResourceQuota {setting.quota} refused more pods",
@@ -124,9 +166,7 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
         ),
         Cause.NO_ROOM: (
             f"{max(one.unplaced for one in states)} more found no node",
-            f"keep spare nodes, or {more} so that the nodes are there beforehand"
-            if context.facts.get("nodes_grow") and max(one.nodes for one in states) > min(one.nodes for one in states)
-            else "make room: add nodes or allow more of them (--nodes, --autoscale), or loosen where the pods may run",
+            _room_advice(setting, states, bool(context.facts.get("nodes_grow")), needed, more),
         ),
         Cause.MAXIMUM: (
             f"{scaler} stops at {scaler.maximum if scaler else 0}",
@@ -167,3 +207,11 @@ def _why_it_stays(scaler: Autoscaler, replicas: int) -> str:
     if replicas >= scaler.maximum:
         return f"{scaler} is at its maximum"
     return f"{scaler} added none, and counts pods without metrics as idle"
+
+
+def _room_advice(setting: Setting, states: Sequence[State], nodes_grow: bool, needed: int, more: str) -> str:
+    if setting.nodes_at_maximum and max(one.serving for one in states) < needed:
+        return "raise the maximum of --autoscale, or use larger nodes"
+    if nodes_grow and max(one.nodes for one in states) > min(one.nodes for one in states):
+        return f"keep spare nodes, or {more} so that the nodes are there beforehand"
+    return "make room: add nodes or allow more of them (--nodes, --autoscale), or loosen where the pods may run"

@@ -17,8 +17,8 @@ from kchaos.models.load.plan import resource_metrics
 from kchaos.properties.common import declare, workload_of
 from kchaos.properties.load import HPA, RIVALS, UnderLoadMonitor
 
-TURNS = 2
-"""Under constant load, the replicas may overshoot and come back once."""
+MOVES = 3
+"""Under constant load, the replicas may overshoot, undershoot and come back."""
 
 
 class _Budget(UnderLoadMonitor):
@@ -93,13 +93,14 @@ class _Settles(UnderLoadMonitor):
             sizes = [size for size, _ in itertools.groupby(one.state.wanted for one in spans)]
             moves = list(itertools.groupby(after > before for before, after in itertools.pairwise(sizes)))
             fails = any(one.object == workload for _, one in self.judge.violations)
-            if len(moves) > TURNS + 1 and not fails and (hpas := self.judge.hpas(workload)):
+            if len(moves) > MOVES and not fails and (hpas := self.judge.hpas(workload)):
                 scaler = autoscaler(hpas[0])
                 yield Violation(
                     t=t,
                     object=workload,
                     summary=f"under constant load, {scaler} swings between {min(sizes)} and {max(sizes)} pods",
-                    severity=Severity.WARNING,
+                    # Workers are commonly scaled by their queue, and nobody waits on a connection to them.
+                    severity=Severity.INFO if self.judge.plan.targets[workload].shared_queue else Severity.WARNING,
                     advice="scale on a metric that grows in step with the load, as a queue's length does not; "
                     f"or raise {scaler.field} in {scaler} to what the load needs",
                     figures={"turns": len(moves) - 1},

@@ -30,7 +30,7 @@ from kchaos.engine.findings.sensitivity import SHARE, Flips, flips, tries_of
 from kchaos.engine.findings.shrink import TRIES
 from kchaos.engine.inputs.property_rules import merge_properties
 from kchaos.engine.inputs.settings import SettingsFile
-from kchaos.engine.inputs.size_limit import refuse_too_many
+from kchaos.engine.inputs.size_limit import refuse_too_many, refuse_too_much_load
 from kchaos.engine.lint.idle import idle_notes
 from kchaos.engine.lint.jobs import job_notes, why_nothing_runs
 from kchaos.engine.lint.load import load_notes
@@ -97,6 +97,7 @@ def assemble(request: RunRequest, loaded: Loaded, context: Loaded, listener: Lis
     refuse_too_many(manifests)
     around = [one.obj for one in context.manifests]
     plan = plan_of({"objects": objects, "context": around, "custom": custom, "load": request.settings.load})
+    refuse_too_much_load(plan, [*objects, *generated], request.settings)
     nodes = request.cluster_nodes(fully_grown([*objects, *generated], plan))
     refuse_too_many(manifests, nodes.topology.nodes)
     beside = [*nodes.objects, *generated, *around]

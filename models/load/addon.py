@@ -157,7 +157,7 @@ class UnderLoad(Addon):
             capacity=round(sum(used), 4) if sum(used) < math.inf else None,
             excess=round(sum(one.lost + max(0.0, one.growth) for one in queues), 4),
             refused=round(sum(one.lost for one in queues), 4),
-            lost=round(to.lost, 4) if pool.target.service else 0.0,
+            lost=0.0 if pool.target.shared_queue else round(to.lost, 4),
             slow=round(sum(one.served for one in queues if one.latency_s > budget_s + 1e-9), 4),
             latency_s=round(max((one.latency_s for one in queues), default=0.0), 3),
             serving=len(used),

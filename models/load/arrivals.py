@@ -79,12 +79,12 @@ def _among(shares: Mapping[str, float], members: Members) -> dict[str, float]:
 def _to_workload(cluster: Cluster, target: Target, members: Members, routed: bool) -> dict[str, float]:
     """Return the share of a workload's requests that reaches each of its pods."""
     reached = None
-    if routed and target.service:
+    if routed and target.service and not target.shared_queue:
         entrance = cluster.addon(Entrance)
         flow = entrance.service_flow(target.service) if entrance is not None else None
         reached = flow.pods if flow is not None else cluster.traffic.reached.get(target.service)
     if reached is None:
-        asked = [pod for pod, one in members.items() if (one.listed if target.service else one.serving)]
+        asked = [pod for pod, one in members.items() if (one.serving if target.shared_queue else one.listed)]
         return _among({pod: 1 / len(asked) for pod in asked}, members)
     own = _among(reached, members)  # its Service may select other workloads too
     scale = sum(reached.values()) / (sum(own.values()) or 1.0)

@@ -33,7 +33,7 @@ class Stage(NamedTuple):
 def spike_stages(key: str, load: Load) -> list[Stage]:
     """Return a straight rise from the peak rate, and the time at the top."""
     spike = load.spike or Spike()
-    top = load.peak * spike.times if spike.to is None else spike.to
+    top = load.top(spike)
     count = min(MOST_STAGES, math.ceil(spike.within_s / STAGE_S))
     rise = [load.peak + (top - load.peak) * (index + 0.5) / count for index in range(count)]
     return [*(Stage({key: rate}, spike.within_s / count) for rate in rise), Stage({key: top}, spike.for_s)]

@@ -25,7 +25,7 @@ class Target(NamedTuple):
 
     obj: Obj
     service: str
-    """The Service that brings its requests. Without one, its pods take work from a shared queue."""
+    """The Service that brings its requests."""
     stated: Load
     """What is stated about its pods: its own entry, over those of its hosts."""
     costs: dict[str, Load]
@@ -35,6 +35,11 @@ class Target(NamedTuple):
     autoscaled: bool
     resized: dict[str, list[str]]
     """By VerticalPodAutoscaler: the resources whose requests it sets."""
+
+    @property
+    def shared_queue(self) -> bool:
+        """Return whether its pods take work from one queue, rather than being sent requests."""
+        return not self.service if self.stated.shared_queue is None else self.stated.shared_queue
 
 
 class Plan(NamedTuple):
@@ -79,7 +84,7 @@ def plan_of(inputs: Mapping[str, Any]) -> Plan:
         shares = {key: share for key, share in shares.items() if share} | ({own: 1.0} if own in written else {})
         if not shares:
             continue
-        if mine and "requests_per_s" in written.get(own, {}):
+        if mine and "requests_per_s" in written.get(own, {}) and not entries[own].shared_queue:
             rates[mine[0]] = rates.get(mine[0], 0.0) + entries[own].peak
         targets[workload] = Target(
             obj,

@@ -60,8 +60,8 @@ class Pool:
     def __init__(self, target: Target) -> None:
         self.target = target
         stated = target.stated
-        self.overload = stated.overload or ("refused" if target.service else "slower")
-        timeout_s = stated.timeout_s or (TIMEOUT_S if target.service else QUEUE_TIMEOUT_S)
+        self.overload = stated.overload or ("slower" if target.shared_queue else "refused")
+        timeout_s = stated.timeout_s or (QUEUE_TIMEOUT_S if target.shared_queue else TIMEOUT_S)
         self._timeout_s = 0.0 if self.overload == "refused" else timeout_s
         self.cpu_s = self.latency_s = self._bytes = self.offered = 0.0
         self.queues: dict[str, Borne] = {}
@@ -94,7 +94,7 @@ class Pool:
     def serve(self, offered: float, rates: Mapping[str, float], capacities: Mapping[str, float]) -> float:
         """Take the rate and capacity of each serving pod. Return the queued requests that went with their pods."""
         self.offered = offered
-        pods, own_queues = list(capacities), bool(self.target.service)
+        pods, own_queues = list(capacities), not self.target.shared_queue
         if not own_queues:
             rates, capacities = {SHARED: offered}, {SHARED: sum(capacities.values())}
         dropped = sum(count for key, count in self._backlog.items() if key not in capacities)
@@ -115,11 +115,11 @@ class Pool:
 
     def _memory(self, pod: str, size: Size) -> float:
         usage = self._usage.get(pod, Usage())
-        return size.idle_memory + self._bytes * (usage.unfinished if self.target.service else usage.running)
+        return size.idle_memory + self._bytes * (usage.running if self.target.shared_queue else usage.unfinished)
 
     def out_of_memory(self, pod: str, size: Size) -> bool:
         """Return whether the requests inside a serving pod kill it."""
-        full = self.queues[pod if self.target.service else SHARED].lost > 0
+        full = self.queues[SHARED if self.target.shared_queue else pod].lost > 0
         return (full and self.overload == "out-of-memory") or size.idle_memory <= size.memory < self._memory(pod, size)
 
     def scrape(self, pods: Mapping[str, Size], window_s: float) -> Scrape:

@@ -31,6 +31,7 @@ class Load(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     memory_per_request: str = "0"
     latency_s: Seconds = 0.1
     concurrency: Annotated[int, msgspec.Meta(ge=1, le=10**9)] | None = None
+    shared_queue: bool | None = None
     overload: Overload | None = None
     timeout_s: Seconds | None = None
     latency_budget_s: Seconds | None = None
@@ -42,6 +43,12 @@ class Load(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
         """Return the highest rate of the day, without the spike."""
         rate = self.requests_per_s
         return max(rate.values(), default=0.0) if isinstance(rate, dict) else rate
+
+    def top(self, spike: Spike | None) -> float:
+        """Return the highest rate with a spike."""
+        if spike is None:
+            return self.peak
+        return self.peak * spike.times if spike.to is None else spike.to
 
 
 def is_host(key: str) -> bool:

@@ -71,6 +71,13 @@ def test_the_output_in_the_readme(project):
 
 
 @pytest.mark.slow
+def test_the_worked_example_of_load(project):
+    (example,) = blocks("docs/load.md", "console")
+    (project / "kchaos.yaml").write_text(blocks("docs/load.md", "yaml")[0], encoding="utf-8")
+    assert_printed(example, shell(example.splitlines()[0].removeprefix("$ "), project, (1,)))
+
+
+@pytest.mark.slow
 @pytest.mark.needs("helm")
 @pytest.mark.parametrize("short", [True, pytest.param(False, marks=pytest.mark.soak)], ids=["short", "as written"])
 def test_commands(short, project):

@@ -89,12 +89,13 @@ DESCRIPTIONS: dict[str, dict[str, str]] = {
         "memory_per_request": "Memory that a request holds while it runs or waits in a pod, such as `2Mi`.",
         "latency_s": "How long a request takes in an idle pod.",
         "concurrency": "How many requests a pod can serve at once. If unset, only CPU limits it.",
+        "shared_queue": "Whether the pods take work from one queue. If unset: whether no Service selects them.",
         "overload": (
             "What happens above a pod's capacity. `refused`: the rest fails at once. `slower`: it waits, for at most "
             "`timeout_s`. `out-of-memory`: it waits, and a full queue kills the container. "
-            "If unset: `refused`, but `slower` for a workload without a Service."
+            "If unset: `refused`, but `slower` with a shared queue."
         ),
-        "timeout_s": "How long a request may wait before it fails. If unset: 10, but 600 without a Service.",
+        "timeout_s": "How long a request may wait before it fails. If unset: 10, but 600 in a shared queue.",
         "latency_budget_s": "Requests that take longer count against `error_budget`.",
         "error_budget": "The share of requests that may fail or be slow in any five minutes.",
         "metrics": (

@@ -54,8 +54,12 @@ def _in_text(key: str, entry: dict[str, Any]) -> Iterator[Problem]:
                 yield field, f"{time} is given twice", "remove one"
             if not _is_rate(value):
                 yield field, f"not a rate: {value}", "write requests per second, 0 or more"
-    if not isinstance(entry.get("spike") or {}, dict):
+    if not isinstance(entry.get("spike", {}), dict):
         yield "spike", "spike must be a mapping", "write spike: {times: 10, within_s: 60}"
+    for name, value in entry.items():
+        if isinstance(value, str) and name.endswith(("_s", "_budget")) and name in Load.__struct_fields__:
+            unit = "seconds: 5 ms is 0.005" if name.endswith("_s") else "a share: 1 % is 0.01"
+            yield name, f"{name} must be a number, not {value}", f"write {unit}"
     for name, what in entry["metrics"].items() if isinstance(entry.get("metrics"), dict) else ():
         if what not in (known := get_args(Follows)):
             hint = did_you_mean(str(what), known, f"write one of {', '.join(known)}")
@@ -76,7 +80,7 @@ def _in_meaning(load: Load, entry: dict[str, Any]) -> Iterator[Problem]:
         return
     if load.spike.to is not None and "times" in entry["spike"]:
         yield "spike.to", "a spike has both times and to", "remove one"
-    if (load.peak * load.spike.times if load.spike.to is None else load.spike.to) <= load.peak:
+    if load.top(load.spike) <= load.peak:
         text = f"the spike does not rise above requests_per_s ({load.peak:g})"
         yield "spike", text, f"write its rate, such as spike: {{to: {10 * load.peak or 100:g}}}"
 

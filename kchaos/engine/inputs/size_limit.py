@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
+from kchaos.engine.inputs.settings import Settings
 from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.autoscalers import autoscalers
+from kchaos.models.load.plan import Plan
+from kchaos.models.load.pool import Pool, size_of
 from kchaos.models.manifests.load import Manifest
 from kchaos.models.topology import NodeSpec, default_labels
 
 PODS = 20_000
 """More pods take too long: this many need about 20 s to boot, and as long again for each example."""
 NODES = 5_000
+PODS_UNDER_LOAD = 500
+"""Each change of a pod moves the load of all others, so the time grows with the square of their number."""
 
 
 def _number(value: object, default: int) -> int:
@@ -51,3 +58,24 @@ def refuse_too_many(manifests: Sequence[Manifest], nodes: Sequence[NodeSpec] = (
         location=Location(one.file, one.at(path)),
         hint=hint,
     )
+
+
+def refuse_too_much_load(plan: Plan, objects: Sequence[Obj], settings: Settings) -> None:
+    """Raise InvalidScenario if a load needs too many pods, and an autoscaler would create them."""
+    rates = {key: one.top(one.spike) for key, one in plan.entries.items()}
+    for workload, scalers in autoscalers(objects).items():
+        target = plan.targets.get(workload)
+        spec = get(target.obj, "spec", "template", "spec", default={}) if target else {}
+        if target is None or not spec.get("containers") or scalers[0].maximum <= PODS_UNDER_LOAD:
+            continue
+        pool = Pool(target)
+        pool.price(rates)
+        rate = sum(rates[key] * share for key, share in target.shares.items())
+        cores = size_of(spec, None).cores
+        if rate > PODS_UNDER_LOAD * pool.capacity(cores if math.isfinite(cores) else 1.0):
+            raise InvalidScenario(
+                f"{rate:,.0f} requests/s would grow {workload} beyond the {PODS_UNDER_LOAD} pods that kchaos "
+                "simulates under load",
+                location=settings.at(f'load["{next(iter(target.shares))}"]'),
+                hint="check the units, or divide the rate and the replicas by the same number",
+            )

@@ -9,7 +9,7 @@ from kchaos.engine.simulation.boot import Boot, System
 from kchaos.hints import did_you_mean
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.autoscalers import autoscaler, metric_names
-from kchaos.models.entrance.routing import hosts
+from kchaos.models.entrance.routing import controller_workloads, hosts
 from kchaos.models.load.plan import Target, loadable, unstated_metrics
 from kchaos.models.load.stated import is_host
 from kchaos.models.manifests.notes import Note
@@ -38,6 +38,9 @@ def load_notes(settings: Settings, system: System, booted: Boot) -> Iterator[Not
         if unstated := unstated_metrics(target, hpas):
             text = f"{autoscaler(hpas[0])} scales on {', '.join(unstated)}, which the load on {key} does not move"
             yield note(key, "unknown", text, _how_to_state(unstated[0]), f"{workload}/unstated")
+        silent = all({"requests_per_s", "spike"}.isdisjoint(settings.load[one]) for one in target.shares)
+        if silent and workload not in controller_workloads(system.inputs):
+            yield note(key, "unknown", f"the load on {key} has no rate", "add requests_per_s", f"{workload}/rate")
         if _unlimited(target):
             text = f"nothing in the load on {key} limits what a pod can serve, so it is never overloaded"
             yield note(key, "info", text, "add cpu_per_request_s or concurrency", f"{workload}/unlimited")

@@ -174,7 +174,13 @@ def deploy(cluster: Cluster, system: System) -> Boot:
     """Apply the objects to a new, running cluster and let it settle."""
     cluster.run_for(5.0)
     first, configurations, later = install_stages(install_order(system.objects))
-    refused = _apply(cluster, [*system.context, *first])
+    existing, their_webhooks, their_rest = install_stages(system.context)
+    refused: list[Refusal] = []
+    if their_webhooks:  # what exists already is running when the application arrives
+        refused += _apply(cluster, existing)
+        cluster.run_until_quiet(BACKENDS_S)
+        existing = [*their_webhooks, *their_rest]
+    refused += _apply(cluster, [*existing, *first])
     if configurations:
         cluster.run_until_quiet(BACKENDS_S)
         refused += _apply(cluster, [*configurations, *later])

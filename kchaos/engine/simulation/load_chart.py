@@ -39,16 +39,16 @@ class LoadChart(msgspec.Struct, frozen=True, kw_only=True):
     end_s: float
     """End of the picture."""
     events: tuple[tuple[float, str], ...] = ()
-    """When the first faults began and ended, as [time, text]."""
+    """The first faults and their ends, a lost queue, and the first pod out of memory, as [time, text]."""
     time_of_day_s: float | None = None
     """If a day was played: the time of day at 0 s."""
 
 
-def chart_of(run: Run, spans: Sequence[Span], time_of_day_s: float | None) -> LoadChart:
+def chart_of(run: Run, workload: str, spans: Sequence[Span], time_of_day_s: float | None) -> LoadChart:
     """Return the chart of a workload's spans. It ends soon after the last change."""
     lasting = [_point(one) for one in spans if one.length_s > 0]
     changes = [next(same) for _, same in itertools.groupby(lasting, lambda one: msgspec.structs.astuple(one)[1:])]
-    events = _events(run, spans[0].t)
+    events = tuple(sorted([*_events(run, workload, spans[0].t), *_dropped(spans)]))
     last_s = max([0.0, *(one.t for one in changes), *(t for t, _ in events)])
     end_s = max(last_s, DAY_S) if time_of_day_s is not None else max(30.0, 1.08 * last_s) if last_s else WINDOW_S
     return LoadChart(
@@ -85,15 +85,30 @@ def _extremes(points: Sequence[Point]) -> list[Point]:
     return [points[index] for index in sorted(kept)]
 
 
-def _events(run: Run, chaos_s: float) -> tuple[tuple[float, str], ...]:
+def largest_drop(spans: Sequence[Span]) -> tuple[Span, float]:
+    """Return when the longest queue went with its pod, and how many requests were lost so within a second."""
+    worst = max(spans, key=lambda one: one.state.dropped)
+    return worst, sum(one.state.dropped for one in spans if abs(one.start_s - worst.start_s) < 1)
+
+
+def _dropped(spans: Sequence[Span]) -> list[tuple[float, str]]:
+    """Return an event for a loss at one instant, which no curve of rates can show."""
+    span, count = largest_drop(spans)
+    return [(round(span.start_s, 2), f"{count:,.0f} queued lost")] if count >= 1 else []
+
+
+def _events(run: Run, workload: str, chaos_s: float) -> tuple[tuple[float, str], ...]:
     """Return the faults' times, with skipped time counted. The curve itself shows a day, and the end of a spike."""
     unhealed = {SPIKE, *faults_with(Trait.AT_ONCE | Trait.KILLS_POD), *(one.name for one in catalog() if one.operation)}
     offset_s = -chaos_s
+    first_kill = next((one for one in run.marks("load-oom") if one.data["workload"] == workload), None)
     found: dict[tuple[float, str], None] = {}
     for mark in (one for one in run.entries if isinstance(one, Mark)):
         data, t = mark.data, round(mark.t + offset_s, 2)
         if mark.what == "load-skip":
             offset_s += data["seconds"]
+        elif mark is first_kill:
+            found[t, "out of memory"] = None
         elif mark.what == "operation" and data["state"] == "done":
             found[t, f"{data['what']} done"] = None
         elif mark.what == "fault" and (name := data["name"]) != DAY:

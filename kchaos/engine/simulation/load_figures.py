@@ -13,7 +13,7 @@ from kchaos.models.load.history import WINDOW_S, LoadHistory, Span, State, total
 from kchaos.properties.load_causes import pods_needed
 
 
-class Extent(msgspec.Struct, frozen=True):
+class Extent(msgspec.Struct, frozen=True, gc=False):
     """How a number of pods or nodes moved in one run."""
 
     before: int
@@ -24,7 +24,7 @@ class Extent(msgspec.Struct, frozen=True):
     """The highest number."""
 
 
-class LoadFigures(msgspec.Struct, frozen=True, kw_only=True):
+class LoadFigures(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """One workload under load in one run. A run without faults counts as at least five minutes."""
 
     requests_per_s: float
@@ -80,7 +80,7 @@ def measure_load(run: Run, charts: bool = False) -> dict[str, LoadFigures]:
             nodes=_extent([one.nodes for one in states]),
             pod_hours=_hours(spans, lambda one: one.pods),
             node_hours=_hours(spans, lambda one: one.nodes),
-            chart=chart_of(run, spans, history.time_of_day_s) if charts else None,
+            chart=chart_of(run, workload, spans, history.time_of_day_s) if charts else None,
         )
     return out
 

@@ -1,0 +1,64 @@
+"""Mistakes in ``load`` are reported with their line, and never pass silently."""
+
+import pytest
+
+from kchaos.engine.inputs.settings import load_settings
+from kchaos.engine.pipeline import execute_verdict_only, prepare
+from kchaos.errors import InvalidScenario
+from tests.under_load import WEB, request
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("request_per_s: 5", "did you mean requests_per_s"),
+        ("requests_per_s: 100/s", "not a rate"),
+        ("requests_per_s: -1", "not a rate"),
+        ('requests_per_s: {"25:00": 1, "03:00": 2}', "not a time of day"),
+        ('requests_per_s: {"3:00": 1, "03:00": 2}', "twice"),
+        ('requests_per_s: {"03:00": 2}', "2 to 96"),
+        ("spike: 10", "times: 10"),
+        ("spike:", "times: 10"),
+        ("spike: {time: 3}", "did you mean times"),
+        ("spike: {}", "does not rise"),
+        ("spike: {times: 2, to: 5}", "both"),
+        ("overload: slow", "did you mean slower"),
+        ("cpu_per_request_s: 5ms", "0.005"),
+        ("latency_s: 0", "above 0"),
+        ("latency_budget_s: 0.05", "no request can meet"),
+        ("error_budget: 1%", "0.01"),
+        ("error_budget: 5", "1 or less"),
+        ("memory_per_request: 2MB", "2Mi"),
+        ("metrics: {lag: wating}", "did you mean waiting"),
+    ],
+)
+def test_wrong_values(tmp_path, line, words):
+    (tmp_path / "k.yaml").write_text(f"load:\n  shop.example/a:\n    concurrency: 5\n    {line}\n", encoding="utf-8")
+    with pytest.raises(InvalidScenario) as caught:
+        load_settings(tmp_path / "k.yaml")
+    assert caught.value.location.line == 4 and words in f"{caught.value.message} {caught.value.hint}"
+
+
+@pytest.mark.parametrize(
+    ("load", "advice"),
+    [
+        ({"web": {"requests_per_s": 5}}, "default/web"),
+        ({"default/wbe": {"requests_per_s": 5}}, "default/web"),
+        ({"default/web": {"requests_per_s": 500, "concurrency": 1}}, "cpu_per_request_s"),
+        ({"default/web": {"cpu_per_request_s": 0.01}}, "requests_per_s"),
+    ],
+)
+def test_load_that_cannot_be_judged_is_unknown(load, advice):
+    result = execute_verdict_only(request("maximum-too-low", load=load)._replace(faults="none"))
+    assert result.verdict == "unknown"
+    assert any(one.id == "KC315" and advice in one.advice for one in result.findings)
+
+
+def test_too_many_pods_are_refused_before_the_boot():
+    with pytest.raises(InvalidScenario, match="500 pods"):
+        prepare(request("maximum-too-low", {"maxReplicas: 3": "maxReplicas: 9000"}, requests_per_s=1e6))
+
+
+def test_default_nodes_have_room_for_the_maximum():
+    large = {"256Mi": "20Gi"}
+    assert prepare(request("maximum-too-low.healthy", large, requests_per_s=500)).booted.ready_before == {WEB: 10}
