@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from rich.console import Console
 from rich.text import Text
 
+from kchaos.engine.campaign.examples import NO_FAULT
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.models.manifests.load import replace_controls
 from kchaos.reports.headline import first_few, plural
@@ -83,9 +84,20 @@ def counts(score: tuple[int, int]) -> str:
 
 def facts(change: ChangeResult) -> Iterator[tuple[str, str]]:
     """Yield the costs and caveats of the change as (label, text)."""
+    for found in change.minimums:
+        when = "without any fault" if found.fault == NO_FAULT else f"in {found.fault}"
+        yield (
+            "minimum",
+            f"{found.smallest} is the smallest {found.field} that survives for {found.workload}; "
+            f"{found.smallest - 1} fails {when} ({found.rule})",
+        )
     if change.found:
         cost = [plural(n, f"more {word}") for n, word in ((change.pods, "pod"), (change.nodes, "node")) if n > 0]
-        yield "costs", " and ".join(cost) or "no extra pods or nodes"
+        at_peak = " at the peak" if change.hours_of == "day" else ""
+        yield "costs", (" and ".join(cost) or "no extra pods or nodes") + at_peak
+    if change.hours_of and (change.hours_of != "rest" or change.pods or change.nodes):
+        basis = {"day": ", along the load's curve", "peak": ", at constant load"}.get(change.hours_of, "")
+        yield "a day", f"{_hours(*change.pod_hours)} pod-hours and {_hours(*change.node_hours)} node-hours{basis}"
     if change.gives_up:
         yield "gives up", "; ".join(change.gives_up)
     if change.needs:
@@ -94,6 +106,10 @@ def facts(change: ChangeResult) -> Iterator[tuple[str, str]]:
         yield "left", one
     for one in change.refused:
         yield "not written", one
+
+
+def _hours(before: float, after: float) -> str:
+    return f"{before:,.0f} → {after:,.0f}"
 
 
 def describe_command(command: CommandResult) -> str:

@@ -9,9 +9,22 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from kchaos.fix.recipes import entrance, pdbs, placement, probes, replicas, rollouts, volumes, webhooks
+from kchaos.fix.recipes import (
+    autoscalers,
+    entrance,
+    pdbs,
+    placement,
+    probes,
+    quotas,
+    replicas,
+    rollouts,
+    volumes,
+    webhooks,
+)
 from kchaos.fix.weakness import Option, Scene, Weakness
+from kchaos.models.api.tree import get
 from kchaos.properties.catalog import CATALOG
+from kchaos.properties.load_causes import Cause
 
 Recipe = Callable[[str, Weakness, Scene], Iterator[Option]]
 K8S = "https://kubernetes.io/docs/"
@@ -23,9 +36,34 @@ class Row(NamedTuple):
     rule: str
     recipe: Recipe
     source: str
+    cause: str = ""
+    """If set, the recipe is only for violations with this figure ``cause``."""
 
 
 USER_RULE = "the user's own"
+LOAD_RULES = tuple(f"KC{number}" for number in range(220, 229))
+"""What their recipes leave is a matter of size (:mod:`kchaos.fix.under_load`), and so is all of KC228."""
+_HPA = K8S + "tasks/run-application/horizontal-pod-autoscale/"
+_PDB = K8S + "tasks/run-application/configure-pdb/"
+_ROLLING = K8S + "concepts/workloads/controllers/deployment/#max-unavailable"
+_PROBES = K8S + "concepts/configuration/liveness-readiness-startup-probes/"
+_STOPPING = K8S + "tutorials/services/pods-and-endpoint-termination-flow/"
+_SPREAD = K8S + "concepts/scheduling-eviction/topology-spread-constraints/"
+_PLACING = K8S + "concepts/scheduling-eviction/assign-pod-node/"
+_BY_CAUSE: tuple[tuple[Cause, Recipe, str], ...] = (
+    (Cause.STRATEGY, rollouts.start_new_pod_first, _ROLLING),
+    (Cause.STRATEGY, probes.readiness, _PROBES),
+    (Cause.ON_THE_WAY, probes.readiness, _PROBES),
+    (Cause.ON_THE_WAY, probes.prestop_sleep, _STOPPING),
+    (Cause.ON_THE_WAY, rollouts.start_new_pod_first, _ROLLING),
+    (Cause.SEVERAL_EVICTED, pdbs.add_pdb, _PDB),
+    (Cause.SEVERAL_EVICTED, pdbs.one_at_a_time, _PDB),
+    (Cause.MAXIMUM, autoscalers.raise_maximum, _HPA),
+    (Cause.LATE, autoscalers.scale_up_freely, _HPA + "#default-behavior"),
+    (Cause.TARGET, autoscalers.scale_up_freely, _HPA + "#default-behavior"),
+    (Cause.TOO_FEW, placement.spread_evenly, _SPREAD),
+    (Cause.NO_ROOM, placement.make_room, _PLACING),
+)
 
 TABLE: tuple[Row, ...] = (
     # a drain never ends
@@ -101,6 +139,14 @@ TABLE: tuple[Row, ...] = (
         webhooks.fail_open,
         K8S + "reference/access-authn-authz/extensible-admission-controllers/#failure-policy",
     ),
+    # requests fail or are slow: at the peak, in an operation, while the load grows, after a failure
+    *(Row(rule, recipe, source, cause) for rule in LOAD_RULES[:4] for cause, recipe, source in _BY_CAUSE),
+    # something works against the autoscaler
+    Row("KC224", autoscalers.remove_replicas, _HPA),
+    Row("KC225", quotas.room_for_maximum, K8S + "concepts/policy/resource-quotas/"),
+    Row("KC226", pdbs.allow_one_unavailable, _PDB),
+    Row("KC227", autoscalers.merge, _HPA + "#scaling-on-multiple-metrics", Cause.RIVALS),
+    Row("KC227", autoscalers.separate_resources, K8S + "concepts/workloads/autoscaling/"),
     # user-defined properties: their meaning is unknown, but more pods, spread out and ready, help most of them
     Row(
         USER_RULE,
@@ -122,7 +168,7 @@ def options(weakness: Weakness, scene: Scene) -> list[Option]:
         weakness = weakness._replace(rule="KC202")
     rule = USER_RULE if weakness.rule not in CATALOG else weakness.rule
     for row in TABLE:
-        if row.rule != rule:
+        if row.rule != rule or row.cause not in ("", weakness.cause):
             continue
         # all workloads behind a Service get the same change
         for subject in scene.subjects(weakness):
@@ -139,6 +185,9 @@ def _added_pods(option: Option, scene: Scene) -> int:
     total = 0
     for edit in option.edits:
         obj = scene.obj(edit.object)
-        if edit.path in (("spec", "replicas"), ("spec", "minReplicas")) and obj is not None:
-            total += int(edit.value) - int(obj["spec"].get(edit.path[-1], 1))
+        if (
+            edit.path in (("spec", "replicas"), ("spec", "minReplicas"), ("spec", "minReplicaCount"))
+            and obj is not None
+        ):
+            total += int(edit.value) - int(get(obj, "spec", str(edit.path[-1]), default=1))
     return total

@@ -22,6 +22,7 @@ class Op(StrEnum):
     APPEND = "append"
     REMOVE = "remove"
     ADD = "add"
+    DELETE = "delete"
 
 
 class Edit(msgspec.Struct, frozen=True):
@@ -32,6 +33,7 @@ class Edit(msgspec.Struct, frozen=True):
     - ``RENAME`` changes only the key.
     - ``APPEND`` adds an item to a list.
     - ``ADD`` adds the new object ``value`` to the file that holds ``object``.
+    - ``DELETE`` takes ``object`` out of its file.
     """
 
     op: Op
@@ -42,7 +44,7 @@ class Edit(msgspec.Struct, frozen=True):
 
     def on(self, tree: Obj) -> Obj:
         """Return the object with the edit applied. Raises EditRefused if the path does not exist."""
-        if self.op is Op.ADD:
+        if self.op in (Op.ADD, Op.DELETE):
             return tree
         out: Obj = _change(tree, self.path, self)
         return out
@@ -51,6 +53,8 @@ class Edit(msgspec.Struct, frozen=True):
         """Describe the change to ``tree``, for example ``spec.replicas: 1 → 2``."""
         if self.op is Op.ADD:
             return f"a {self.value['kind']} {get(self.value, 'metadata', 'name', default='')}"
+        if self.op is Op.DELETE:
+            return "remove it"
         text = _path_text(self.path, tree)
         before = at(tree, self.path)
         if self.op is Op.REMOVE:

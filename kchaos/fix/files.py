@@ -13,8 +13,10 @@ from kchaos.fix.edits import Edit, Op
 from kchaos.fix.yaml_edits import EditRefused, Splice, YamlEditor
 from kchaos.fix.yaml_style import style_of
 from kchaos.models.api.tree import Obj
-from kchaos.models.manifests.load import Manifest, Text, load
+from kchaos.models.manifests.load import Loaded, Manifest, Text, load
 from kchaos.models.manifests.yamltree import Document, parse
+from kchaos.models.scaled_objects import is_scaled_object
+from kchaos.models.vertical_autoscalers import is_vertical_autoscaler
 
 BOM = "\ufeff"
 
@@ -45,6 +47,12 @@ def _unfold(value: Any, node: Any, out: list[_Root]) -> None:
         return
     for one, its_node in zip(items, below.value, strict=True):
         _unfold(one, its_node, out)
+
+
+def editable(loaded: Loaded) -> list[Manifest]:
+    """Return the objects that recipes can change: the built-in ones, and the autoscalers among the custom ones."""
+    scalers = [one for one in loaded.custom if is_scaled_object(one.obj) or is_vertical_autoscaler(one.obj)]
+    return [*loaded.manifests, *scalers]
 
 
 class Draft(NamedTuple):
@@ -117,6 +125,8 @@ class Draft(NamedTuple):
             raise EditRefused(f"{manifest.file} can't be edited: several JSON objects in one file")
         if written:
             texts = self._written(edit, (manifest.file, self.ordinals[edit.object]))
+        if edit.op is Op.DELETE:
+            return self._without(edit.object)._replace(texts=texts, edits=(*self.edits, edit))
         if edit.op is Op.ADD:
             added = _loaded(edit.value, manifest.file, self.namespace)
             if added.id in objects:
@@ -128,10 +138,30 @@ class Draft(NamedTuple):
             objects[edit.object] = manifest._replace(obj=edit.on(manifest.obj))
         return self._replace(objects=objects, texts=texts, ordinals=ordinals, edits=(*self.edits, edit))
 
+    def _without(self, gone: str) -> Draft:
+        """Return the draft without an object: those that followed it in a file move up."""
+        holes = [(self.objects[gone].file, self.ordinals[gone])] if gone in self.ordinals else []
+        holes += self.copies.get(gone, ())
+
+        def moved(file: str, place: int) -> int:
+            return place - sum(name == file and hole < place for name, hole in holes)
+
+        objects = {ident: one for ident, one in self.objects.items() if ident != gone}
+        return self._replace(
+            objects=objects,
+            ordinals={ident: moved(objects[ident].file, at) for ident, at in self.ordinals.items() if ident != gone},
+            copies={
+                ident: tuple((file, moved(file, at)) for file, at in places)
+                for ident, places in self.copies.items()
+                if ident != gone
+            },
+        )
+
     def _written(self, edit: Edit, at: tuple[str, int]) -> dict[str, str]:
         """Return the texts with an edit applied to every declaration of its object."""
         texts = dict(self.texts)
-        for file, place in (at, *(self.copies.get(edit.object, ()) if edit.op is not Op.ADD else ())):
+        places = [at, *(self.copies.get(edit.object, ()) if edit.op is not Op.ADD else ())]
+        for file, place in sorted(places, reverse=True):  # a removal moves only what follows it
             texts[file] = _edited_text(file, texts[file], place, edit)
         return texts
 
@@ -144,6 +174,8 @@ def _edited_text(file: str, text: str, place: int, edit: Edit) -> str:
     values = [one.value for one in before]
     if edit.op is Op.ADD:
         values.append(edit.value)
+    elif edit.op is Op.DELETE:
+        del values[place]
     else:
         values[place] = edit.on(values[place])
     try:
@@ -188,6 +220,8 @@ def _as_json(value: Any) -> str:
 def _splice(editor: YamlEditor, node: Any, edit: Edit) -> Splice:
     if edit.op is Op.ADD:
         return editor.document(edit.value)
+    if edit.op is Op.DELETE:
+        return editor.delete(node)
     if edit.op is Op.REMOVE:
         return editor.remove(node, edit.path)
     if edit.op is Op.RENAME:

@@ -1,5 +1,7 @@
 """Turns edits of rendered manifests into a kustomization of strategic merge patches, each verified by applying it.
 
+Custom resources get JSON patches.
+
 Source: https://kubectl.docs.kubernetes.io/references/kustomize/kustomization/patches/ ; the merge rules are in
 :mod:`kchaos.models.api.patch`.
 """
@@ -7,16 +9,17 @@ Source: https://kubectl.docs.kubernetes.io/references/kustomize/kustomization/pa
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kchaos.fix.edits import Edit, Op
 from kchaos.fix.files import Draft
 from kchaos.fix.yaml_edits import EditRefused
-from kchaos.fix.yaml_style import Style, mapping_lines
+from kchaos.fix.yaml_style import Style, flow_text, mapping_lines
 from kchaos.models.api.gotypes import members, struct_of
 from kchaos.models.api.patch import strategic_merge_patch
 from kchaos.models.api.tree import Obj
+from kchaos.models.manifests.custom_resources import is_custom
 from kchaos.models.manifests.load import Manifest
 
 BLOCK = Style(dash=0)
@@ -71,7 +74,35 @@ def refuse_unpatchable(before: Draft, after: Draft) -> None:
     """Raise EditRefused if no patch can express the edits of a rendered object."""
     for ident in dict.fromkeys(edit.object for edit in after.edits if edit.op is not Op.ADD):
         if before.objects[ident].file not in before.texts:
-            strategic_patch(before.objects[ident].obj, after.objects[ident].obj)
+            _patch(before.objects[ident], after.objects.get(ident))
+
+
+def _patch(old: Manifest, new: Manifest | None) -> tuple[Obj, str]:
+    """Return the entry in ``patches`` and the text of its file. Raises EditRefused."""
+    entry, kind = {"path": _file(old.obj)}, old.obj["kind"]
+    if new is not None and is_custom(old.obj["apiVersion"], kind):
+        # a merge would replace whole lists, and with them the values that the loader has hidden
+        lines = [f"- {flow_text(one)}\n" for one in _operations(old.obj, new.obj, "")]
+        return {**entry, "target": {"kind": kind, **_names(old)}}, "".join(lines)
+    change = {"$patch": "delete"} if new is None else strategic_patch(old.obj, new.obj)
+    return entry, _text({"apiVersion": old.obj["apiVersion"], "kind": kind, "metadata": _names(old), **change})
+
+
+def _operations(old: Any, new: Any, path: str) -> Iterator[Obj]:
+    """Yield the JSON patch (RFC 6902) between two trees."""
+    if isinstance(old, list) and isinstance(new, list) and len(old) <= len(new):
+        old, new = dict(enumerate(old)), dict(enumerate(new))
+    if not isinstance(old, dict) or not isinstance(new, dict):
+        yield {"op": "replace", "path": path, "value": new}
+        return
+    for key in {**old, **new}:
+        below = f"{path}/{str(key).replace('~', '~0').replace('/', '~1')}"
+        if key not in new:
+            yield {"op": "remove", "path": below}
+        elif key not in old:
+            yield {"op": "add", "path": below, "value": new[key]}
+        elif old[key] != new[key]:
+            yield from _operations(old[key], new[key], below)
 
 
 def kustomization(
@@ -82,11 +113,9 @@ def kustomization(
     added = [name for name in after.objects if name not in before.objects]
     resources, patches = [base], []
     for ident in dict.fromkeys(edit.object for edit in edits if edit.op is not Op.ADD):
-        old, new = before.objects[ident], after.objects[ident].obj
-        named = {"apiVersion": new["apiVersion"], "kind": new["kind"], "metadata": _names(old)}
-        name = _file(new)
-        files[name] = _text({**named, **strategic_patch(old.obj, new)})
-        patches.append({"path": name})
+        entry, text = _patch(before.objects[ident], after.objects.get(ident))
+        files[entry["path"]] = text
+        patches.append(entry)
     for one in (edit.value for edit in edits if edit.op is Op.ADD and added):
         files[_file(one)] = _text(one)
         resources.append(_file(one))

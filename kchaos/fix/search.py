@@ -12,12 +12,14 @@ from typing import NamedTuple
 from kchaos.check.property import Severity
 from kchaos.engine.campaign.examples import Case
 from kchaos.engine.request import Prepared
+from kchaos.engine.results.suggested_change import MinimumResult
 from kchaos.engine.support.signals import Terminated
-from kchaos.fix.candidates import options
+from kchaos.fix.candidates import LOAD_RULES, options
 from kchaos.fix.edits import Edit, Op, at
 from kchaos.fix.files import Draft
 from kchaos.fix.kustomize import refuse_unpatchable
 from kchaos.fix.trial import Attempt, BudgetSpent, Lab
+from kchaos.fix.under_load import LoadSearch, edits_of
 from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.fix.yaml_edits import EditRefused
 from kchaos.models.api.ids import object_id
@@ -51,6 +53,7 @@ class Outcome(NamedTuple):
     """Why it ended early: ``budget``, ``interrupted``, or nothing."""
     terminated: bool = False
     """Interrupted by SIGTERM rather than Ctrl-C."""
+    minimums: tuple[MinimumResult, ...] = ()
 
 
 class Search:
@@ -66,6 +69,8 @@ class Search:
         self._refused: dict[str, None] = {}
         self._tried = 0
         self._worst = _worst(base.weak)
+        self._under_load: dict[str, LoadSearch] = {}
+        self._minimums: list[MinimumResult] = []
 
     def run(self) -> Outcome:
         """Search until nothing is left to fix or to try, or the budget is spent."""
@@ -77,21 +82,46 @@ class Search:
             stopped = "budget"
         except KeyboardInterrupt as stop:
             stopped, terminated = "interrupted", isinstance(stop, Terminated)
-        return Outcome(self._best, self._best_picks, self._tried, tuple(self._refused), stopped, terminated)
+        parts = self._under_load.values()
+        tried = self._tried + sum(one.tried for one in parts)
+        refused = dict.fromkeys([*self._refused, *(why for one in parts for why in one.refused)])
+        return Outcome(self._best, self._best_picks, tried, tuple(refused), stopped, terminated, tuple(self._minimums))
 
     def _rounds(self) -> None:
         attempt = self._base
         for _ in range(ROUNDS):
-            if not self._try_options(attempt.weak):
+            changed = self._try_options(_without_load(attempt.weak))
+            if not self._carry_load(attempt) and not changed:
                 return
             attempt = self._level1(self._draft())
             if _harm(attempt) < _harm(self._best):
-                self._best, self._best_picks = attempt, tuple(self._chosen.values())
+                self._best_picks = tuple(self._chosen.values())
+                self._prefer(attempt)
             else:
                 self._refused |= dict.fromkeys(_introduced(attempt, self._base))
             if not attempt.weak:
                 return
-            self._reopen(attempt.weak)
+            self._reopen(_without_load(attempt.weak))
+
+    def _prefer(self, attempt: Attempt) -> None:
+        self._best, self._minimums = attempt, []
+        for search in self._under_load.values():
+            if (found := search.proof(attempt)) is not None:
+                self._minimums.append(found)
+
+    def _carry_load(self, attempt: Attempt) -> bool:
+        """Choose one pick for each workload that fails under load. Return whether the edits changed."""
+        before = _edits(self._chosen.values())
+        for name, one in {one.object: one for one in attempt.weak if one.rule in LOAD_RULES}.items():
+            if name not in self._base.draft.objects:
+                continue
+            whole = one._replace(rule=LOAD_RULES[0], root=name)  # the same key, whichever rule shows in this round
+            if whole.key in self._chosen:
+                self._revert(self._chosen[whole.key])
+            search = self._under_load.setdefault(name, LoadSearch(self._lab, self._base, name, self._draft))
+            if chosen := search.run(attempt):
+                self._chosen[whole.key] = Pick(whole, _joined(chosen), (name,))
+        return _edits(self._chosen.values()) != before
 
     def _level1(self, draft: Draft) -> Attempt:
         self._tried += 1
@@ -112,7 +142,8 @@ class Search:
             if not self._is_worse(one) or self._next(one, scene) is not None:
                 continue
             for pick in [pick for pick in self._chosen.values() if _concerns(one, pick, scene)]:
-                self._revert(pick)
+                if pick.weakness.rule not in LOAD_RULES:  # these have no next option to make way for
+                    self._revert(pick)
 
     def _revert(self, pick: Pick) -> None:
         """Mark a pick as failed. Picks that depend on its edits are dropped too, but may be tried again."""
@@ -204,7 +235,7 @@ class Search:
         edits = net_edits(_edits(self._best_picks), self._base.draft)
         if len(edits) < 2:
             return
-        whole = _edits(pick for pick in self._best_picks if pick.weakness.rule in DATA_LOSS)
+        whole = _edits(pick for pick in self._best_picks if pick.weakness.rule in (*DATA_LOSS, *LOAD_RULES))
         kept, untried = list(edits), [edit for edit in reversed(edits) if edit not in whole]
         alone: list[Edit] = []
         while untried or alone:
@@ -223,7 +254,7 @@ class Search:
         if len(kept) < len(edits):
             attempt = self._level1(self._base.draft.with_edits(kept))
             if _harm(attempt) <= _harm(self._best):
-                self._best = attempt
+                self._prefer(attempt)
 
     def _subjects(self, edit: Edit) -> list[str]:
         """Return the ids of the objects that an edit is meant for."""
@@ -251,6 +282,19 @@ class Search:
         known = {one.key for one in self._best.weak}
         remaining = [one for one in self._lab.weaknesses(self._lab.cases(prepared, cases)) if one.key not in known]
         return [name for one in remaining for name in (one.object, *scene.subjects(one))]
+
+
+def _without_load(weak: Sequence[Weakness]) -> list[Weakness]:
+    return [one for one in weak if one.rule not in LOAD_RULES]
+
+
+def _joined(chosen: Sequence[Option]) -> Option:
+    """Return several options as one."""
+    name, gives_up, needs = (
+        "; ".join(dict.fromkeys(filter(None, texts)))
+        for texts in zip(*((one.name, one.gives_up, one.needs) for one in chosen), strict=True)
+    )
+    return Option(name, tuple(edits_of(chosen)), gives_up, needs)
 
 
 def _harm(attempt: Attempt) -> tuple[int, int, int]:
@@ -282,9 +326,14 @@ def _edits(picks: Iterable[Pick]) -> list[Edit]:
 
 
 def net_edits(edits: Sequence[Edit], before: Draft) -> list[Edit]:
-    """Drop edits that cancel out: those that add a field absent from the user's files, and its later removal."""
+    """Drop edits that cancel out: those that add a field absent from the user's files, and its later removal.
+
+    Of several values for one field, the last stays.
+    """
     out: list[Edit] = []
     for edit in edits:
+        if edit.op is Op.SET and not edit.name and not isinstance(edit.value, dict | list):
+            out = [one for one in out if one != Edit(Op.SET, edit.object, edit.path, one.value)]
         back = (
             [one for one in out if one.object == edit.object and one.path[: len(edit.path)] == edit.path]
             if edit.op is Op.REMOVE

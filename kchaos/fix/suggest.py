@@ -10,12 +10,14 @@ import msgspec
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Verdict
+from kchaos.engine.campaign.examples import Example
 from kchaos.engine.request import Prepared, RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
 from kchaos.engine.support.signals import Terminated
 from kchaos.errors import HarnessError
+from kchaos.fix.cost import daily_cost, played_day
 from kchaos.fix.edits import Op, at
-from kchaos.fix.files import Draft, encoded
+from kchaos.fix.files import Draft, editable, encoded
 from kchaos.fix.kustomize import kustomization
 from kchaos.fix.manual_steps import commands
 from kchaos.fix.patch import changed_lines, unified
@@ -53,13 +55,16 @@ def suggest(
     budget = question.budget
     meter = Meter(budget.examples, min(SECONDS, budget.seconds if budget.seconds is not None else math.inf), tick)
     lab = Lab(question, answer.prepared, meter)
-    draft = Draft.of(answer.prepared.loaded.manifests, question.texts, places.rendered, question.namespace)
+    draft = Draft.of(editable(answer.prepared.loaded), question.texts, places.rendered, question.namespace)
     base = lab.attempt(draft, answer.prepared, answer.done)
     found = Search(lab, base).run()
     _check(question, draft, found.best.draft)
     manual: list[CommandResult] = []
     stopped, terminated = found.stopped, found.terminated
+    days: tuple[Example | None, Example | None] = (None, None)
     try:
+        if found.best is not base and stopped != "interrupted":
+            days = played_day(lab, base), played_day(lab, found.best)
         for one in commands(lab, found.best) if stopped != "interrupted" else ():
             manual.append(one)
             if len(manual) == MAX_COMMANDS:
@@ -72,7 +77,9 @@ def suggest(
     if base.score == (0, 0) and answer.result.verdict == Verdict.UNKNOWN:
         result = msgspec.structs.replace(result, doubts=tuple(answer.result.reasons))
     if found.best is not base:
-        result = msgspec.structs.replace(result, **_changed(question, base, found, places))
+        result = msgspec.structs.replace(
+            result, **_changed(question, base, found, places), **daily_cost(base, found.best, days)
+        )
     return msgspec.structs.replace(
         result, commands=tuple(manual), stopped=stopped, terminated=terminated, examples=meter.examples
     )
@@ -145,7 +152,7 @@ def _changed(question: RunRequest, base: Attempt, found: Outcome, places: FixLoc
         if text.name in draft.texts
     ]
     diff = b"".join(dict.fromkeys(diffs))  # a file may be given under two names
-    rendered = [edit for edit in draft.edits if draft.objects[edit.object].file not in draft.texts]
+    rendered = [edit for edit in draft.edits if base.draft.objects[edit.object].file not in draft.texts]
     options = [pick.option for pick in found.picks if any(edit in draft.edits for edit in pick.option.edits)]
     level1 = best.done.examples
     clean = [
@@ -163,6 +170,7 @@ def _changed(question: RunRequest, base: Attempt, found: Outcome, places: FixLoc
         "gives_up": tuple(
             dict.fromkeys(one.gives_up for one in options if one.gives_up and not _only_reverts(one, base.draft))
         ),
+        "minimums": found.minimums,
         "level1": (len(clean), len(best.done.examples)),
     }
 
@@ -193,7 +201,7 @@ def _check(question: RunRequest, before: Draft, after: Draft) -> None:
         customs = question.settings.custom_resources
         found = {
             one.id: one.obj
-            for one in load(after.written(question.texts), question.namespace, question.kubernetes, customs).manifests
+            for one in editable(load(after.written(question.texts), question.namespace, question.kubernetes, customs))
         }
         wanted = {ident: one.obj for ident, one in after.objects.items() if one.file in after.texts}
         if any(found.get(ident) != obj for ident, obj in wanted.items()):

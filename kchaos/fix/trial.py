@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from kchaos.check.property import Severity
+from kchaos.check.property import Severity, Violation
 from kchaos.check.verdict import Finding, fingerprint, fingerprints_of
-from kchaos.engine.campaign.examples import Case, Example, Variants, example
+from kchaos.engine.campaign.examples import Case, CaseKind, Example, Variants, example
 from kchaos.engine.campaign.rounds import CampaignRun, campaign
 from kchaos.engine.campaign.sweep import Sweep, parse_faults, sweep
 from kchaos.engine.findings.grouping import accepted, findings_from_examples, findings_from_notes
@@ -20,8 +20,10 @@ from kchaos.engine.support.signals import Terminated
 from kchaos.fix.files import Draft
 from kchaos.fix.weakness import Scene, Weakness
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.manifests.custom_resources import is_custom
 from kchaos.models.manifests.load import Manifest, load
 from kchaos.models.manifests.notes import Note
+from kchaos.scenario import Scenario
 
 CASES = 3
 """How many cases of a weakness are rerun before level 1: the first ones, one for each fault."""
@@ -94,18 +96,32 @@ class Lab:
     def scene(self, draft: Draft, booted: Boot) -> Scene:
         """Return a draft as the recipes see it, including the autoscalers that KEDA creates."""
         running = booted.image.store.tables.get("horizontalpodautoscalers", {})
+        own = {one.id for one in self._prepared.loaded.manifests}
         scalers = {
             name: Manifest(one, "", 0, None)
             for key, one in running.items()
-            if (name := f"HorizontalPodAutoscaler/{key}") not in draft.objects
+            if (name := f"HorizontalPodAutoscaler/{key}") not in own
         }
-        return Scene({**draft.objects, **scalers}, booted.backing, self.question.kubernetes)
+        return Scene({**draft.objects, **scalers}, booted.backing, self.question.kubernetes, booted.image.store.tables)
 
     def boot(self, draft: Draft) -> Prepared:
         """Boot a draft."""
         self.meter.check()
         before = self._prepared.loaded
-        return assemble(self.question, before._replace(manifests=tuple(draft.objects.values())), self._prepared.context)
+        edited = {
+            ident: one for ident, one in draft.objects.items() if is_custom(one.obj["apiVersion"], one.obj["kind"])
+        }
+        after = before._replace(
+            manifests=tuple(one for ident, one in draft.objects.items() if ident not in edited),
+            custom=tuple(edited.get(one.id, one) for one in before.custom),
+        )
+        return assemble(self.question, after, self._prepared.context)
+
+    def planned(self, prepared: Prepared, faults: str | None = None) -> list[Case]:
+        """Return the cases of level 1 for some faults, by default the campaign's. The first has no fault."""
+        seed, masters = self.question.seed, prepared.system.topology.masters
+        plan = sweep(prepared.system, prepared.booted, parse_faults(faults or self.question.faults, catalog()), seed)
+        return [Case(CaseKind.LEVEL1, Scenario(seed=seed, steps=steps), masters) for steps in plan.level1]
 
     def cases(self, prepared: Prepared, cases: Sequence[Case]) -> list[Example]:
         """Run some cases."""
@@ -168,7 +184,7 @@ class Lab:
 
     def weaknesses(self, examples: Sequence[Example]) -> list[Weakness]:
         """Return the examples' violations grouped by object, worst first."""
-        groups: dict[tuple[str, str, str], list[tuple[Example, Severity, str]]] = {}
+        groups: dict[tuple[str, str, str], list[tuple[Example, Violation]]] = {}
         for one in examples:
             for rule, violation in one.violations:
                 root = violation.root or violation.object
@@ -177,17 +193,18 @@ class Lab:
                     continue
                 if accepted(self.question.settings.accept, rule, known_as, (violation.object,)):
                     continue
-                groups.setdefault((rule, root, violation.object), []).append(
-                    (one, violation.severity, violation.summary)
-                )
+                groups.setdefault((rule, root, violation.object), []).append((one, violation))
         return sorted((_weakness(key, members) for key, members in groups.items()), key=lambda one: one.severity.rank)
 
 
-def _weakness(key: tuple[str, str, str], members: list[tuple[Example, Severity, str]]) -> Weakness:
+def _weakness(key: tuple[str, str, str], members: list[tuple[Example, Violation]]) -> Weakness:
     rule, root, name = key
-    _, severity, summary = min(members, key=lambda one: (one[1].rank, len(one[0].steps)))
+    _, worst = min(members, key=lambda one: (one[1].severity.rank, len(one[0].steps)))
     cases: dict[str, Case] = {}
-    for one, _, _ in sorted(members, key=lambda member: (len(member[0].steps), member[0].number)):
+    for one, _ in sorted(members, key=lambda member: (len(member[0].steps), member[0].number)):
         cases.setdefault(" ".join(step.do for step in one.steps), one.case)
-    faults = tuple(dict.fromkeys(step.do for one, _, _ in members for step in one.steps))
-    return Weakness(rule, root, name, severity, summary, faults, tuple(cases.values())[:CASES], fingerprint(rule, root))
+    faults = tuple(dict.fromkeys(step.do for one, _ in members for step in one.steps))
+    first = tuple(cases.values())[:CASES]
+    return Weakness(
+        rule, root, name, worst.severity, worst.summary, faults, first, fingerprint(rule, root), worst.figures
+    )

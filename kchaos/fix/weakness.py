@@ -11,6 +11,8 @@ from kchaos.fix.edits import Edit
 from kchaos.fix.yaml_edits import FieldPath
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.workloads import workload_id
+from kchaos.models.autoscalers import autoscaler, keda_autoscalers
 from kchaos.models.manifests.load import Manifest
 
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController")
@@ -29,6 +31,18 @@ class Weakness(NamedTuple):
     faults: tuple[str, ...]
     cases: tuple[Case, ...]
     fingerprint: str = ""
+    figures: Mapping[str, Any] = {}
+    """Those of the violation that ``summary`` is from."""
+
+    @property
+    def cause(self) -> str:
+        """Return why it fails under load, if it does."""
+        return str(self.figures.get("cause", ""))
+
+    @property
+    def pods_needed(self) -> int:
+        """Return how many pods must serve the load, or 0 if that is not known."""
+        return int(self.figures.get("pods_needed", 0))
 
     @property
     def key(self) -> tuple[str, str, str]:
@@ -54,6 +68,8 @@ class Scene(NamedTuple):
     objects: Mapping[str, Manifest]
     backing: Mapping[str, tuple[str, ...]]
     kubernetes: str = "1.34"
+    running: Mapping[str, Mapping[str, Obj]] = {}
+    """The tables of the booted cluster."""
 
     def obj(self, ident: str) -> Obj | None:
         """Return an object of the files, None if it is not there."""
@@ -138,14 +154,25 @@ class Scene(NamedTuple):
                 return True
         return False
 
+    def scalers(self, workload: str) -> list[tuple[str, Obj]]:
+        """Return a workload's HorizontalPodAutoscalers, each with the id to edit: for KEDA's, the ScaledObject."""
+        hpas = [one for _, one in self.of_kind("HorizontalPodAutoscaler")]
+        hpas += keda_autoscalers(one for _, one in self.of_kind("ScaledObject"))
+        space = workload.split("/")[1]
+        found = {f"{one.kind}/{space}/{one.name}": hpa for hpa in hpas if (one := autoscaler(hpa)).target == workload}
+        return list(found.items())
+
     def scaler(self, workload: str) -> tuple[str, Obj] | None:
-        """Return the HorizontalPodAutoscaler that sets a workload's replicas."""
-        kind, space, name = workload.split("/")
-        for ident, one in self.of_kind("HorizontalPodAutoscaler"):
-            target = get(one, "spec", "scaleTargetRef", default={})
-            if ident.split("/")[1] == space and target.get("kind") == kind and target.get("name") == name:
-                return ident, one
-        return None
+        """Return the autoscaler that sets a workload's replicas."""
+        return next(iter(self.scalers(workload)), None)
+
+    def pods(self, workload: str) -> list[Obj]:
+        """Return a workload's pods in the booted cluster."""
+        return [
+            pod
+            for _, pod in sorted(self.running.get("pods", {}).items())
+            if workload_id(pod, lambda resource, key: self.running.get(resource, {}).get(key)) == workload
+        ]
 
     def beside(self, space: str, service: str) -> list[str]:
         """Return ``kind name`` of the workloads and pods in a namespace, except those behind a Service."""

@@ -18,10 +18,15 @@ from kchaos.models.manifests.yamltree import plain
 FieldPath = tuple[str | int, ...]
 _ALIAS = re.compile(r"\s*\*[^\s,\[\]{}]+")
 _BLANK_OR_COMMENT = re.compile(r"[ \t]*(#[^\n]*)?\r?$")
+_OPENING = re.compile(r"^---[^\n]*\n(?:[ \t\r]*(?:#[^\n]*)?\n)*\Z", re.MULTILINE)
+_CLOSING = re.compile(r"\s*---[ \t\r]*\n")
 _HEADER = re.compile(r"([|>])([0-9]?)([+-]?)([0-9]?)")
 """The header of a block scalar: style, indentation and chomping indicators."""
 BEFORE: dict[str, tuple[str, ...]] = {
     "replicas": ("strategy", "updateStrategy", "selector", "template"),
+    "minReplicas": ("maxReplicas", "metrics"),
+    "minReplicaCount": ("maxReplicaCount", "triggers"),
+    "maxReplicaCount": ("triggers",),
     "strategy": ("selector", "template"),
     "updateStrategy": ("selector", "template"),
     "minReadySeconds": ("strategy", "selector", "template"),
@@ -130,6 +135,19 @@ class YamlEditor:
         lines = ([] if rows == "---" else ["---"]) + mapping_lines(obj, self._style)
         body = newline.join(lines)
         return Splice(len(text), len(text), body + newline) if closed else self._after(len(text), newline + body)
+
+    def delete(self, root: Any) -> Splice:
+        """Remove a document with one separator, or an item of a List. Comments at the top of the file stay."""
+        text, start = self._text, root.start_mark.index
+        begin, end = self._line_start(start), self._line_end(self._end(root, None), past=True)
+        if text[begin:start].strip() not in ("", "-", "---"):
+            raise EditRefused("the object to remove shares a line with another")
+        if text[begin:start].strip():
+            return Splice(begin, end, "")
+        if above := _OPENING.search(text, 0, begin):
+            return Splice(above.start(), end, "")
+        below = _CLOSING.match(text, end)
+        return Splice(begin, below.end() if below else end, "")
 
     # -- walking -------------------------------------------------------------------------------------------------------
 

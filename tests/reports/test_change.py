@@ -109,3 +109,10 @@ def test_a_diff_is_escaped() -> None:
     assert rows[4] == "````diff" and rows[6] == "````"
     assert not any("@@" in row for row in change_section(bad, 10)), "a diff that is too long becomes a list of edits"
     assert change_section(None, 10) == []
+
+
+def test_hours_are_shown_under_load_or_if_they_change() -> None:
+    at_rest = msgspec.structs.replace(FOUND, pod_hours=(24.0, 48.0), node_hours=(1440.0, 1440.0), hours_of="rest")
+    assert "a day: 24 → 48 pod-hours and 1,440 → 1,440 node-hours\n" in printed(at_rest)
+    assert "a day" not in printed(msgspec.structs.replace(at_rest, pods=0))
+    assert "along the load's curve" in printed(msgspec.structs.replace(at_rest, pods=0, hours_of="day"))

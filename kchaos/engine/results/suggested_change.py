@@ -26,6 +26,21 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
     """What to know before running them."""
 
 
+class MinimumResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The smallest number of pods with which a workload survives its load."""
+
+    workload: str
+    """The workload, as ``Kind/namespace/name``."""
+    field: str
+    """``minReplicas``, ``minReplicaCount`` or ``replicas``."""
+    smallest: int
+    """The number that survives level 1."""
+    rule: str
+    """Rule id that fails with one pod less."""
+    fault: str
+    """Scenario in which it fails."""
+
+
 class ChangeResult(msgspec.Struct, frozen=True, kw_only=True):
     """The smallest helpful change. ``diff`` and ``patches`` are both empty if none was found."""
 
@@ -43,6 +58,14 @@ class ChangeResult(msgspec.Struct, frozen=True, kw_only=True):
     """Additional pods needed."""
     nodes: int = 0
     """Additional nodes needed."""
+    pod_hours: tuple[float, float] = (0.0, 0.0)
+    """Pod-hours a day of all workloads, as [without the change, with it]."""
+    node_hours: tuple[float, float] = (0.0, 0.0)
+    """Node-hours a day, as [without the change, with it]."""
+    hours_of: str = ""
+    """What the hours count: the load's curve (``day``), or 24 hours at its ``peak`` or, without load, at ``rest``."""
+    minimums: tuple[MinimumResult, ...] = ()
+    """The minimums that were found by simulation."""
     needs: tuple[str, ...] = ()
     """What the change requires."""
     gives_up: tuple[str, ...] = ()

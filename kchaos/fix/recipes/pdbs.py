@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.recipes.common import replica_count, set_field
+from kchaos.fix.recipes.common import busy_count, set_field
 from kchaos.fix.recipes.replicas import second_replica
 from kchaos.fix.weakness import (
     WORKLOADS,
@@ -28,6 +28,14 @@ def allow_one_unavailable(subject: str, weakness: Weakness, scene: Scene) -> Ite
     """Let the PDB allow one unavailable pod."""
     for ident, budget in scene.budgets(subject):
         if edit := _allow_one_edit(ident, budget):
+            yield Option("the PDB allows one eviction", (edit,))
+
+
+def one_at_a_time(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Tighten a PDB that allows several evictions at once."""
+    for ident, budget in scene.budgets(subject):
+        if get(budget, "spec", "maxUnavailable") != 1:
+            edit = _allow_one_edit(ident, budget) or set_field(ident, ("spec", "maxUnavailable"), 1)
             yield Option("the PDB allows one eviction", (edit,))
 
 
@@ -56,7 +64,7 @@ def add_pdb(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
         or obj["kind"] not in WORKLOADS
         or "drain" not in weakness.faults
         or scene.budgets(subject)
-        or replica_count(subject, scene) < 2
+        or busy_count(subject, weakness, scene) < 2
     ):
         return
     _, space, name = subject.split("/")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit, Op, at
-from kchaos.fix.recipes.common import replica_count, set_field
+from kchaos.fix.recipes.common import busy_count, set_field
 from kchaos.fix.weakness import (
     WORKLOADS,
     Option,
@@ -74,7 +74,7 @@ def spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
         or not set(weakness.faults) & faults_with(Trait.TAKES_NODE)
         or obj["kind"] not in WORKLOADS
         or obj["kind"] == "DaemonSet"
-        or replica_count(subject, scene) < 2
+        or busy_count(subject, weakness, scene) < 2
     ):
         return
     for key, domains in (
@@ -84,6 +84,17 @@ def spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
     ):
         if not _together(obj, key) and (edit := spread_edit(subject, obj, key)):
             yield Option(f"pods spread over {domains}", (edit,), "", ZONE_LABELS if key == ZONE else "")
+
+
+def spread_evenly(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Spread pods over what was lost, so that no loss takes more than its share. Lost pods may start elsewhere."""
+    domains = "zones" if "zone-power-loss" in weakness.faults else "nodes"
+    for option in spread(subject, weakness, scene):
+        (edit,) = option.edits
+        if edit.op is Op.APPEND:
+            edit = Edit(Op.APPEND, subject, edit.path, {**edit.value, "nodeTaintsPolicy": "Honor"})
+        if option.name.endswith(domains):
+            yield option._replace(edits=(edit,))
 
 
 def _together(obj: Obj, key: str) -> bool:
@@ -135,3 +146,10 @@ def relax_spread(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Opt
         if isinstance(one, dict) and one.get("whenUnsatisfiable", "DoNotSchedule") == "DoNotSchedule"
     ]
     yield Option("preferred spread", tuple(edits), "the guarantee that pods are spread evenly")
+
+
+def make_room(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
+    """Relax each rule that may keep the pods that a load needs from being scheduled."""
+    either = weakness._replace(summary="anti-affinity or topology spread")
+    yield from relax_anti_affinity(subject, either, scene)
+    yield from relax_spread(subject, either, scene)

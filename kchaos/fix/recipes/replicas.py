@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.recipes.common import STRATEGY, replica_count, set_field
+from kchaos.fix.recipes.common import STRATEGY, bound, replica_count, set_field
 from kchaos.fix.recipes.placement import HOSTNAME, ZONE, ZONE_LABELS, spread_edit
 from kchaos.fix.weakness import (
     Option,
@@ -28,7 +28,7 @@ def _join(*parts: str) -> str:
     return "; ".join(one for one in parts if one)
 
 
-def _with_replicas(subject: str, count: int, scene: Scene) -> tuple[Edit, ...]:
+def with_replicas(subject: str, count: int, scene: Scene) -> tuple[Edit, ...]:
     """Return the edits that scale a workload to ``count`` pods; none if no editable object sets that number.
 
     With an autoscaler `replicas` is never set: each later apply would undo the autoscaler's work.
@@ -36,11 +36,32 @@ def _with_replicas(subject: str, count: int, scene: Scene) -> tuple[Edit, ...]:
     if (found := scene.scaler(subject)) is None:
         return (set_field(subject, ("spec", "replicas"), count),)
     ident, scaler = found
-    one = autoscaler(scaler)
-    if one.kind != "HorizontalPodAutoscaler":
+    if (obj := scene.obj(ident)) is None:
         return ()
-    room = (set_field(ident, ("spec", "maxReplicas"), count),) if one.maximum < count else ()
-    return (set_field(ident, ("spec", "minReplicas"), count), *room)
+    edits = [set_field(ident, bound(ident, "min"), count)]
+    if autoscaler(scaler).maximum < count:
+        edits.append(set_field(ident, bound(ident, "max"), count))
+    if get(obj, "spec", "idleReplicaCount") is not None:
+        edits.append(Edit(Op.REMOVE, ident, ("spec", "idleReplicaCount")))
+    return tuple(edits)
+
+
+def minimum_of(subject: str, scene: Scene) -> int:
+    """Return the fewest pods that a workload is ever meant to have."""
+    if (found := scene.scaler(subject)) is None:
+        return replica_count(subject, scene)
+    one = autoscaler(found[1])
+    return 0 if one.scales_to_zero else one.minimum
+
+
+def may_grow(subject: str, scene: Scene) -> bool:
+    """Return whether the files can give a workload more pods that do the same work."""
+    if (found := scene.scaler(subject)) is not None and (
+        found[0] not in scene.objects or autoscaler(found[1]).maximum > 1
+    ):
+        return found[0] in scene.objects
+    keeps_data = _is_database(subject, scene) or scene.claim(subject) or scene.node_data(subject)
+    return subject.startswith(("Deployment/", "ReplicaSet/", "ReplicationController/")) and not keeps_data
 
 
 def _is_database(subject: str, scene: Scene) -> bool:
@@ -60,8 +81,8 @@ def second_replica(subject: str, weakness: Weakness, scene: Scene) -> Iterator[O
         return
     if weakness.root == TOO_EARLY or _is_database(subject, scene) or scene.claim(subject) or scene.node_data(subject):
         return
-    if not (edits := _with_replicas(subject, 2, scene)):
-        return
+    if not minimum_of(subject, scene) or not (edits := with_replicas(subject, 2, scene)):
+        return  # only a stated load is a reason to give up scaling to zero
     has_service = any(subject in behind for behind in scene.backing.values())
     needs = (
         ""
@@ -91,7 +112,7 @@ def spare_replicas(subject: str, weakness: Weakness, scene: Scene) -> Iterator[O
     if _is_database(subject, scene) or scene.claim(subject) or scene.node_data(subject):
         return
     for count in (now + 1, now + 2):
-        yield Option(f"{count} replicas", _with_replicas(subject, count, scene))
+        yield Option(f"{count} replicas", with_replicas(subject, count, scene))
 
 
 def shared_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Option]:
@@ -101,7 +122,7 @@ def shared_volume(subject: str, weakness: Weakness, scene: Scene) -> Iterator[Op
         return
     edits = [set_field(claim[0], ("spec", "accessModes"), ["ReadWriteMany"])]
     if replica_count(subject, scene) == 1:
-        edits += _with_replicas(subject, 2, scene)
+        edits += with_replicas(subject, 2, scene)
     gives_up = ""
     if get(obj, *STRATEGY, "type") == "Recreate":
         edits.append(Edit(Op.REMOVE, subject, STRATEGY))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kchaos.fix.edits import Edit, Op
-from kchaos.fix.recipes.common import STRATEGY, replica_count, set_field
+from kchaos.fix.recipes.common import STRATEGY, busy_count, set_field
 from kchaos.fix.weakness import (
     Option,
     Scene,
@@ -41,9 +41,11 @@ def start_new_pod_first(subject: str, weakness: Weakness, scene: Scene) -> Itera
         )
         return
     value, surge = get(obj, *ROLLING, "maxUnavailable", default="25%"), get(obj, *ROLLING, "maxSurge", default="25%")
-    if scaled(value, replica_count(subject, scene), False) > 0:
+    count = busy_count(subject, weakness, scene)
+    # under load, the autoscaler may since have grown to where a percentage rounds to a whole pod
+    if scaled(value, max(count, 100) if weakness.cause else count, False) > 0:
         edits = [set_field(subject, (*ROLLING, "maxUnavailable"), 0)]
-        if scaled(surge, replica_count(subject, scene), True) == 0:
+        if scaled(surge, count, True) == 0:
             edits.append(set_field(subject, (*ROLLING, "maxSurge"), 1))
         yield Option("a rollout starts new pods first", tuple(edits))
 
