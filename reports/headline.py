@@ -9,11 +9,21 @@ from typing import NamedTuple
 
 from kchaos.check.property import Severity
 from kchaos.check.verdict import Finding
+from kchaos.engine.campaign.examples import NO_FAULT, OF
+from kchaos.engine.results.load import ZONE
 from kchaos.engine.results.replay_command import WITH, read
 from kchaos.engine.results.result import PropertyResult, Result
+from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
 
 LONG_OUTAGE_S = 60.0
 """An outage of this length or more is named in the headline, and makes a pass look like a warning."""
+_UNDER_LOAD = {
+    NO_FAULT: "at its peak load",
+    SPIKE: "in a spike",
+    DAY: "in the course of a day",
+    ZONE: "if a zone is lost at the peak",
+    REAPPLY: "if it is applied again at the peak",
+}
 _GENERIC = re.compile(
     r"\.*|.*[*?\[].*|k8s|kube|kubernetes|manifests?|deploy|deployments?|charts?|helm|kustomize|kustomization|base"
     r"|overlays|config|yaml|tmp",
@@ -106,6 +116,17 @@ def long_outage(result: Result) -> str:
     return f"{workload.rpartition('/')[2]} can be down {duration}"
 
 
+def overload(result: Result) -> str:
+    """Describe the error about load that harms the most requests, if there is one."""
+    errors = [one for one in open_findings(result) if one.severity is Severity.ERROR and "worst_share" in one.figures]
+    if not errors:
+        return ""
+    worst = max(errors, key=lambda one: one.figures["lost_requests"] + one.figures["slow_requests"])
+    fault = worst.fault.partition(OF)[0]
+    what = "fails requests" if worst.figures["lost_requests"] >= worst.figures["slow_requests"] else "is too slow"
+    return f"{worst.object.rpartition('/')[2]} {what} {_UNDER_LOAD.get(fault, f'during {fault} at the peak')}"
+
+
 def tone(result: Result) -> str:
     """Return the key for the colour and icon of a result: its verdict, or ``warning`` for a pass with a long outage."""
     return "warning" if result.verdict == "pass" and long_outage(result) else result.verdict
@@ -137,7 +158,9 @@ def headline(result: Result) -> str:
     if result.verdict == "unknown" and result.reasons:
         reason, *others = result.reasons
         reason += f" (and {plural(len(others), 'more reason')})" if others else ""
-    return f"{verdict_label(result)}: " + "; ".join(part for part in (reason, found, long_outage(result)) if part)
+    return f"{verdict_label(result)}: " + "; ".join(
+        part for part in (reason, found, long_outage(result) or overload(result)) if part
+    )
 
 
 def _count_findings(result: Result) -> str:

@@ -11,10 +11,11 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import TIMELINES
 from kchaos.engine.story.timeline import Moment
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change, recovery
+from kchaos.reports import change, load, recovery
 from kchaos.reports import headline as summary
 from kchaos.reports.diagram import LEFT, RIGHT, WIDTH, diagram
 from kchaos.reports.html_page import MAX_PAGE_BYTES, render_page
+from kchaos.reports.load_picture import picture
 from kchaos.reports.matrix import table
 from kchaos.reports.pytest_snippet import pytest_file
 from kchaos.reports.topology import WIDTH as TOPOLOGY
@@ -32,6 +33,8 @@ class Limits(NamedTuple):
     full: int = 25
     """Findings with long lists of objects and faults. Later findings get shorter lists."""
     diagrams: int = TIMELINES
+    pictured: int = 25
+    """Findings about load, and workloads under load, that have pictures."""
     rows: int = 200
     """Workloads in the table."""
     detailed: int = 50
@@ -50,7 +53,7 @@ class Limits(NamedTuple):
         return Limits(*(int(one * share) for one in self))
 
 
-_NUMBERED = re.compile(r"\d+\. ([^:]*): ")
+_NUMBERED = re.compile(r"\d+\. (.*?): ")
 """The number and time at the start of a story's sentence."""
 
 
@@ -80,6 +83,7 @@ def _page(result: Result, share: float) -> str:
         "model_bugs": [f for f in result.findings if f.please_report],
         "please_report": PLEASE_REPORT,
         "timelines": dict(list(result.timelines.items())[: limits.diagrams]),
+        "load_of_findings": dict(list(result.load_of_findings.items())[: limits.pictured]),
     }
     helpers = {**_HELPERS, "limits": limits, "pytest_file": partial(pytest_file, result=result)}
     if result.store is not None:
@@ -108,6 +112,8 @@ _HELPERS: dict[str, Any] = {
     "diagram": diagram,
     "frame": (WIDTH, LEFT, RIGHT),
     "change": change,
+    "load": load,
+    "load_picture": picture,
     "summary": summary,
     "topologies": topologies,
     "recoveries": recovery.rows,

@@ -14,9 +14,19 @@ from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change
+from kchaos.reports import change, load
 from kchaos.reports.etcd import cluster_summary
-from kchaos.reports.headline import by_cause, gaps, headline, object_label, open_findings, replay_label, tone, what_ran
+from kchaos.reports.headline import (
+    by_cause,
+    first_few,
+    gaps,
+    headline,
+    object_label,
+    open_findings,
+    replay_label,
+    tone,
+    what_ran,
+)
 
 LIMIT = 60_000
 TABLE = 35_000
@@ -61,6 +71,7 @@ def markdown(result: Result) -> str:
         parts.append(f"Not in the table: {', '.join(omitted)}.\n")
     parts += _please_report([f for f in result.findings if f.please_report])
     parts += change_section(result.change, DIFF)
+    parts += _load(result, LIMIT - len("\n".join(parts)) - 4 * SENTENCE)
     footer = [f"{_sentence(what_ran(result))}.\n", *([f"Command: {code(result.command)}\n"] if result.command else [])]
     first = next((f for f in findings if f.story), None)
     if first is not None:
@@ -84,6 +95,19 @@ def change_section(fix: ChangeResult | None, room: int) -> list[str]:
         note = f" ({prose(one.says)})" if one.says else ""
         out += [f"- {prose(change.describe_command(one))}: " + " ".join(code(line) for line in one.commands) + note]
     return [*out, ""]
+
+
+def _load(result: Result, room: int) -> list[str]:
+    """Return the size of each workload under load and what the main faults cost, if that fits into ``room``."""
+    if not result.load:
+        return []
+    out = ["#### Under load", ""]
+    for one in load.ranked(result)[: load.LISTED]:
+        out.append(f"- **{prose(one.workload.replace('/', ' ', 1))}**: {load.peak(one)}.")
+        out += [f"  - {prose(title)}: {outcome}" for title, outcome in load.cases(one)]
+    assumed = [f"Assumed: {prose(first_few(stated))}."] if (stated := load.stated(result)) else []
+    out += ["", " ".join([*load.notes(result), *assumed]), ""]
+    return out if len("\n".join(out)) <= room else []
 
 
 def _store(result: Result) -> list[str]:

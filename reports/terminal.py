@@ -17,7 +17,7 @@ from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result, WorkloadResult
 from kchaos.models.manifests.load import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
-from kchaos.reports import change
+from kchaos.reports import change, load
 from kchaos.reports import headline as summary
 from kchaos.reports.etcd import cluster_summary
 from kchaos.reports.workload_table import COLUMNS, pods, ranked, text, worst
@@ -60,6 +60,7 @@ def show(result: Result, console: Console, folder: str = "", quiet: bool = False
     if result.change is not None:
         change.show(result.change, diff, console)
     _table(result, console)
+    _load(result, console)
     _store(result, console)
     _user_properties(result, console)
     _story(result, console)
@@ -90,6 +91,17 @@ def _notes(result: Result, console: Console) -> None:
         console.print(Text(f"  note: {where}: {note.message}", style="dim"), soft_wrap=True)
     if len(shown) > 8:
         console.print(Text(f"  … {len(shown) - 8} more notes (--json lists them)", style="dim"))
+
+
+def _load(result: Result, console: Console) -> None:
+    """Print the size of each workload under load, and what the main faults cost."""
+    for one in load.ranked(result)[: load.LISTED]:
+        name = f"\n{one.workload.replace('/', ' ', 1)} under load: "
+        console.print(Text.assemble((name, "bold"), f"{load.peak(one)}."), soft_wrap=True)
+        for title, outcome in load.cases(one):
+            console.print(Text(f"  {title + ':':<10} {outcome}"), soft_wrap=True)
+    for note in load.notes(result):
+        console.print(Text(f"  {note}", style="dim"), soft_wrap=True)
 
 
 def _store(result: Result, console: Console) -> None:
@@ -320,13 +332,15 @@ def _assumptions(result: Result, console: Console) -> None:
             console.print(f"  … {len(result.not_modelled) - 8} more", style="dim")
     defaults = result.assumptions.get("defaults", {})
     if defaults and result.store is None:  # they decide on availability, which a run on etcd does not judge
+        stated = summary.first_few(load.stated(result))
+        rate = f"{defaults.get('requests_per_s', 0):g} requests/s"
+        rates = f"{stated}; {rate} to each other Service" if stated else f"{rate} to each Service"
         console.print(
             Text(
                 f"\nAssumed (change it in kchaos.yaml): containers serve requests {defaults.get('start_s', 0):g} s "
                 f"after they start,"
                 f" stop serving {defaults.get('accepts_after_sigterm_s', 0):g} s after SIGTERM; "
-                f"{defaults.get('requests_per_s', 0):g} requests/s"
-                " to each Service; a StatefulSet of three or more needs more than half of its members.",
+                f"{rates}; a StatefulSet of three or more needs more than half of its members.",
                 style="dim",
             ),
             soft_wrap=True,

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from kchaos.engine.results.load import RULES
 from kchaos.engine.results.result import Cell, Result, WorkloadResult
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.load import DAY, SPIKE
 
 _FIRST = ("node lost", "zone lost", "drain", "rollout", "bad image", "slow start", "scaling", "network", "crash")
 COLUMNS = tuple(
@@ -25,7 +27,9 @@ _RANK = {"error": 0, "warning": 1, "info": 2, "": 3}
 
 def worst(workload: WorkloadResult, faults: tuple[str, ...]) -> Cell | None:
     """Return the workload's worst cell among these faults, or None if none of them was exercised on it."""
-    if not workload.ready:
+    if not workload.ready and not workload.replicas:
+        faults = tuple(name for name in faults if name in (SPIKE, DAY))  # only load wakes it
+    elif not workload.ready:
         return None  # it never became ready, so faults prove nothing
     cells = [workload.faults[name] for name in faults if name in workload.faults and workload.faults[name].examples]
     if not cells:
@@ -47,11 +51,15 @@ def text(cell: Cell | None) -> str:
         parts.append(f"{seconds(cell.outage_s)}{'+' if cell.unbounded else ''}")
     if cell.lost_requests >= 0.5:
         parts.append(f"({count(cell.lost_requests)})")
+    if not parts and cell.rule in RULES and cell.severity in ("error", "warning"):
+        return "blocks drains" if cell.rule == "KC226" else "too slow" if cell.severity == "error" else "shrinks"
     return " ".join(parts) or "ok"
 
 
 def count(value: float) -> str:
-    """Return ``650`` or ``3.5k``."""
+    """Return ``650``, ``3.5k`` or ``1.2M``."""
+    if value >= 1e6:
+        return f"{value / 1e6:.1f}M"
     return f"{value:.0f}" if value < 1000 else f"{value / 1000:.1f}k"
 
 

@@ -14,7 +14,7 @@ from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.properties import load, scaling_conflicts
 
-ZONE = "zone-outage"
+ZONE = "zone-power-loss"
 PICTURED = (SPIKE, DAY, ZONE, "rollout")
 RULES = tuple(one.id for one in (*load.PROPERTIES, *scaling_conflicts.PROPERTIES))
 

@@ -17,7 +17,9 @@ from kchaos.engine.story.timeline import Band, Curve, Tick, Timeline
 from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.pods import condition, terminating
+from kchaos.models.api.resources import plural_of
 from kchaos.models.faults.catalog import faults_with
+from kchaos.models.webhookbackends import backed
 from kchaos.nemesis.fault import Trait
 
 TIMELINES = 5
@@ -59,6 +61,8 @@ class _TimelineBuilder:
         """Serving pods, by workload."""
         self._losses: dict[str, list[tuple[float, float]]] = {}
         """Requests lost per second, by Service (namespace/name)."""
+        self._failed: dict[str, list[tuple[float, float]]] = {}
+        """The same by workload under load, with its real rate and its overload."""
         self._left_out: list[str] = []
         self._last = 0.0
         """Time of the last event in the diagram."""
@@ -157,6 +161,11 @@ class _TimelineBuilder:
                 else f"the {data['what']} of {data['target']}"
             )
             self._tick(t, f"{who} is {'given up' if data['state'] == 'given up' else 'refused'}", True)
+        elif mark.what == "load" and self._lanes.related.workload(data["workload"]):
+            points = self._failed.setdefault(data["workload"], [(-LONG, 0.0)])
+            if (failed := data["refused"] + data["lost"]) != points[-1][1]:
+                points.append((t, failed))
+                self._last = max(self._last, t)
         elif mark.what == "traffic" and data["lost"] and self._lanes.related.service(data["service"]):
             rate = self._rates.get(data["service"], DEFAULT_RATE)
             self._losses.setdefault(data["service"], [])
@@ -225,6 +234,11 @@ class _TimelineBuilder:
         found += [
             Curve(of=f"Service/{name}", label=LOST_LABEL, points=tuple(_changes([(-LONG, 0.0), *sorted(losses)], end)))
             for name, losses in self._losses.items()
+            if f"Service/{name}" == self._about or not self._under_load(name)
+        ]
+        found += [
+            Curve(of=name, label=LOST_LABEL, points=tuple(_changes(points, end)))
+            for name, points in self._failed.items()
         ]
         found = [one for one in found if one.of == self._about or len(one.points) > 1]
         found.sort(key=lambda one: (one.of != self._about, one.label, _badness(one), one.of))
@@ -232,6 +246,12 @@ class _TimelineBuilder:
             self._left_out.append(f"{len(found) - CURVES} curves of other workloads and Services")
         shown = found[:CURVES]
         return tuple(self._downsample(one, start, end, POINTS // len(shown)) for one in shown)
+
+    def _under_load(self, key: str) -> bool:
+        """Return whether a Service leads to a workload under load, whose own curve counts its requests."""
+        service, names = self._view.get("services", key), (one.partition("/") for one in self._failed)
+        workloads = [found for kind, _, name in names if (found := self._view.get(plural_of(kind), name))]
+        return service is not None and bool(backed(service, workloads))
 
     def _downsample(self, curve: Curve, start: float, end: float, most: int) -> Curve:
         """Reduce a curve to about ``most`` points, keeping the worst of those that are close together."""

@@ -27,7 +27,7 @@ class Figures(NamedTuple):
     outage_s: dict[str, float]
     lost: dict[str, float]
     back: dict[str, RecoveryTime]
-    load: dict[str, LoadFigures] = {}
+    load: dict[str, LoadFigures]
     """By workload under load. For these, use ``failed``: ``lost`` knows neither overload nor changing rates."""
 
 

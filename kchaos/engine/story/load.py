@@ -6,6 +6,7 @@ import bisect
 import itertools
 from collections.abc import Callable, Iterator, Sequence
 
+from kchaos.engine.simulation.load_chart import largest_drop
 from kchaos.engine.simulation.load_figures import measure_load
 from kchaos.engine.story.load_objects import Line, ObjectsUnderLoad
 from kchaos.engine.story.load_words import amount, counted, duration, harm, time_of_day
@@ -33,12 +34,14 @@ class LoadStory:
         self._skips = [one.t - self._chaos_s for one in skips]
         self._skipped_s = [0.0, *itertools.accumulate(float(one.data["seconds"]) for one in skips)]
         spans = every.get(about, [])
-        self._spans = [one for one in spans if one.length_s > 0 or one is spans[0]]
+        if all(one.state.wanted and not one.state.serving for one in spans):
+            spans = []  # it never came up, which has nothing to do with the load
+        self._spans = [one for one in spans if one.length_s > 0 or one.state.dropped or one is spans[0]]
         self.sums_up_pods = bool(spans) and (
             any(one.state.excess or one.state.slow for one in spans)
             or len({(one.state.wanted, one.state.offered) for one in spans}) > 1
             or any(mark.data["workload"] == about for mark in run.marks("load-oom"))
-            or not list(run.marks("fault"))
+            or (not list(run.marks("fault")) and spans[0].state.serving >= spans[0].state.wanted)
         )
         """Whether the load decided the run. Otherwise, the story needs its lines about single pods."""
 
@@ -58,6 +61,7 @@ class LoadStory:
         objects = ObjectsUnderLoad(self._run, self._about, self._chaos_s, self._elapsed_s)
         told = [
             *self._moves(),
+            *self._dropped(),
             *self._trouble(lambda one: one.lost, _lost, "all requests reach a pod again"),
             *self._trouble(_beyond_capacity, _overloaded, "back within capacity"),
             *self._trouble(lambda one: one.slow, _slow, "back within the latency budget"),
@@ -66,15 +70,20 @@ class LoadStory:
             (-1.0, scene),
             *(objects.lines() if self.sums_up_pods else ()),
             *((t - self._chaos_s, text) for t, text in told),
-            (self._run.entries[-1].t - self._chaos_s, self._total()),
+            self._total(),
         ]
 
-    def _total(self) -> str:
-        within = "total" if list(self._run.marks("fault")) else duration(max(WINDOW_S, self._end_s()))
-        return f"in {within}, {harm(measure_load(self._run)[self._about])}"
+    def _total(self) -> Line:
+        end_s, last = self._run.entries[-1].t - self._chaos_s, self._spans[-1].state
+        if not list(self._run.marks("fault")):  # as in the figures
+            end_s = max(end_s, WINDOW_S)
+        goes_on = "; and it goes on" if last.excess or last.lost or last.slow else ""
+        return end_s, f"in total, {harm(measure_load(self._run)[self._about])}{goes_on}"
 
-    def _end_s(self) -> float:
-        return self._spans[-1].start_s + self._spans[-1].length_s
+    def _dropped(self) -> Iterator[Line]:
+        worst, together = largest_drop(self._spans)
+        if together >= 1:
+            yield worst.t, f"lost with the pods that queued them: {counted(together, 'request')}"
 
     def _moves(self) -> Iterator[Line]:
         """Tell the largest rises and falls of the load."""
@@ -97,6 +106,8 @@ class LoadStory:
         worst = sorted(sorted(periods, key=requests, reverse=True)[:PERIODS])
         for period in worst:
             bad = [one for one in spans[period] if rate(one.state)]
+            if rate is _beyond_capacity and all(one.state.lost >= one.state.offered for one in bad):
+                continue  # told as lost requests
             # Pods go one by one within a moment; the state that they leave says more than the first.
             first = max((one for one in bad if one.start_s < bad[0].start_s + 1), key=lambda one: one.length_s)
             often = f" (one of {len(periods)} such times)" if len(periods) > PERIODS and period is worst[0] else ""

@@ -13,8 +13,10 @@ from kchaos.history.record import Mark, Run, Write
 from kchaos.history.view import View
 from kchaos.models.api.ids import short_id
 from kchaos.models.api.pods import condition, name, phase, ready, terminating, uid
+from kchaos.models.api.resources import plural_of
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.autoscalers import autoscaler
+from kchaos.properties.advice import trim_scheduler_message
 
 Line = tuple[float, str]
 RESCALES = 4
@@ -24,7 +26,7 @@ BLOCKED_S = 600.0
 _HPAS = "horizontalpodautoscalers"
 _ROUTINE = ("Running", "Pending", "starting", "Terminating", "OOMKilled")
 _VERTICAL = {"EvictedByVPA": "evicts a pod to change its requests", "InPlaceResizedByVPA": "changes a pod's requests"}
-_WAITS = ("waiting for a node", "to pull the image and set up", "to start")
+_WAITS = ("to get a node", "to get its image and volumes", "to start")
 
 
 class _Rescale(NamedTuple):
@@ -60,6 +62,7 @@ class ObjectsUnderLoad:
             scaler = autoscaler(hpa)
             bounds = f"{0 if scaler.scales_to_zero else scaler.minimum} to {counted(scaler.maximum, 'pod')}"
             yield -1.0, "; it ".join(filter(None, (f"{scaler} allows {bounds}{_usage(hpa)}", _obstacle(hpa))))
+        yield from ((-1.0, text) for text in self._pods_before())
         for entry in self._run.entries:
             t = entry.t - self._chaos_s
             if t >= 0 and isinstance(entry, Write):
@@ -69,8 +72,19 @@ class ObjectsUnderLoad:
             self._view.apply(entry)
         yield from self._scaling()
         for (t, text), *later in self._repeated.values():
-            yield t, text + (f" (the first of {len(later) + 1} times)" if later else "")
+            yield t, text + (f"; this happens {len(later) + 1} times" if later else "")
         yield from self._new_pods()
+
+    def _pods_before(self) -> Iterator[str]:
+        """Tell of pods that had no node, or whose requests had been changed, as a VerticalPodAutoscaler does."""
+        pods = [self._view.table("pods")[key] for key in sorted(self._pods)]
+        if reasons := [_unplaced(one) for one in pods if _unplaced(one)]:
+            yield f"no node for {counted(len(reasons), 'pod')}: {reasons[0]}"
+        kind, _, key = self._about.partition("/")
+        written = _requests(get(self._view.get(plural_of(kind), key), "spec", "template", default={}))
+        changed = [now for now in map(_requests, pods) if not set(written.split(", ")) <= set(now.split(", "))]
+        if written and changed:
+            yield f"its manifest requests {written}, but a pod now requests {changed[0]}"
 
     def _once(self, t: float, text: str, topic: str = "") -> None:
         self._repeated.setdefault(topic or text, []).append((t, text))
@@ -128,8 +142,8 @@ class ObjectsUnderLoad:
         status = pod_status(pod)
         if status != pod_status(old) and not status.startswith(_ROUTINE):
             self._once(t, f"a pod goes into {status}")
-        if terminating(pod) and not terminating(old) and ready(old) and not self._scaled_down(t):
-            self._once(t, "a ready pod is stopped")
+        if terminating(pod) and not terminating(old) and not self._scaled_down(t):
+            self._once(t, "a ready pod is stopped" if ready(old) else "a pod that is not ready is deleted")
 
     def _scaled_down(self, t: float) -> bool:
         return any(one.after < one.before and t - one.t < 5 for one in self._rescales[-1:])
@@ -141,10 +155,13 @@ class ObjectsUnderLoad:
             groups = [list(same) for _, same in alike]
         for group in groups[:RESCALES]:
             first, last = group[0], group[-1]
-            text = f"{first.who} scales from {first.before} to {counted(last.after, 'pod')}"
+            text = f"{first.who} scales from {first.before} to {counted(first.after, 'pod')}"
+            text += f" ({first.why})" if first.why else ""
             if group[1:]:
-                text += f", in {len(group)} steps over {duration(self._elapsed_s(last.t) - self._elapsed_s(first.t))}"
-            yield first.t, text + (f": {first.why}" if first.why else "")
+                text += (
+                    f", and on to {last.after} within {duration(self._elapsed_s(last.t) - self._elapsed_s(first.t))}"
+                )
+            yield first.t, text
         if rest := [one for group in groups[RESCALES:] for one in group]:
             sizes = [rest[0].before, *(one.after for one in rest)]
             yield (
@@ -165,15 +182,19 @@ class ObjectsUnderLoad:
 
 def _ready(which: str, times: list[float]) -> Line:
     waits = zip(itertools.pairwise(times), _WAITS, strict=True)
-    parts = ", ".join(f"{duration(end - start)} {why}" for (start, end), why in waits if end - start >= 3)
-    return times[-1], f"{which} is ready after {duration(times[-1] - times[0])}" + (f": {parts}" if parts else "")
+    parts = [f"{duration(end - start)} {why}" for (start, end), why in waits if end - start >= 3]
+    return times[-1], f"{which} is ready; it took {', then '.join(parts) or duration(times[-1] - times[0])}"
 
 
 def _unplaced(pod: Obj) -> str:
     found = condition(pod, "PodScheduled") or {}
-    return (
-        str(found.get("message", "")).partition(" preemption:")[0].rstrip(".") if found.get("status") == "False" else ""
-    )
+    return trim_scheduler_message(found.get("message", "")).rstrip(".") if found.get("status") == "False" else ""
+
+
+def _requests(pod: Obj) -> str:
+    """Return what the containers of a pod or a template request."""
+    each = (get(one, "resources", "requests", default={}) for one in get(pod, "spec", "containers", default=()))
+    return ", ".join(f"{key} {value}" for one in each for key, value in sorted(one.items()))
 
 
 def _usage(hpa: Obj) -> str:
