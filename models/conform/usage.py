@@ -15,6 +15,8 @@ WINDOW_S = 10.0
 
 
 class _Autoscalers(HorizontalPodAutoscalers):
+    drift_s = 0.02  # as recorded: a sync sees a step that is due in the same second
+
     def sample_age_s(self) -> float:
         return WINDOW_S
 

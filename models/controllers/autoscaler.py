@@ -50,6 +50,8 @@ class HorizontalPodAutoscalers(Controller):
     """Scales workloads by their metrics, within their autoscaler's bounds."""
 
     name = "horizontal-pod-autoscaler"
+    drift_s = 0.0
+    """How much longer than the period it takes from one sync by metrics to the next."""
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
@@ -106,7 +108,7 @@ class HorizontalPodAutoscalers(Controller):
             self._queue.cancel_delayed(key)
             state = self._states.setdefault(key, _State())
             if state.timer is None:
-                state.due_s = now_s + wait_s
+                state.due_s = now_s + wait_s + self.drift_s
             self._set_timer(key, state, background=False)
         elif key not in self._states and (target := self._target(one)) is not None:
             replicas = _replicas(target)
@@ -126,7 +128,7 @@ class HorizontalPodAutoscalers(Controller):
         if autoscaler(scaler).target not in self.ctx.metrics.scrapes:  # the load was taken away
             state.timer = None
             return
-        state.due_s = (state.due_s if now_s - state.due_s < LATE_S else now_s) + SYNC_S
+        state.due_s = (state.due_s if now_s - state.due_s < LATE_S else now_s) + SYNC_S + self.drift_s
         status, target = scaler.get("status") or {}, self._target(autoscaler(scaler))
         if target is None:
             unchanged = settled = any(one["reason"] == "FailedGetScale" for one in status.get("conditions") or ())

@@ -20,6 +20,7 @@ from kchaos.hints import closest
 from kchaos.models.api.ids import given_namespace, object_id
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.autoscalers import keda_autoscalers
 from kchaos.models.manifests.custom_resources import pod_creator, simulated_as
 from kchaos.models.manifests.load import Loaded, Manifest
 from kchaos.models.manifests.notes import Note
@@ -45,7 +46,8 @@ def manifest_notes(
 ) -> list[Note]:
     """Return all notes on the objects. ``webhooks`` is that section of kchaos.yaml."""
     context = list(context)
-    by_id = {one.id: one for one in loaded.manifests}
+    by_id = {object_id(hpa): one for one in loaded.custom for hpa in keda_autoscalers([one.obj])}
+    by_id |= {one.id: one for one in loaded.manifests}
     out = list(_refused(booted, by_id))
     templates = [*_templates(one.obj for one in loaded.manifests), *_templates(context)]
     templates += _templates(booted.image.store.tables.get("pods", {}).values())  # with run-time labels

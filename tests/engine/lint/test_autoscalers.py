@@ -74,3 +74,8 @@ def test_modelled_only_under_load() -> None:
     files = loaded(web() + hpa() + keda(CPU) + vpa())
     assert len(not_modelled(files)) == 3
     assert not_modelled(files, under_load=["Deployment/default/web"]) == []
+
+
+def test_a_refused_autoscaler_leads_to_its_scaled_object() -> None:
+    (note,) = notes(keda(CPU, "advanced: {horizontalPodAutoscalerConfig: {name: a/b}}") + web())
+    assert (note.rule, note.file, note.line) == ("KC309", "app.yaml", 4)
