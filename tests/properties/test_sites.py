@@ -6,8 +6,10 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
+from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.system import build
 from kchaos.engine.story.sentences import story
+from kchaos.models.api.tree import put
 from kchaos.models.entrance import routes
 from kchaos.models.entrance.balancer import EXCLUDED
 from tests.models.entrance.objects import deployment, ingress, service, system
@@ -97,3 +99,26 @@ def test_the_story_names_the_path_that_is_down() -> None:
         "down for users: /cart of x.example",
         "up again for users: /cart of x.example",
     ]
+
+
+def test_a_controller_from_the_context_admits_the_ingress_and_is_tested() -> None:
+    hook = {
+        "name": "check.edge.example",
+        "admissionReviewVersions": ["v1"],
+        "sideEffects": "None",
+        "clientConfig": {"service": {"name": "edge", "namespace": "ingress", "port": 80}},
+        "rules": [{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["ingresses"]}],
+    }
+    context = [
+        put(deployment("edge", args=ARGS), "ingress", "metadata", "namespace"),
+        service("ingress/edge", type="LoadBalancer"),
+        {
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "ValidatingWebhookConfiguration",
+            "metadata": {"name": "edge"},
+            "webhooks": [hook],
+        },
+    ]
+    plain = system(*SITE[:2])
+    booted = boot(build(msgspec.to_builtins(plain.topology), {**plain.inputs, "context": context}))
+    assert (booted.refused, list(booted.workloads)) == ((), ["Deployment/ingress/edge"])

@@ -44,10 +44,9 @@ def route_notes(loaded: Loaded, system: System, booted: Boot) -> Iterator[Note]:
         for one in sorted(dict.fromkeys(problems), key=lambda one: one.level != "error"):
             if (manifest := manifests.get(one.source)) is None:
                 continue
-            level, hint = one.level, one.hint
+            level, text, hint = one.level, f"{_name(one.source)} {one.text}", one.hint
             if operated and hint == NOT_IN_FILES:
-                level, hint = "info", "an operator may create it"
-            text = f"{_name(one.source)} {one.text}"
+                level, text, hint = "info", f"{text}: an operator may create it", ""
             yield Note(rule, level, manifest.file, manifest.at(one.field), text, hint, one.source)
 
 
