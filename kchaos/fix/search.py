@@ -258,9 +258,8 @@ class Search:
 
     def _subjects(self, edit: Edit) -> list[str]:
         """Return the ids of the objects that an edit is meant for."""
-        return [
-            name for pick in self._best_picks if edit in pick.option.edits for name in (*pick.subjects, edit.object)
-        ]
+        picks = [pick for pick in self._best_picks if edit in pick.option.edits]
+        return [*(name for pick in picks for name in pick.subjects), edit.object]
 
     def _independent(self, edits: Sequence[Edit]) -> list[Edit]:
         """Return edits for different objects, which can be left out together and still be judged one by one."""
@@ -328,10 +327,13 @@ def _edits(picks: Iterable[Pick]) -> list[Edit]:
 def net_edits(edits: Sequence[Edit], before: Draft) -> list[Edit]:
     """Drop edits that cancel out: those that add a field absent from the user's files, and its later removal.
 
-    Of several values for one field, the last stays.
+    Of several values for one field, the last stays. An edit of an added object becomes part of its addition.
     """
     out: list[Edit] = []
     for edit in edits:
+        if added := next((one for one in out if _adds(one, edit.object)), None):
+            out[out.index(added)] = Edit(Op.ADD, added.object, (), edit.on(added.value))
+            continue
         if edit.op is Op.SET and not edit.name and not isinstance(edit.value, dict | list):
             out = [one for one in out if one != Edit(Op.SET, edit.object, edit.path, one.value)]
         back = (
@@ -344,6 +346,10 @@ def net_edits(edits: Sequence[Edit], before: Draft) -> list[Edit]:
         else:
             out.append(edit)
     return out
+
+
+def _adds(edit: Edit, ident: str) -> bool:
+    return edit.op is Op.ADD and object_id(edit.value, edit.object.split("/")[1]) == ident
 
 
 def _concerns(one: Weakness, pick: Pick, scene: Scene) -> bool:

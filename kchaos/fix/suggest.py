@@ -29,6 +29,8 @@ from kchaos.models.manifests.load import load
 
 SECONDS = 120.0
 """How long the search may take."""
+SWEEPS, TRIALS = 3, 100
+"""Under load it may take longer, for this many runs of level 1 and more examples: with many pods one takes minutes."""
 MAX_LEFT = 12
 """How many remaining findings are listed."""
 MAX_COMMANDS = 6
@@ -53,7 +55,11 @@ def suggest(
 ) -> ChangeResult:
     """Search for a fix. ``tick`` is called with the number of examples run so far."""
     budget = question.budget
-    meter = Meter(budget.examples, min(SECONDS, budget.seconds if budget.seconds is not None else math.inf), tick)
+    seconds, at_least = min(SECONDS, budget.seconds or math.inf), 0
+    if answer.prepared.system.load.targets:
+        seconds = budget.seconds or SECONDS
+        at_least = 0 if budget.seconds else SWEEPS * answer.done.level1[1] + TRIALS
+    meter = Meter(budget.examples, seconds, tick, at_least=at_least)
     lab = Lab(question, answer.prepared, meter)
     draft = Draft.of(editable(answer.prepared.loaded), question.texts, places.rendered, question.namespace)
     base = lab.attempt(draft, answer.prepared, answer.done)

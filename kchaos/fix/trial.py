@@ -34,7 +34,10 @@ class BudgetSpent(Exception):
 
 
 class Meter:
-    """Counts examples, and stops the search after ``examples`` of them or after ``seconds``."""
+    """Counts examples, and stops the search after ``examples`` of them or after ``seconds``.
+
+    Time does not stop it before ``at_least`` examples have run.
+    """
 
     def __init__(
         self,
@@ -42,16 +45,19 @@ class Meter:
         seconds: float,
         tick: Callable[[int], None] = lambda count: None,
         clock: Callable[[], float] = time.monotonic,
+        at_least: int = 0,
     ) -> None:
         self.examples = 0
         self._tick = tick
         self._most = examples
+        self._at_least = at_least
         self._clock = clock
         self._until = clock() + seconds
 
     def check(self) -> None:
         """Raise BudgetSpent if no more examples may run."""
-        if (self._most is not None and self.examples >= self._most) or self._clock() >= self._until:
+        late = self._clock() >= self._until and self.examples >= self._at_least
+        if late or (self._most is not None and self.examples >= self._most):
             raise BudgetSpent
 
     def ran(self, one: Example) -> None:

@@ -31,6 +31,8 @@ PROBES = (SPIKE, ZONE_LOSS, REAPPLY, "node-power-loss", "drain", "rollout", DAY)
 """The faults that are tried before all of level 1, hardest first."""
 SHORTAGES = (Cause.TOO_FEW, Cause.LATE, Cause.UNEVEN, Cause.SEVERAL_EVICTED)
 """Causes that more pods cure as well as a recipe does."""
+NOT_SIZE = (Cause.ON_THE_WAY, Cause.WAY_IN)
+"""Causes that more pods do not cure."""
 BETTER = 0.9
 """A recipe that leaves the cause has helped if at most this part of the harm is left."""
 TARGET_PERCENTS = (90, 80, 70, 60, 50, 40, 30, 20, 10)
@@ -213,7 +215,7 @@ class LoadSearch:
     def _size(self, recipes: Sequence[Option], weak: Sequence[Weakness]) -> Option | None:
         """Return a lower target if the autoscaler has the time to follow the load, or else a higher minimum."""
         scene = self._scene(recipes)
-        if not may_grow(self._workload, scene) or all(one.cause == Cause.ON_THE_WAY for one in weak):
+        if not may_grow(self._workload, scene) or all(one.cause in NOT_SIZE for one in weak):
             return None
         has_time = any(
             one.cause in (Cause.TARGET, Cause.LATE) and SPIKE not in one.faults for one in self._failures(recipes)
@@ -227,7 +229,7 @@ class LoadSearch:
 
     def _carries(self, chosen: Sequence[Option]) -> bool:
         """Return whether there are enough pods. Requests that are lost on the way to them are left to recipes."""
-        return self._survives(chosen, [Cause.ON_THE_WAY])
+        return self._survives(chosen, NOT_SIZE)
 
     def _minimum(self, recipes: Sequence[Option], weak: Sequence[Weakness], scene: Scene) -> Option | None:
         workload, now = self._workload, minimum_of(self._workload, scene)

@@ -13,10 +13,13 @@ from kchaos.engine.inputs.settings import Accept, Settings
 from kchaos.engine.pipeline import execute
 from kchaos.engine.request import RunOutput, RunRequest
 from kchaos.engine.results.suggested_change import ChangeResult
+from kchaos.fix.edits import Edit, Op
+from kchaos.fix.files import Draft
+from kchaos.fix.search import net_edits
 from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.fix.trial import Attempt, Lab
 from kchaos.models.manifests.load import Text
-from tests.support import SITUATIONS
+from tests.support import SITUATIONS, loaded
 
 RACE = (SITUATIONS / "endpoint-race.yaml").read_text(encoding="utf-8")
 ALONE = (SITUATIONS / "one-replica.yaml").read_text(encoding="utf-8")
@@ -223,11 +226,6 @@ def test_an_autoscaler_is_edited_instead() -> None:
 
 def test_reverted_edits_are_not_reported() -> None:
     """An edit that a later one undoes is dropped, but the removal of the user's own field is kept."""
-    from kchaos.fix.edits import Edit, Op
-    from kchaos.fix.files import Draft
-    from kchaos.fix.search import net_edits
-    from tests.support import loaded
-
     web, path = "Deployment/default/worker", ("spec", "strategy")
     with_it = Draft.of(loaded(ALONE).manifests, [], ())
     without = Draft.of(
@@ -242,3 +240,14 @@ def test_reverted_edits_are_not_reported() -> None:
     ]
     assert net_edits(edits, without) == edits[:1]
     assert net_edits(edits, with_it) == edits
+
+
+def test_an_edit_of_an_added_object_joins_its_addition() -> None:
+    """The added object is not among the user's, so nothing could describe or patch it."""
+    budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "b"}, "spec": {}}
+    edits = [
+        Edit(Op.ADD, "Deployment/default/worker", (), budget),
+        Edit(Op.SET, "PodDisruptionBudget/default/b", ("spec", "maxUnavailable"), 1),
+    ]
+    (joined,) = net_edits(edits, Draft.of(loaded(ALONE).manifests, [], ()))
+    assert joined.op is Op.ADD and joined.value["spec"] == {"maxUnavailable": 1}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from kchaos.check.property import Severity
 from kchaos.cli import run_cli
 from kchaos.engine.campaign.rounds import BudgetOption
 from kchaos.engine.campaign.sweep import parse_faults, sweep
-from kchaos.engine.environment.nodes import nodes_from_counts
+from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
 from kchaos.engine.inputs.settings import load_settings
 from kchaos.engine.pipeline import execute, execute_verdict_only, prepare
 from kchaos.engine.request import RunRequest
@@ -20,30 +21,32 @@ from kchaos.engine.results.suggested_change import ChangeResult
 from kchaos.fix.suggest import FixLocations, suggest
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.manifests.load import Text
-from tests.support import SITUATIONS
+from tests.under_load import SAMPLES
 
-SAMPLES = SITUATIONS / "load"
-EDITS = {
-    "asleep-at-zero": "minReplicaCount: 0 → 2",
-    "budget-meets-minimum": "maxUnavailable: 1",
-    "cpu-hides-full-pods": "averageUtilization: 80 → ",
-    "maximum-too-low": "maxReplicas: 3 → ",
-    "minimum-too-small": "minReplicas: 2 → 3",
-    "quota-stops-scaling": "hard.requests.cpu",
-    "replicas-against-autoscaler": "remove spec.replicas",
-    "rollout-at-peak": "maxUnavailable: 50% → 0",
-    "spike-outruns-start": "minReplicas: 2 → 6",
-    "two-autoscalers": "web-memory: remove it",
-    "vertical-against-horizontal": "controlledResources: [memory]",
-    "zone-loss-at-peak": "minReplicas: 2 → 8",
+EXPECTED = {
+    "asleep-at-zero": ("load-spike", "minReplicaCount: 0 → 2"),
+    "budget-meets-minimum": ("load-day", "maxUnavailable: 1"),
+    "cpu-hides-full-pods": ("none", "averageUtilization: 80 → "),
+    "maximum-too-low": ("none", "maxReplicas: 3 → "),
+    "minimum-too-small": ("drain", "minReplicas: 2 → 3"),
+    "nodes-come-late": ("load-spike", "minReplicas: 3 → "),
+    "quota-stops-scaling": ("load-spike", "hard.requests.cpu"),
+    "replicas-against-autoscaler": ("reapply", "remove spec.replicas"),
+    "rollout-at-peak": ("rollout", "maxUnavailable: 50% → 0"),
+    "spike-outruns-start": ("load-spike", "minReplicas: 2 → 6"),
+    "two-autoscalers": ("none", "web-memory: remove it"),
+    "vertical-against-horizontal": ("none", "controlledResources: [memory]"),
+    "zone-loss-at-peak": ("zone-power-loss", "minReplicas: 2 → 8"),
 }
+"""The fault that shows each sample's weakness, and a part of its fix."""
 APP, CONFIG = Path("app.yaml"), Path("kchaos.yaml")
 
 
 @pytest.fixture(autouse=True)
-def _own_folder_and_no_time_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def _own_folder_and_slow_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The default budget must do even where its time is up at once."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("kchaos.fix.suggest.SECONDS", float("inf"))
+    monkeypatch.setattr("kchaos.fix.suggest.SECONDS", 0.0)
 
 
 def copy(name: str) -> None:
@@ -57,10 +60,11 @@ def replace(file: Path, old: str, new: str) -> None:
     file.write_text(text.replace(old, new), encoding="utf-8")
 
 
-def level1(faults: str | None) -> RunRequest:
+def level1(faults: str) -> RunRequest:
+    flags = re.findall(r"--(\S+) (\S+)", APP.read_text(encoding="utf-8").partition("\n")[0])
     asked = RunRequest(
         texts=[Text(APP.name, APP.read_bytes())],
-        cluster_nodes=lambda objects: nodes_from_counts(None, None, objects),
+        cluster_nodes=choose_nodes(NodeOptions(**{name.replace("-", "_"): value for name, value in flags})),
         settings=load_settings(CONFIG),
         faults=faults,
         fail_on=Severity.WARNING,
@@ -71,10 +75,13 @@ def level1(faults: str | None) -> RunRequest:
     return asked._replace(budget=BudgetOption(len(plan.level1)))
 
 
-def fixed(faults: str | None) -> ChangeResult:
+def fixed(faults: str, against_all: bool = False) -> ChangeResult:
     """Search and apply. New runs must pass, and fail with one pod less than a minimum."""
     asked = level1(faults)
-    change = suggest(asked._replace(budget=BudgetOption()), execute(asked), FixLocations())
+    search = asked._replace(budget=BudgetOption())
+    if against_all:
+        search = asked._replace(faults=None, budget=BudgetOption(500, float("inf")))
+    change = suggest(search, execute(asked), FixLocations())
     assert change.found and change.after == (0, 0), (change.edits, change.left)
     subprocess.run(["git", "init", "-q", "."], check=True)
     subprocess.run(["git", "apply"], input=change.diff.encode(), check=True)
@@ -91,8 +98,9 @@ def fixed(faults: str | None) -> ChangeResult:
 @pytest.mark.parametrize("name", sorted(one.name.partition(".")[0] for one in SAMPLES.glob("*.kchaos.yaml")))
 def test_every_sample_is_fixed(name: str) -> None:
     copy(name)
-    change = fixed(None)
-    assert any(EDITS[name] in one for one in change.edits) and len(change.edits) <= 2, change.edits
+    fault, edit = EXPECTED[name]
+    change = fixed(fault, against_all=True)
+    assert any(edit in one for one in change.edits) and len(change.edits) <= 2, change.edits
     assert bool(change.minimums) == any("minReplica" in one for one in change.edits)
 
 
