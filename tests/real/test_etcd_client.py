@@ -205,18 +205,21 @@ async def _killed(cluster: ProcessCluster) -> Counter[tuple[str, bool]]:
                     ended[value] = "failed" if error.no_effect else "unknown"
                     await asyncio.sleep(0.01)
 
+        async def more(how: str, count: int) -> None:
+            wanted = Counter(ended.values())[how] + count
+            async with asyncio.timeout(60):
+                while Counter(ended.values())[how] < wanted:
+                    await asyncio.sleep(0.05)
+
         tasks = [asyncio.create_task(write(f"k{number}")) for number in range(16)]
         for _ in range(3):
-            await asyncio.sleep(0.5)
+            await more("ok", 100)
             await asyncio.to_thread(cluster.pause, "m1")  # so that writes are under way when it dies
             await asyncio.sleep(0.2)
             await asyncio.to_thread(cluster.kill, "m1")
-            await asyncio.sleep(0.2)
+            await more("failed", 16)
             await asyncio.to_thread(cluster.restart, "m1")
-        before = sum(how == "ok" for how in ended.values())
-        async with asyncio.timeout(30):
-            while sum(how == "ok" for how in ended.values()) == before:
-                await asyncio.sleep(0.05)
+        await more("ok", 1)
         over = True
         await asyncio.gather(*tasks)
         newest = (await client.put(Put("last", ""))).revision
@@ -239,7 +242,7 @@ def test_writes_around_a_kill_are_ok_and_there_or_failed_and_not_there_or_unknow
 
 async def _too_late(cluster: ProcessCluster) -> CallError:
     async with Client(cluster.endpoint("m1"), timeout_s=0.3) as client:
-        await client.put(Put("a", "1"))
+        await client.put(Put("a", "1"), timeout_s=20)
         cluster.pause("m1")
         try:
             with pytest.raises(CallError) as late:

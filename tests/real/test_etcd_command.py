@@ -118,7 +118,7 @@ def test_a_short_run_has_a_verdict_and_can_be_judged_again(
 ) -> None:
     """The result is the document described in docs/etcd.md, and checking the saved run gives the same result."""
     assert (
-        run_cli(["etcd", "--backend", backend, "--faults", "isolate", "--budget", "6s", "--seed", "1", "--json", "-q"])
+        run_cli(["etcd", "--backend", backend, "--faults", "isolate", "--budget", "9s", "--seed", "1", "--json", "-q"])
         == 0
     )
     result = json.loads(capfd.readouterr().out)
@@ -144,8 +144,9 @@ def test_a_short_run_has_a_verdict_and_can_be_judged_again(
 @pytest.mark.needs("etcd-3.4")
 def test_the_oldest_version_is_run_and_judged_like_the_newest(place: Path) -> None:
     """Debian's etcd 3.4 sometimes sends progress notifications early: https://github.com/etcd-io/etcd/issues/15220"""
+    # The budget lets both faults happen even if each first waits 5 s for a calm cluster.
     code = run_cli(
-        ["etcd", "--binary", str(tool("etcd-3.4")), "--faults", "kill,isolate", "--budget", "8s", "--seed", "2", "-q"]
+        ["etcd", "--binary", str(tool("etcd-3.4")), "--faults", "kill,isolate", "--budget", "18s", "--seed", "2", "-q"]
     )
     result = json.loads((place / ".kchaos" / "etcd" / "result.json").read_bytes())
     assert result["versions"]["etcd"].startswith("3.4.") and any(one["bit"] for one in result["faults"])
