@@ -37,12 +37,15 @@ class Shot(NamedTuple):
     options: tuple[str, ...] = ()
 
 
+SPIKE = "situations/load/spike-outruns-start"
+SPIKE_OPTIONS = ("--config", f"fixtures/{SPIKE}.kchaos.yaml", "--faults", "load-spike", "--budget", "2")
 SHOTS = (
     Shot("report-pass", "guestbook", 960, 500),
     Shot("report-fail", "wordpress", 960, 500),
     Shot("diagram", "guestbook", 1000, 470, "article .scroll"),
     Shot("moments", "guestbook", 1000, 760, "article details:nth-of-type(3)"),
     Shot("matrix", "guestbook", 1300, 230, "table.wide"),
+    Shot("load", f"{SPIKE}.yaml", 900, 540, "figure.load", SPIKE_OPTIONS),
     Shot("on-etcd", "guestbook", 820, 860, ".scroll", ("--store", "etcd", "--budget", "30s")),
 )
 
@@ -60,7 +63,8 @@ def browser() -> str:
 def report(application: str, options: tuple[str, ...], folder: Path) -> Path:
     """Run an application; return its report."""
     out = folder / "".join((application, *options))
-    command = ["run", f"fixtures/applications/{application}", "--corpus", "none", "--quiet", "--out", str(out)]
+    path = f"fixtures/{application}" if "/" in application else f"fixtures/applications/{application}"
+    command = ["run", path, "--corpus", "none", "--quiet", "--out", str(out)]
     done = subprocess.run([sys.executable, "-m", "kchaos.cli", *command, *options], cwd=ROOT, check=False)
     if done.returncode not in (0, 1):
         raise SystemExit(done.returncode)
@@ -98,13 +102,14 @@ def take(shot: Shot, page: Path, dark: bool, folder: Path) -> Path:
 
 
 def main() -> int:
-    """Take all; fail if one is too large."""
+    """Take those that the arguments name, or all; fail if one is too large."""
+    shots = [shot for shot in SHOTS if shot.name in sys.argv[1:] or not sys.argv[1:]]
     PICTURES.mkdir(parents=True, exist_ok=True)
     code = 0
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        pages = {run: report(*run, folder) for run in dict.fromkeys((shot.application, shot.options) for shot in SHOTS)}
-        for shot in SHOTS:
+        pages = {run: report(*run, folder) for run in dict.fromkeys((shot.application, shot.options) for shot in shots)}
+        for shot in shots:
             for dark in (False, True):
                 target = take(shot, pages[shot.application, shot.options], dark, folder)
                 size = target.stat().st_size
