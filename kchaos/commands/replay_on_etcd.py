@@ -44,6 +44,8 @@ def run_again(file: Path, scenario: Scenario, prepared: Prepared | None, given: 
         if prepared is not None:
             system = prepared.system
             check_steps(scenario.steps, system, options)
+        if system.topology.scaling:
+            raise InvalidScenario("nodes are not autoscaled on a real etcd", hint="leave out --autoscale")
     except InvalidScenario as error:
         raise InvalidScenario(error.message, location=Location(str(file)), hint=error.hint) from error
     booted = boot(system, scenario.seed) if prepared is None else prepared.booted

@@ -100,7 +100,8 @@ def _autoscaled(
     autoscale = Autoscale(**limits._asdict(), groups=_groups(like), fixed=fixed)
     words = f", autoscaled from {limits.minimum} to {limits.maximum} (a new node takes {limits.delay_s:g} s)"
     return found._replace(
-        topology=msgspec.structs.replace(found.topology, autoscale=autoscale), words=found.words + words
+        topology=msgspec.structs.replace(found.topology, autoscale=autoscale),
+        words=re.sub("^1 nodes", "1 node", found.words) + words,
     )
 
 
