@@ -15,21 +15,16 @@ from kchaos.check.property import BaseMonitor, Context, Guarantee, Monitor, Seve
 from kchaos.history.record import Mark
 from kchaos.models.api.tree import Obj
 from kchaos.models.autoscalers import autoscaler
-from kchaos.models.faults.load import DAY, REAPPLY, SPIKE
+from kchaos.models.faults.load import REAPPLY
 from kchaos.models.load.history import MARKS, WINDOW_S, LoadHistory, Span, total, worst_share
 from kchaos.models.load.plan import Plan, unstated_metrics
 from kchaos.models.nodescaling.grow import AT_MAXIMUM
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
-from kchaos.properties.load_causes import Cause, Setting, explain, main_cause, pods_needed
+from kchaos.properties.load_causes import Cause, Faults, Setting, explain, main_cause, pods_needed
 
 PEAK, OPERATION, GROWTH, FAILURE, REPLICAS, QUOTA = (f"KC{number}" for number in range(220, 226))
 RIVALS = "KC227"
-_FAULTS = {
-    **dict.fromkeys(("rollout", "rollback", "slow-start", "image-pull-failure"), "rollout"),
-    **dict.fromkeys((SPIKE, DAY), "load"),
-    "drain": "drain",
-}
 _WANTED = ("scale", "scale-up", "scale-down", "delete")
 """Whoever sets the size by hand accepts what follows."""
 _EXCEEDED = re.compile(r"exceeded quota: ([^,]+)")
@@ -43,6 +38,7 @@ class LoadJudge(UnderFaults):
         self.plan: Plan = context.facts["load"]
         self.history = LoadHistory()
         self._killed: dict[str, float] = {}
+        self._fault_times: list[float] = []
         self._quotas: dict[str, str] = {}
         self._nodes_at_maximum = False
         self._hpas: list[Obj] = []
@@ -56,6 +52,12 @@ class LoadJudge(UnderFaults):
         if mark.data["name"] == "chaos":
             self._hpas = list(self.context.view.table("horizontalpodautoscalers").values())
         return super()._phase(mark)
+
+    def _fault(self, mark: Mark) -> Iterable[Violation]:
+        super()._fault(mark)
+        if len(self.faults) > len(self._fault_times):
+            self._fault_times.append(mark.t)
+        return ()
 
     def _load(self, mark: Mark) -> Iterable[Violation]:
         self.history.add(mark)
@@ -84,21 +86,36 @@ class LoadJudge(UnderFaults):
     @cached_property
     def violations(self) -> list[tuple[str, Violation]]:
         """Return the violations of the finished run, each with the id of its property."""
-        return [one for workload, spans in self.spans.items() for one in self._judge(workload, spans)]
+        return [
+            one
+            for workload, spans in self.spans.items()
+            for faults, part in self._episodes(spans)
+            for one in self._judge(workload, part, faults)
+        ]
 
-    def _judge(self, workload: str, spans: Sequence[Span]) -> Iterable[tuple[str, Violation]]:
-        stated, before = self.plan.targets[workload].stated, spans[0].state
-        own = [one["name"] for one in self.faults if one["args"].get("target") == workload]
-        fails_anyway = max(before.excess, before.slow, before.lost) > stated.error_budget * before.offered
-        if self.faults and (fails_anyway or any(name in _WANTED for name in own)):
+    def _episodes(self, spans: list[Span]) -> Iterable[tuple[Faults, list[Span]]]:
+        """Split a run at faults that came one after another. One that met an unfinished recovery is left out."""
+        if self.multiple_faults or len(self.faults) < 2:
+            yield self.faults, spans
             return
-        fault = _FAULTS.get(self.faults[0]["name"], "other") if self.faults else ""
+        starts = [max(0, sum(one.t < t for one in spans) - 1) for t in self._fault_times]
+        for fault, start, end in zip(self.faults, starts, [*starts[1:], len(spans)], strict=True):
+            before = spans[start].state
+            if not start or before.serving == before.pods == before.wanted:
+                yield [fault], spans[start : end + 1]
+
+    def _judge(self, workload: str, spans: Sequence[Span], faults: Faults) -> Iterable[tuple[str, Violation]]:
+        stated, before = self.plan.targets[workload].stated, spans[0].state
+        own = [one for one in self.faults if one["args"].get("target") == workload]
+        fails_anyway = max(before.excess, before.slow, before.lost) > stated.error_budget * before.offered
+        if faults and (fails_anyway or any(one["name"] in _WANTED for one in own)):
+            return
         quota = self._quotas.get(workload.split("/")[1], "")
         setting = Setting(
             workload,
             self.hpas(workload),
             before,
-            fault,
+            faults,
             quota,
             self._killed.get(workload, math.inf),
             self._nodes_at_maximum,
@@ -110,17 +127,17 @@ class LoadJudge(UnderFaults):
             one.length_s * (one.state.refused + one.state.lost + one.state.slow) + one.state.dropped for one in spans
         ]
         share = worst_share(spans, bad) if sum(bad) >= 1 else 0.0
-        if REAPPLY in own and not self.multiple_faults:
+        if len(faults) == 1 and faults[0] in own and faults[0]["name"] == REAPPLY:
             yield from self._reset(setting, spans, share)
         elif share > stated.error_budget:
             yield self._over_budget(setting, spans, bad, share)
 
     def _counted(self, span: Span, setting: Setting) -> Span:
         """Return a span without the losses that no manifest prevents, or that no-outage judges."""
-        if setting.fault in ("", "load") or span.t >= setting.killed_t:
+        if (setting.fault in ("", "load") and not self.multiple_faults) or span.t >= setting.killed_t:
             return span
         judged = setting.before.wanted > 1 or self.settings_of(setting.workload).get("outage_s")
-        if self.planned and (span.state.serving or not judged):
+        if setting.planned and (span.state.serving or not judged):
             return span
         return span._replace(state=span.state._replace(lost=0.0, dropped=0.0))
 
@@ -143,7 +160,7 @@ class LoadJudge(UnderFaults):
         cause, worst = main_cause(spans, bad, setting)
         why, advice = explain(self.context, cause, setting, spans, needed)
         harm, figures = self._harm(setting.workload, spans, share)
-        when = f"during {describe_faults(self.faults)}" if self.faults else "at the peak, without any fault"
+        when = f"during {describe_faults(setting.faults)}" if self.faults else "at the peak, without any fault"
         peak = max(one.state.offered for one in spans)
         reasons = [
             f"{peak:,.6g} requests/s need {needed} pod{'s' * (needed > 1)}, and {worst.serving} served"
@@ -156,7 +173,7 @@ class LoadJudge(UnderFaults):
         unstated = unstated_metrics(self.plan.targets[setting.workload], setting.hpas)
         if unstated:
             advice = f"say in kchaos.yaml how load moves {', '.join(unstated)}: until then its autoscaler sees nothing"
-        rule = {"": PEAK, "load": GROWTH}.get(setting.fault, OPERATION if self.planned else FAILURE)
+        rule = {"": PEAK, "load": GROWTH}.get(setting.fault, OPERATION if setting.planned else FAILURE)
         rule = FAILURE if self.multiple_faults else {Cause.QUOTA: QUOTA, Cause.RIVALS: RIVALS}.get(cause, rule)
         return rule, Violation(
             t=next(one.t for one, count in zip(spans, bad, strict=True) if count),
@@ -181,6 +198,7 @@ class LoadJudge(UnderFaults):
             object=setting.workload,
             summary=f"every apply at the peak sets it from {setting.before.wanted} pods back to {written}, "
             f"against {setting.scaler}" + (f": {harm}" if over else ""),
+            root=setting.workload,
             severity=Severity.ERROR if over else Severity.WARNING,
             advice="remove spec.replicas from the manifest, and before that from `kubectl apply edit-last-applied`, "
             "or the next apply sets it to 1",

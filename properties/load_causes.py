@@ -5,16 +5,23 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kchaos.check.property import Context
 from kchaos.models.api.pods import condition
 from kchaos.models.api.tree import Obj
 from kchaos.models.autoscalers import Autoscaler, autoscaler
 from kchaos.models.datastores import stores
+from kchaos.models.faults.load import DAY, SPIKE
 from kchaos.models.load.history import Span, State
 from kchaos.properties.advice import lost_requests_advice, workload_object
 
+Faults = list[dict[str, Any]]
+_SORTS = {
+    **dict.fromkeys(("rollout", "rollback", "slow-start", "image-pull-failure"), "rollout"),
+    **dict.fromkeys((SPIKE, DAY), "load"),
+    "drain": "drain",
+}
 SMALLEST = "--fix finds the smallest number that survives"
 WAY_IN = "mend the findings about what is in front of it: load balancer, ingress controller or NetworkPolicies"
 
@@ -46,13 +53,22 @@ class Setting(NamedTuple):
     hpas: Sequence[Obj]
     before: State
     """When chaos began."""
-    fault: str
-    """``rollout``, ``drain``, ``load``, ``other``, or nothing."""
+    faults: Faults
     quota: str
     """The ResourceQuota that refused its pods."""
     killed_t: float
     """When requests first made a pod run out of memory; infinite if they never did."""
     nodes_at_maximum: bool
+
+    @property
+    def fault(self) -> str:
+        """Return ``rollout``, ``drain``, ``load``, ``other``, or nothing if there was no fault."""
+        return _SORTS.get(self.faults[0]["name"], "other") if self.faults else ""
+
+    @property
+    def planned(self) -> bool:
+        """Return whether nothing happened by accident."""
+        return all(one["planned"] for one in self.faults)
 
     @property
     def killed(self) -> bool:

@@ -43,6 +43,7 @@ class _Budget(UnderLoadMonitor):
                     f"and PodDisruptionBudget {name(budget)} has minAvailable: {keeps}",
                     severity=Severity.ERROR if hours else Severity.WARNING,
                     advice=f"replace minAvailable with maxUnavailable: 1 in PodDisruptionBudget {name(budget)}",
+                    root=workload,
                     figures={"blocked_hours": hours},
                 )
 
@@ -103,6 +104,7 @@ class _Settles(UnderLoadMonitor):
                     severity=Severity.INFO if self.judge.plan.targets[workload].shared_queue else Severity.WARNING,
                     advice="scale on a metric that grows in step with the load, as a queue's length does not; "
                     f"or raise {scaler.field} in {scaler} to what the load needs",
+                    root=workload,
                     figures={"turns": len(moves) - 1},
                 )
 

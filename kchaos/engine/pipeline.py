@@ -190,7 +190,8 @@ def input_notes(request: RunRequest, prepared: Prepared, done: CampaignRun) -> l
     ]
     notes += job_notes(loaded, booted, jobs_hit_by_faults(done.examples))
     notes += route_notes(loaded, system, booted)
-    notes += idle_notes(loaded, booted)
+    woken = [key for key, one in system.load.targets.items() if one.autoscaled and key not in booted.workloads]
+    notes += (one for one in idle_notes(loaded, booted) if one.level != "info" or one.object not in woken)
     notes += mismatched_webhooks(request.settings, [*loaded.manifests, *context.manifests])
     notes += unknown_workloads(request.settings, booted)
     notes += load_notes(request.settings, system, booted)
@@ -373,6 +374,7 @@ def _unknown_reasons(
     if (
         not booted.workloads
         and not unknown
+        and not any(figures.pod_hours for one in done.examples for figures in one.figures.load.values())
         and (why := why_nothing_runs(loaded, notes, jobs_hit_by_faults(done.examples)))
     ):
         reasons.append(why)

@@ -1,9 +1,15 @@
 """Each sample under load is found under its rule, with the right cause; its twin is not."""
 
+from functools import partial
+
 import pytest
 
+from kchaos.check.property import Severity
 from kchaos.engine.pipeline import execute_verdict_only
 from kchaos.models.load.history import total
+from kchaos.properties.catalog import CATALOG
+from kchaos.scenario import At, Step
+from tests.properties.planted import Case, Cases
 from tests.support import step
 from tests.under_load import WEB, played, request
 
@@ -35,13 +41,24 @@ spec:
 """
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", FOUND)
-def test_a_sample_is_found_once_and_its_twin_is_not(name):
+def _sample(name, bad, patch):
     rule, cause, *steps = FOUND[name]
-    found = played(name, *steps)[0]
-    assert {key: (one.severity, one.figures.get("cause")) for key, one in found.items()} == {rule: ("error", cause)}
-    assert played(f"{name}.healthy", *(one for one in steps if one.do != "load-day"))[0] == {}
+    found = played(name if bad else f"{name}.healthy", *(one for one in steps if bad or one.do != "load-day"))[0]
+    assert not bad or {key: one.figures.get("cause") for key, one in found.items()} == {rule: cause}
+    return [(CATALOG[key], one) for key, one in found.items()]
+
+
+CASES = Cases(
+    Case(rule, f"vertical {WEB}" if "vertical" in name else WEB, name, partial(_sample, name), Severity.ERROR)
+    for name, (rule, *_) in FOUND.items()
+)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("bad", [True, False], ids=["sample", "twin"])
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_a_sample_is_found_once_and_its_twin_is_not(case, bad, monkeypatch):
+    case.check(bad, monkeypatch)
 
 
 @pytest.mark.soak
@@ -108,3 +125,15 @@ def test_a_shared_queue_loses_nothing_with_its_pods():
 def test_the_size_of_a_run_does_not_depend_on_the_rate():
     many = played("spike-outruns-start", SPIKE, requests_per_s=60_000, cpu_per_request_s=1e-5)[1]
     assert len(many[WEB]) == len(played("spike-outruns-start", SPIKE)[1][WEB])
+
+
+def test_faults_one_after_another_are_judged_apart():
+    later = Step(do="node-power-loss", args={"target": "node-1"}, when=At(600.0), for_s=60.0)
+    assert played(FIXED, step("rollout", WEB), later)[0] == {}
+    rollout = Step(do="rollout", args={"target": WEB}, when=At(400.0))
+    assert list(played("rollout-at-peak", step("pod-kill", WEB), rollout)[0]) == ["KC221"]
+
+
+def test_workers_that_wake_from_zero_pass():
+    result = execute_verdict_only(request("asleep-at-zero", shared_queue=True)._replace(faults="load-spike"))
+    assert (result.verdict, result.findings) == ("pass", ())

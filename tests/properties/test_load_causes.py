@@ -9,7 +9,7 @@ FIXED, SPIKE = "rollout-at-peak.healthy", step("load-spike", "default/web")
 HOOK = "          lifecycle:\n            preStop:\n              sleep: {seconds: 5}\n"
 DENY = "---\n{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny}, spec: {podSelector: {}}}"
 NO_CPU = {"cpu: 500m, ": "", 'cpu: "1", ': ""}
-CASES = {
+CAUSES = {
     "on the way": ("preStop", FIXED, [step("rollout", WEB)], {"edits": {HOOK: ""}, "error_budget": 0.001}),
     "way in": ("NetworkPolicies", FIXED, [], {"more": DENY, "edits": {"  ports:": "  type: NodePort\n  ports:"}}),
     "several evicted": ("Budget", FIXED, [step("drain", "node-1")], {"nodes": {"nodes": 3}, "requests_per_s": 480}),
@@ -20,9 +20,9 @@ CASES = {
 }
 
 
-@pytest.mark.parametrize("cause", CASES)
+@pytest.mark.parametrize("cause", CAUSES)
 def test_advice(cause):
-    words, name, steps, changes = CASES[cause]
+    words, name, steps, changes = CAUSES[cause]
     (found,) = [one for rule, one in played(name, *steps, **changes)[0].items() if rule.startswith("KC22")]
     assert found.figures["cause"] == cause and words in found.advice
 

@@ -2,7 +2,12 @@
 
 import pytest
 
-from tests.under_load import played
+from kchaos.check.property import Severity
+from kchaos.properties.catalog import CATALOG
+from tests.properties.planted import Cases
+from tests.under_load import WEB, played
+
+CASES = Cases()
 
 
 @pytest.mark.parametrize(("keeps", "found"), [("2", ["KC226"]), ("60%", ["KC226"]), ("50%", []), ("1", [])])
@@ -18,8 +23,15 @@ def test_autoscalers_that_do_not_share_a_request_agree(edits):
     assert "KC227" not in played("vertical-against-horizontal", edits=edits)[0]
 
 
+@CASES.bug("KC228", WEB, Severity.INFO)
+def _scaled_by_its_queue(bad, patch):
+    metrics = {"prometheus": "waiting" if bad else "requests"}
+    found = played("asleep-at-zero.healthy", requests_per_s=250, shared_queue=True, metrics=metrics)[0]
+    assert set(found) <= {"KC228"}  # the rules about convergence stay silent
+    return [(CATALOG[rule], one) for rule, one in found.items()]
+
+
 @pytest.mark.slow
-def test_scaling_by_a_queue_swings_and_the_run_still_ends():
-    stated = {"requests_per_s": 250, "shared_queue": True, "metrics": {"prometheus": "waiting"}}
-    found = played("asleep-at-zero.healthy", **stated)[0]
-    assert {rule: one.severity for rule, one in found.items()} == {"KC228": "info"}
+@pytest.mark.parametrize("bad", [True, False])
+def test_swinging(bad, monkeypatch):
+    CASES[0].check(bad, monkeypatch)
