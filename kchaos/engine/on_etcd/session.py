@@ -23,7 +23,6 @@ from kchaos.engine.on_etcd.options import MASTERS, MAX_SPEED, EtcdOptions, on_et
 from kchaos.engine.on_etcd.recovery import RecoveryCheck
 from kchaos.engine.simulation.boot import Boot, System, deploy
 from kchaos.engine.simulation.session import ClusterCheck, Outcome, Session
-from kchaos.errors import InvalidScenario
 from kchaos.history.record import Run, Write
 from kchaos.models.api.pods import ready
 from kchaos.models.apiserver.store import Event
@@ -77,8 +76,6 @@ class EtcdSession(Session):
 
     def _start_cluster(self, noise: Noise) -> Cluster:
         system = self._system
-        if system.topology.scaling:
-            raise InvalidScenario("nodes can't be autoscaled on a real etcd", hint="leave out autoscale")
         cluster = Cluster(
             msgspec.structs.replace(system.topology, masters=MASTERS),
             constants=replace(system.constants, cancel_met_deadlines=True),
