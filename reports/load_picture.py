@@ -10,8 +10,8 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from kchaos.engine.simulation.load_chart import LoadChart, Point
-from kchaos.engine.simulation.load_figures import LoadFigures
+from kchaos.engine.story.load_chart import LoadChart, Point
+from kchaos.engine.story.load_figures import LoadFigures
 from kchaos.engine.story.load_words import amount, duration, harm, time_of_day
 from kchaos.reports.load import between
 

@@ -19,7 +19,7 @@ from kchaos.engine.results.merge_shards import merge
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.timelines import LOST_LABEL
 from kchaos.engine.simulation.figures import measure
-from kchaos.engine.simulation.load_figures import measure_load
+from kchaos.engine.story.load_figures import measure_load
 from kchaos.history.record import Run
 from kchaos.reports.html import html
 from kchaos.reports.load_picture import Picture, picture

@@ -19,7 +19,7 @@ from kchaos.engine.results.matrix import Matrix
 from kchaos.engine.results.recovery import Recovery
 from kchaos.engine.results.store import StoreResult
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.engine.simulation.load_figures import LoadFigures
+from kchaos.engine.story.load_figures import LoadFigures
 from kchaos.engine.story.timeline import Timeline
 
 SCHEMA_VERSION = 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from kchaos.engine.simulation.load_figures import LoadFigures, measure_load
+from kchaos.engine.story.load_figures import LoadFigures, measure_load
 from kchaos.history.record import Mark, Run
 
 DEFAULT_RATE = 10.0

@@ -6,8 +6,8 @@ import bisect
 import itertools
 from collections.abc import Callable, Iterator, Sequence
 
-from kchaos.engine.simulation.load_chart import largest_drop
-from kchaos.engine.simulation.load_figures import measure_load
+from kchaos.engine.story.load_chart import largest_drop
+from kchaos.engine.story.load_figures import measure_load
 from kchaos.engine.story.load_objects import Line, ObjectsUnderLoad
 from kchaos.engine.story.load_words import amount, counted, duration, harm, time_of_day
 from kchaos.history.record import Run
@@ -103,7 +103,7 @@ class LoadStory:
             return sum(rate(one.state) * one.length_s for one in spans[period])
 
         periods = [one for one in _periods(spans, rate) if requests(one) >= 0.5]
-        worst = sorted(sorted(periods, key=requests, reverse=True)[:PERIODS])
+        worst = sorted(sorted(periods, key=requests, reverse=True)[:PERIODS], key=periods.index)
         for period in worst:
             bad = [one for one in spans[period] if rate(one.state)]
             if rate is _beyond_capacity and all(one.state.lost >= one.state.offered for one in bad):

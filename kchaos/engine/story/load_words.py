@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.engine.simulation.load_figures import LoadFigures
+from kchaos.engine.story.load_figures import LoadFigures
 from kchaos.models.load.curves import DAY_S
 
 

@@ -22,20 +22,28 @@ class Point(msgspec.Struct, frozen=True, array_like=True):
     """A state that holds until the next point. ``offered`` to ``slow`` are requests per second."""
 
     t: float
+    """When it begins."""
     offered: float
+    """The load."""
     capacity: float | None
+    """What the pods can serve; null if nothing limits them."""
     failed: float
+    """Refused, or lost on the way."""
     slow: float
+    """Served later than the latency budget."""
     serving: int
+    """Pods that serve."""
     wanted: int
+    """Replicas."""
     nodes: int
+    """Nodes that are up."""
 
 
 class LoadChart(msgspec.Struct, frozen=True, kw_only=True):
     """One workload's load over time. Times are seconds since chaos began."""
 
     points: tuple[Point, ...]
-    """Each is [time, offered, capacity, failed, slow, serving pods, wanted pods, nodes]. The first is before chaos."""
+    """The states in order. The first is before chaos."""
     end_s: float
     """End of the picture."""
     events: tuple[tuple[float, str], ...] = ()

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from kchaos.engine.simulation.load_chart import LoadChart, chart_of
+from kchaos.engine.story.load_chart import LoadChart, chart_of
 from kchaos.history.record import Run
 from kchaos.models.load.curves import DAY_S
 from kchaos.models.load.history import WINDOW_S, LoadHistory, Span, State, total
