@@ -1,5 +1,7 @@
 """Boots and runs the samples of fixtures/situations/load, with changes."""
 
+import re
+
 import msgspec
 
 from kchaos.engine.environment.node_options import NodeOptions, choose_nodes
@@ -20,11 +22,16 @@ def request(name, edits=None, more="", load=None, nodes=None, **stated):
     for old, new in (edits or {}).items():
         assert old in text
         text = text.replace(old, new)
+    options = re.findall(
+        r"--([a-z-]+) (\S+)",
+        (SAMPLES / f"{name.removesuffix('.healthy')}.yaml").read_text(encoding="utf-8").partition("\n")[0],
+    )
+    nodes = nodes or {option.replace("-", "_"): value for option, value in options}
     settings = load_settings(SAMPLES / f"{name.removesuffix('.healthy')}.kchaos.yaml")
     load = load or {"default/web": settings.load["default/web"] | stated}
     return RunRequest(
         [Text("app.yaml", (text + more).encode())],
-        choose_nodes(NodeOptions(**nodes or {})),
+        choose_nodes(NodeOptions(**nodes)),
         msgspec.structs.replace(settings, load=load),
     )
 

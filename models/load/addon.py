@@ -138,7 +138,7 @@ class UnderLoad(Addon):
                 if one.serving:
                     need = min(arrived[workload].pods.get(pod, 0.0), pool.capacity(one.size.cores)) * pool.cpu_s
                     needs.setdefault(one.node, []).append((pod, need, one.size.cores))
-        out = {}
+        out: dict[str, float] = {}
         for node, pods in needs.items():
             stored = self._cluster.control.store.get("nodes", node) or {}
             has = milli(get(stored, "status", "allocatable", "cpu", default="0")) / 1000 or math.inf

@@ -20,6 +20,7 @@ FOUND = {
     "maximum-too-low": ("KC220", "maximum"),
     "spike-outruns-start": ("KC222", "late", SPIKE),
     "asleep-at-zero": ("KC222", "from zero", SPIKE),
+    "nodes-come-late": ("KC222", "no room", SPIKE),
     "zone-loss-at-peak": ("KC223", "too few", ZONE),
     "minimum-too-small": ("KC223", "too few", step("pod-kill", WEB)),
     "replicas-against-autoscaler": ("KC224", None, step("reapply", WEB)),
