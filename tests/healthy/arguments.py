@@ -45,6 +45,9 @@ SIGTERM = """
 A process that exits on SIGTERM loses requests for about a second, until its endpoint is removed everywhere. This
 assumes that SIGTERM is not handled; if it is, set `accepts_after_sigterm_s` in kchaos.yaml. A preStop sleep fixes
 it."""
+BALANCER = """
+With externalTrafficPolicy Local, a load balancer uses a node for some seconds after its last pod has stopped. This
+depends on the assumed delay (`balancer_notice_s`). A longer preStop sleep fixes it."""
 FILES = """
 A note about the files rather than the run: they refer to something that they don't contain. It may well exist in
 your cluster (`--context`)."""
@@ -60,6 +63,7 @@ ARGUMENTS = (
     Argument("KC213", "", "data in its pod", DATA),
     Argument("KC201", "volume|zone", "zonal disk", ZONAL),
     Argument("KC205", "requests lost", "the race with SIGTERM", SIGTERM),
+    Argument("KC216", "", "a late load balancer", BALANCER),
     Argument(r"KC3\d\d", "", "of the files", FILES),
 )
 """The first match applies."""
