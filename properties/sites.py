@@ -9,13 +9,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from kchaos.check.property import BaseMonitor, Context, Guarantee, Property, Severity, Violation
+from kchaos.check.verdict import fingerprints_of
 from kchaos.history.record import Mark
 from kchaos.models.api.tree import get
 from kchaos.models.entrance.balancer import EXCLUDED, safe_wait_s
 from kchaos.models.entrance.legs import DEAD_NODE, NO_LOCAL_POD
 from kchaos.models.entrance.routes import describe_hosts
 from kchaos.models.faults.catalog import faults_with, weakness_of
+from kchaos.models.load.plan import Plan
+from kchaos.models.load.stated import host_and_path, is_host
 from kchaos.models.network.traffic import RATE
 from kchaos.nemesis.fault import Trait
 from kchaos.properties.advice import READY_TOO_EARLY, UNKNOWN, Spread, outage_advice, spread, two_faults_advice
@@ -24,7 +29,7 @@ from kchaos.properties.disruption import MULTIPLE_FAULTS, TOO_EARLY, Handlers, U
 from kchaos.properties.during_faults import killed_while_starting
 from kchaos.properties.single_pod import single_pod_cause
 
-SITE_UP = "KC215"
+SITE_UP, OUTAGE = "KC215", "KC202"
 ALL = 0.9999
 """A share that stands for all requests, after rounding."""
 OUT_OF_REACH = {DEAD_NODE, "timeout", "no endpoints"}
@@ -182,7 +187,9 @@ class _LateBalancer(_Entrances):
             if not late:
                 continue
             service, hosts, notice_s = (late[0].data[key] for key in ("service", "hosts", "notice_s"))
-            rate = self.context.settings.get("rates", {}).get(service, RATE)
+            stated = self.context.facts.get("load", Plan()).entries.items()
+            rate = sum(one.peak for key, one in stated if is_host(key) and host_and_path(key)[0] in hosts)
+            rate = rate or self.context.settings.get("rates", {}).get(service, RATE)
             lost = sum(rate * one.data["lost"][NO_LOCAL_POD] * (one.end_s - one.start_s) for one in late)
             if lost < 0.5 or self._stopped.issuperset(self.context.settings.get("backing", {}).get(service, ())):
                 continue  # without any pod it is an outage
@@ -204,10 +211,17 @@ class _LateBalancer(_Entrances):
 def blame_controllers(found: Sequence[tuple[Property, Violation]]) -> list[tuple[Property, Violation]]:
     """Drop the outage of a controller that is also reported as the outage of its hosts."""
     sites = {one.object: one.severity.rank for prop, one in found if prop.id == SITE_UP}
-    return [
-        (prop, one)
+    dropped = {
+        one.object: one
         for prop, one in found
-        if prop.id != "KC202" or one.object not in sites or sites[one.object] > one.severity.rank
+        if prop.id == OUTAGE and one.object in sites and sites[one.object] <= one.severity.rank
+    }
+    return [
+        (prop, replace(one, replaces=fingerprints_of(OUTAGE, dropped[one.object])[:1]))
+        if prop.id == SITE_UP and one.object in dropped
+        else (prop, one)
+        for prop, one in found
+        if one is not dropped.get(one.object)
     ]
 
 

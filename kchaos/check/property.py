@@ -54,6 +54,8 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     figures: dict[str, Any] = {}
     please_report: bool = False
     """Whether this is a bug in the models of kchaos, which users cannot fix."""
+    replaces: tuple[str, ...] = ()
+    """Fingerprints under which another property reported this in older versions."""
 
 
 class Context:

@@ -93,7 +93,8 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
 
 def fingerprints_of(property_id: str, violation: Violation) -> tuple[str, ...]:
     """Return the fingerprint of a violation's finding, then those that earlier versions gave it."""
-    return tuple(fingerprint(property_id, root) for root in (violation.root or violation.object, *violation.earlier))
+    roots = (violation.root or violation.object, *violation.earlier)
+    return (*(fingerprint(property_id, root) for root in roots), *violation.replaces)
 
 
 def fingerprint(property_id: str, root: str) -> str:

@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from kchaos.check.property import Severity
+from kchaos.engine.inputs.settings import Accept, Settings
 from kchaos.engine.simulation.boot import boot
 from kchaos.engine.simulation.system import build
 from kchaos.engine.story.sentences import story
@@ -14,7 +15,7 @@ from kchaos.models.entrance import routes
 from kchaos.models.entrance.balancer import EXCLUDED
 from tests.models.entrance.objects import deployment, ingress, service, system
 from tests.properties.planted import Case, Cases, Found, about
-from tests.support import SITUATIONS, one, step, system_of
+from tests.support import SITUATIONS, ask, one, step, system_of
 
 CASES = Cases()
 EDGE = "Deployment/default/edge"
@@ -122,3 +123,17 @@ def test_a_controller_from_the_context_admits_the_ingress_and_is_tested() -> Non
     plain = system(*SITE[:2])
     booted = boot(build(msgspec.to_builtins(plain.topology), {**plain.inputs, "context": context}))
     assert (booted.refused, list(booted.workloads)) == ((), ["Deployment/ingress/edge"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("by", ["id", "fingerprint"])
+def test_an_accepted_outage_of_the_controller_stays_accepted(by, monkeypatch):
+    def findings(**options):
+        return ask([SITUATIONS / "ingress-on-one-node.yaml"], faults="drain", budget="5", **options).result.findings
+
+    with monkeypatch.context() as patch:
+        patch.setattr("kchaos.engine.simulation.session.blame_controllers", list)
+        old = next(one for one in findings() if one.id == "KC202")
+    accept = Accept(reason="known", date="2026-01-01", **{by: getattr(old, by)})
+    now = findings(settings=Settings(accept=(accept,)))
+    assert [(one.id, bool(one.accepted)) for one in now if one.severity == "error"] == [("KC215", True)]

@@ -18,6 +18,7 @@ from kchaos.properties.catalog import CATALOG
 from kchaos.properties.load import FAILURE, GROWTH, OPERATION, PEAK
 from kchaos.properties.model_checks import downgrade_model_bugs
 from kchaos.properties.released import unaltered
+from kchaos.properties.sites import OUTAGE, SITE_UP
 
 
 class FindingWithExample(NamedTuple):
@@ -173,9 +174,8 @@ def accepted(accepts: Sequence[Accept], ident: str, known_as: Sequence[str], aff
 
 def _reasons(accepts: Sequence[Accept], ident: str, current: str, affected: Sequence[str]) -> list[str]:
     """Return why each of the affected objects is accepted; nothing if one of them is not."""
-    fit = [
-        one for one in accepts if (not one.fingerprint or current.startswith(one.fingerprint)) and one.id in ("", ident)
-    ]
+    ids = ("", ident, OUTAGE if ident == SITE_UP else "")  # whoever accepts a controller's outage accepts its effect
+    fit = [one for one in accepts if (not one.fingerprint or current.startswith(one.fingerprint)) and one.id in ids]
     found = [
         next(
             (
