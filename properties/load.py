@@ -21,7 +21,7 @@ from kchaos.models.load.plan import Plan, unstated_metrics
 from kchaos.models.nodescaling.grow import AT_MAXIMUM
 from kchaos.properties.common import declare
 from kchaos.properties.disruption import MULTIPLE_FAULTS, Handlers, UnderFaults, describe_faults
-from kchaos.properties.load_causes import Cause, Faults, Setting, explain, main_cause, pods_needed
+from kchaos.properties.load_causes import Cause, Faults, Setting, explain, is_crowded, main_cause, pods_needed
 
 PEAK, OPERATION, GROWTH, FAILURE, REPLICAS, QUOTA = (f"KC{number}" for number in range(220, 226))
 RIVALS = "KC227"
@@ -149,7 +149,8 @@ class LoadJudge(UnderFaults):
         parts = [f"{failed:,.0f} requests failed"] if failed >= 0.5 else []
         if slow >= 0.5:
             parts.append(f"{slow:,.0f} requests took over {stated.latency_budget_s:g} s (up to {latency_s:.3g} s)")
-        text = f"{' and '.join(parts)}, {100 * share:.3g} % in five minutes (budget {100 * stated.error_budget:g} %)"
+        budget = 100 * stated.error_budget
+        text = f"{' and '.join(parts)} ({100 * share:.3g} % of the worst five minutes; budget {budget:g} %)"
         figures = {"lost_requests": round(failed, 1), "slow_requests": round(slow, 1), "worst_share": round(share, 4)}
         return text, figures | {"latency_s": latency_s}
 
@@ -164,11 +165,14 @@ class LoadJudge(UnderFaults):
         peak = max(one.state.offered for one in spans)
         reasons = [
             f"{peak:,.6g} requests/s need {needed} pod{'s' * (needed > 1)}, and {worst.serving} served"
-            if needed > worst.serving and cause not in (Cause.ON_THE_WAY, Cause.WAY_IN)
+            if needed > worst.serving and cause not in (Cause.ON_THE_WAY, Cause.WAY_IN, Cause.UNEVEN)
             else "",
             "overloaded pods ran out of memory" if setting.killed and cause is not Cause.MEMORY else "",
             why,
         ]
+        if is_crowded(worst, spans):
+            reasons.append(f"sharing their nodes' cores, the pods served only {worst.capacity:,.0f} requests/s")
+            advice += "; and raise the CPU request towards what a busy pod uses"
         text = "; ".join(filter(None, reasons)) or f"requests queued in its {worst.serving} pods"
         unstated = unstated_metrics(self.plan.targets[setting.workload], setting.hpas)
         if unstated:

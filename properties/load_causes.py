@@ -23,7 +23,11 @@ _SORTS = {
     "drain": "drain",
 }
 SMALLEST = "--fix finds the smallest number that survives"
-WAY_IN = "mend the findings about what is in front of it: load balancer, ingress controller or NetworkPolicies"
+WAY_IN = (
+    "change what is in front of it: an ingress controller needs two pods on different nodes, and pods behind a load "
+    "balancer need a preStop sleep that outlasts its health checks"
+)
+BLOCKED = "check that its ingress controller runs, and that NetworkPolicies admit the requests"
 
 
 class Cause(StrEnum):
@@ -89,7 +93,7 @@ class Setting(NamedTuple):
 
 def pods_needed(spans: Sequence[Span]) -> int:
     """Return how many pods must serve at the highest rate; 0 if nothing limits a pod."""
-    each = max((one.state.capacity or 0.0) / max(1, one.state.serving) for one in spans)
+    each = max(_per_pod(one.state) for one in spans)
     return math.ceil(round(max(one.state.offered for one in spans) / each, 4)) if each else 0
 
 
@@ -117,6 +121,19 @@ def main_cause(spans: Sequence[Span], bad: Sequence[float], setting: Setting) ->
     return cause, worst
 
 
+def _idle_capacity(state: State) -> float:
+    return (state.capacity or 0.0) - (state.offered - state.excess - state.lost)
+
+
+def _per_pod(state: State) -> float:
+    return (state.capacity or 0.0) / max(1, state.serving)
+
+
+def is_crowded(state: State, spans: Sequence[Span]) -> bool:
+    """Return whether pods serve clearly less than at other times, because their nodes have no cores left."""
+    return 0 < _per_pod(state) < 0.8 * max(_per_pod(one.state) for one in spans)
+
+
 def _cause_of(span: Span, setting: Setting) -> Cause:
     """Return why requests fail in one span."""
     state, before, scaler = span.state, setting.before, setting.scaler
@@ -133,7 +150,7 @@ def _cause_of(span: Span, setting: Setting) -> Cause:
         return Cause.QUOTA
     if state.unplaced:
         return Cause.NO_ROOM
-    if state.excess and state.offered <= (state.capacity or 0.0) and not setting.killed:
+    if state.excess and _idle_capacity(state) > state.excess / 2 and not setting.killed:
         return Cause.UNEVEN
     if scaler is None or setting.fault not in ("", "load"):
         return Cause.TOO_FEW
@@ -164,7 +181,7 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
     if cause is Cause.ON_THE_WAY and (advice := lost_requests_advice(context, [setting.workload])):
         return "they went to pods that were starting or stopping", advice
     if cause in (Cause.ON_THE_WAY, Cause.WAY_IN):
-        return "they never reached its pods", WAY_IN
+        return "they never reached its pods", WAY_IN if setting.faults else BLOCKED
     if cause is Cause.TOO_FEW and scaler is None and setting.fault == "load":
         return "it has no autoscaler", more
     return {
@@ -200,9 +217,9 @@ def explain(context: Context, cause: Cause, setting: Setting, spans: Sequence[Sp
         ),
         Cause.TOO_FEW: (_why_it_stays(scaler, most) if scaler and stays else "", more),
         Cause.UNEVEN: (
-            "some pods got more than their share",
-            "spread the requests evenly: kept connections, session affinity and traffic policy Local all favour "
-            f"some pods; or {more}",
+            "some pods were full while others had room",
+            "spread the requests evenly: new pods get none from kept connections or session affinity, and traffic "
+            f"policy Local favours pods that have a node to themselves; or {more}",
         ),
         Cause.STRATEGY: (
             "the rollout stops pods before their successors serve",

@@ -14,7 +14,7 @@ LISTED = 5
 """Workloads in the terminal and in Markdown."""
 LOST = (
     "Lost on the way: sent to a pod that was dead, starting or stopping. "
-    "If a crash or a lost node took that pod, they do not count against the budget."
+    "If an unplanned fault took that pod, they do not count against the budget."
 )
 _TITLES = {SPIKE: "spike", DAY: "whole day", ZONE: "zone lost"}
 

@@ -16,7 +16,7 @@ SAMPLES = SITUATIONS / "load"
 WEB = "Deployment/default/web"
 
 
-def request(name, edits=None, more="", load=None, nodes=None, **stated):
+def request(name, edits=None, more="", load=None, nodes=None, assumed=None, **stated):
     """Return the request for a sample. ``edits`` replace text; ``stated`` changes its entry, ``load`` all entries."""
     text = (SAMPLES / f"{name}.yaml").read_text(encoding="utf-8")
     for old, new in (edits or {}).items():
@@ -32,7 +32,7 @@ def request(name, edits=None, more="", load=None, nodes=None, **stated):
     return RunRequest(
         [Text("app.yaml", (text + more).encode())],
         choose_nodes(NodeOptions(**nodes)),
-        msgspec.structs.replace(settings, load=load),
+        msgspec.structs.replace(settings, load=load, defaults=settings.defaults | (assumed or {})),
     )
 
 

@@ -98,6 +98,12 @@ def _replay_on_files(file: Path, paths: Sequence[str], options: Mapping[str, Any
     """Run a scenario's steps on the current files, with the nodes that `kchaos run` would choose for them."""
     scenario = load_scenario(file)
     prepared, accepts = _prepare(paths, options, scenario.seed)
+    if scenario.inputs.get("load") and not prepared.system.load.targets:
+        raise InvalidScenario(
+            "it ran under load, but none is stated for these files, so a pass would prove nothing",
+            location=Location(str(file)),
+            hint="give the kchaos.yaml that has `load` with --config",
+        )
     found, gone = cases([CorpusEntry(str(file), "", scenario)], prepared.system)
     for why in gone.values():
         hint = "its steps refer to something that is not in these files; without --with it runs on its saved objects"

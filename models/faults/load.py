@@ -67,7 +67,7 @@ class _Stages:
 
 def _spike(cluster: Cluster, args: dict[str, Any]) -> Active:
     load, key = cluster.addon(UnderLoad), args["target"]
-    if load is None or not load.plan.reaches(key):
+    if load is None or key not in load_targets(SPIKE, load.plan):
         return Once({})
     return _Stages(cluster, load, spike_stages(key, load.plan.entries[key]), skip=False)
 

@@ -132,18 +132,21 @@ class UnderLoad(Addon):
 
     def _cores(self, arrived: Mapping[str, Arrivals]) -> dict[str, float]:
         """Return the cores that each serving pod can get: its node's, shared in proportion to need, up to its limit."""
-        needs: dict[str, list[tuple[str, float, float]]] = {}
+        needs: dict[str, list[tuple[str, str, float, float]]] = {}
         for workload, pool in self._pools.items():
             for pod, one in self._members[workload].items():
                 if one.serving:
                     need = min(arrived[workload].pods.get(pod, 0.0), pool.capacity(one.size.cores)) * pool.cpu_s
-                    needs.setdefault(one.node, []).append((pod, need, one.size.cores))
+                    needs.setdefault(one.node, []).append((workload, pod, need, one.size.cores))
         out: dict[str, float] = {}
         for node, pods in needs.items():
             stored = self._cluster.control.store.get("nodes", node) or {}
             has = milli(get(stored, "status", "allocatable", "cpu", default="0")) / 1000 or math.inf
-            needed = sum(need for _, need, _ in pods)
-            out |= {pod: min(limit, has * need / needed if need else has) for pod, need, limit in pods}
+            needed = sum(need for _, _, need, _ in pods)
+            for workload, pod, need, limit in pods:
+                own = sum(one[2] for one in pods if one[0] == workload)
+                # A workload can grow into all that the others leave free.
+                out[pod] = min(limit, need * max(has / needed, (has - needed + own) / own) if need else has)
         return out
 
     def _state(self, workload: str, to: Arrivals, capacities: Mapping[str, float]) -> State:

@@ -35,7 +35,7 @@ class Load(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     overload: Overload | None = None
     timeout_s: Seconds | None = None
     latency_budget_s: Seconds | None = None
-    error_budget: Annotated[float, msgspec.Meta(ge=0, le=1)] = 0.01
+    error_budget: Annotated[float, msgspec.Meta(ge=0, lt=1)] = 0.01
     metrics: dict[str, Follows] = {}
 
     @property

@@ -1,11 +1,15 @@
 """Mistakes in ``load`` are reported with their line, and never pass silently."""
 
+import subprocess
+import sys
+
 import pytest
 
 from kchaos.engine.inputs.settings import load_settings
 from kchaos.engine.pipeline import execute_verdict_only, prepare
 from kchaos.errors import InvalidScenario
-from tests.under_load import WEB, request
+from tests.properties.test_load import FIXED, INGRESS
+from tests.under_load import SAMPLES, WEB, request
 
 
 @pytest.mark.parametrize(
@@ -27,7 +31,7 @@ from tests.under_load import WEB, request
         ("latency_s: 0", "above 0"),
         ("latency_budget_s: 0.05", "no request can meet"),
         ("error_budget: 1%", "0.01"),
-        ("error_budget: 5", "1 or less"),
+        ("error_budget: 1", "0.01"),
         ("memory_per_request: 2MB", "2Mi"),
         ("metrics: {lag: wating}", "did you mean waiting"),
     ],
@@ -62,3 +66,29 @@ def test_too_many_pods_are_refused_before_the_boot():
 def test_default_nodes_have_room_for_the_maximum():
     large = {"256Mi": "20Gi"}
     assert prepare(request("maximum-too-low.healthy", large, requests_per_s=500)).booted.ready_before == {WEB: 10}
+
+
+def test_load_that_is_routed_to_nothing_is_no_pass():
+    lost = "{path: /b, pathType: Prefix, backend: {service: {name: wbe, port: {number: 80}}}}"
+    more, load = INGRESS.replace("paths: [", f"paths: [{lost}, "), {"shop.example": {"requests_per_s": 5}}
+    result = execute_verdict_only(request(FIXED, more=more, load=load)._replace(faults="none"))
+    assert result.verdict == "unknown" and "only 50 %" in result.reasons[0]
+
+
+def test_a_latency_budget_below_the_cpu_time_is_an_error():
+    result = execute_verdict_only(request(FIXED, requests_per_s=0.01, cpu_per_request_s=2)._replace(faults="none"))
+    assert [one.id for one in result.findings if "at least 1.9 s" in one.summary] == ["KC315"]
+
+
+@pytest.mark.slow
+def test_a_failure_is_replayed_with_its_load_or_not_at_all(tmp_path):
+    def kchaos(*arguments):
+        command = [sys.executable, "-m", "kchaos", *map(str, arguments)]
+        return subprocess.run(command, cwd=tmp_path, capture_output=True, check=False).returncode
+
+    app, twin, config = (SAMPLES / f"maximum-too-low{one}.yaml" for one in ("", ".healthy", ".kchaos"))
+    assert kchaos("run", app, "--config", config, "--faults", "none", "--out", "o", "--corpus", "none") == 1
+    (saved,) = tmp_path.glob("o/KC220*.scenario.json")
+    assert kchaos("replay", saved) == 1
+    assert kchaos("replay", saved, "--with", app) == 2
+    assert kchaos("replay", saved, "--with", twin, "--config", config) == 0

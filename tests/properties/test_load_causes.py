@@ -16,7 +16,8 @@ CAUSES = {
     "no room": ("add nodes", "spike-outruns-start", [SPIKE], {"nodes": {"nodes": 2, "node_size": "1/4Gi"}}),
     "no metric": ("a request", "cpu-hides-full-pods", [], {"edits": NO_CPU}),
     "memory": ("memory limit", FIXED, [], {"memory_per_request": "100Mi"}),
-    "too few": ("raise replicas", FIXED, [SPIKE], {}),
+    "too few": ("raise replicas", FIXED, [SPIKE], {"spike": {}}),
+    "uneven": ("kept connections", "spike-outruns-start", [SPIKE], {"assumed": {"keeps_connections": True}}),
 }
 
 

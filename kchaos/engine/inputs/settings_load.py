@@ -60,6 +60,8 @@ def _in_text(key: str, entry: dict[str, Any]) -> Iterator[Problem]:
         if isinstance(value, str) and name.endswith(("_s", "_budget")) and name in Load.__struct_fields__:
             unit = "seconds: 5 ms is 0.005" if name.endswith("_s") else "a share: 1 % is 0.01"
             yield name, f"{name} must be a number, not {value}", f"write {unit}"
+    if _is_rate(budget := entry.get("error_budget", 0)) and budget >= 1:
+        yield "error_budget", f"error_budget: {budget} would let every request fail", "write a share: 1 % is 0.01"
     for name, what in entry["metrics"].items() if isinstance(entry.get("metrics"), dict) else ():
         if what not in (known := get_args(Follows)):
             hint = did_you_mean(str(what), known, f"write one of {', '.join(known)}")

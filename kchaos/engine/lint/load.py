@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 from kchaos.engine.inputs.settings import Settings
 from kchaos.engine.simulation.boot import Boot, System
 from kchaos.hints import did_you_mean
+from kchaos.models.api.tree import get
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.autoscalers import autoscaler, metric_names
 from kchaos.models.entrance.routing import controller_workloads, hosts
 from kchaos.models.load.plan import Target, loadable, unstated_metrics
+from kchaos.models.load.pool import size_of
 from kchaos.models.load.stated import is_host
 from kchaos.models.manifests.notes import Note
 
+CFS_PERIOD_S = 0.1
+"""Within one period, a container may run faster than its limit."""
 _STATE = {"cpu": "cpu_per_request_s", "memory": "memory_per_request"}
 
 
@@ -23,6 +28,7 @@ def load_notes(settings: Settings, system: System, booted: Boot) -> Iterator[Not
 
     def note(key: str, level: str, text: str, hint: str, about: str) -> Note:
         at = settings.at(f'load["{key}"]')
+        text += f" ({hint})" if level == "unknown" else ""  # the reasons of a verdict are shown without advice
         return Note("KC315", level, at.file, at.line, text, hint, f"load/{about}")
 
     for key in plan.entries:
@@ -32,6 +38,9 @@ def load_notes(settings: Settings, system: System, booted: Boot) -> Iterator[Not
             hint = did_you_mean(same[0] if same else key, known, f"write one of {', '.join(known[:5])}")
             why = "no Ingress or HTTPRoute leads from it to a workload" if is_host(key) else "there is no such workload"
             yield note(key, "unknown", f"the load on {key} was not applied: {why}", hint, key)
+        elif (share := sum(one.shares.get(key, 0.0) for one in plan.targets.values())) < 0.999:
+            text = f"only {100 * share:.0f} % of the load on {key} is routed to a workload in these files"
+            yield note(key, "unknown", text, "add or correct the other backends, or state the load by path", key)
     stored = booted.image.store.tables.get("horizontalpodautoscalers", {}).values()
     for workload, target in plan.targets.items():
         key, hpas = list(target.shares)[-1], [one for one in stored if autoscaler(one).target == workload]
@@ -41,6 +50,10 @@ def load_notes(settings: Settings, system: System, booted: Boot) -> Iterator[Not
         silent = all({"requests_per_s", "spike"}.isdisjoint(settings.load[one]) for one in target.shares)
         if silent and workload not in controller_workloads(system.inputs):
             yield note(key, "unknown", f"the load on {key} has no rate", "add requests_per_s", f"{workload}/rate")
+        if (least_s := _least_latency_s(target)) > (target.stated.latency_budget_s or math.inf):
+            text = f"a request to {workload} takes at least {least_s:.3g} s, so it can't meet latency_budget_s"
+            hint = "raise the CPU limit or the budget, or correct cpu_per_request_s"
+            yield note(key, "error", text, hint, f"{workload}/latency")
         if _unlimited(target):
             text = f"nothing in the load on {key} limits what a pod can serve, so it is never overloaded"
             yield note(key, "info", text, "add cpu_per_request_s or concurrency", f"{workload}/unlimited")
@@ -56,6 +69,13 @@ def _how_to_state(metric: str) -> str:
     if metric in _STATE:
         return f"add {_STATE[metric]}"
     return f'add metrics: {{"{metric}": X}}, where X is requests, running, waiting, unfinished or busy_percent'
+
+
+def _least_latency_s(target: Target) -> float:
+    """Return how long the costliest sort of request takes in an idle pod."""
+    spec = get(target.obj, "spec", "template", "spec") or get(target.obj, "spec", default={})
+    cores = size_of(spec, None).cores if spec.get("containers") and not target.resized else math.inf
+    return max(one.cpu_per_request_s / cores - CFS_PERIOD_S for one in target.costs.values())
 
 
 def _unlimited(target: Target) -> bool:

@@ -22,6 +22,7 @@ from kchaos.models.apiserver.store import Store
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import job_of
+from kchaos.models.faults.load import LOAD, SPIKE, load_targets
 from kchaos.models.faults.objects import as_target, parse_object_target
 from kchaos.models.faults.symbolic_targets import OWNERS, Scope, check
 from kchaos.models.topology import NodeSpec
@@ -144,6 +145,9 @@ def _check_step(where: str, step: Step, kind: Kind[Cluster], scope: Scope) -> No
         args = kind.complete(step.args)
         if kind.target == "object":
             parse_object_target(target)
+        elif kind.target == LOAD:
+            if target not in scope[LOAD]:
+                raise InvalidScenario(f"no spike is stated for {target}", hint="add one to `load` in kchaos.yaml")
         elif kind.target == "member":
             if target not in scope["member"]:
                 raise InvalidScenario(f"no member {target} in this etcd", hint=f"write {', '.join(scope['member'])}")
@@ -174,7 +178,7 @@ def scope_of(system: System) -> Scope:
     return {
         **FIXED_TARGETS,
         "node": system.topology.possible_names,
-        "load": list(system.load.entries),
+        "load": load_targets(SPIKE, system.load),
         "zone": system.topology.zones,
         "master": [f"master-{index}" for index in range(system.topology.masters)],
         "client": [

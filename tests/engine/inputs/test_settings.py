@@ -342,11 +342,7 @@ def test_the_schema_is_valid_and_documented() -> None:
     jsonschema.Draft202012Validator.check_schema(found)
     page = (ROOT / "docs" / "reference" / "kchaos-yaml.md").read_text(encoding="utf-8")
     listed = [row.split("`")[1] for row in page.splitlines() if row.startswith("- `")]
-    assert sorted(listed) == sorted(
-        name
-        for one in ("Settings", "Accept", "Assumptions", "ApiCall", "WebhookTable", "Written")
-        for name in found["$defs"][one]["properties"]
-    )
+    assert sorted(listed) == sorted(name for one in found["$defs"].values() for name in one.get("properties", ()))
 
 
 def test_every_key_has_a_description() -> None:
