@@ -25,7 +25,14 @@ status: {allocatable: {cpu: "8", memory: 32Gi, pods: "110"}}
 """
 ANSWERS = re.findall(r"`kchaos run (.*?)`: \*\*(\w+)\*\*, (KC\d+)", PAGES["docs/sample-answers.md"])
 INSTALLING = ("README.md", "docs/install.md", "docs/tutorial.md", "CONTRIBUTING.md")
-RUNNING = ("docs/commands.md", "docs/etcd.md", "docs/on-etcd.md", "docs/conform.md", "docs/upgrades.md")
+RUNNING = (
+    "docs/commands.md",
+    "docs/etcd.md",
+    "docs/on-etcd.md",
+    "docs/conform.md",
+    "docs/upgrades.md",
+    "docs/node-autoscaling.md",
+)
 
 
 def shell(command, folder, codes=(0,), **env):
@@ -68,6 +75,12 @@ def test_every_page_with_commands_is_tested():
 def test_the_output_in_the_readme(project):
     (example,) = blocks("README.md", "console")
     assert_printed(example, shell(example.splitlines()[0].removeprefix("$ .venv/bin/"), project, (1,)))
+
+
+@pytest.mark.slow
+def test_the_example_of_nodes_that_grow(project):
+    (command,) = commands("docs/node-autoscaling.md")
+    assert "PASS" in shell(f"{command} --faults drain --budget 4", project)
 
 
 @pytest.mark.slow
