@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from kchaos.fix.edits import Op
 from kchaos.fix.recipes import (
     autoscalers,
     entrance,
@@ -185,9 +186,6 @@ def _added_pods(option: Option, scene: Scene) -> int:
     total = 0
     for edit in option.edits:
         obj = scene.obj(edit.object)
-        if (
-            edit.path in (("spec", "replicas"), ("spec", "minReplicas"), ("spec", "minReplicaCount"))
-            and obj is not None
-        ):
+        if edit.op is Op.SET and edit.path[1:] in (("replicas",), ("minReplicas",), ("minReplicaCount",)):
             total += int(edit.value) - int(get(obj, "spec", str(edit.path[-1]), default=1))
     return total

@@ -26,6 +26,7 @@ from kchaos.fix.trial import Attempt, BudgetSpent, Lab, Meter
 from kchaos.fix.weakness import Option, Scene, Weakness
 from kchaos.models.datastores import stores
 from kchaos.models.manifests.load import load
+from kchaos.properties.load_causes import SMALLEST
 
 SECONDS = 120.0
 """How long the search may take."""
@@ -94,7 +95,8 @@ def suggest(
 def _left(base: Attempt, found: Outcome, lab: Lab, question: RunRequest) -> ChangeResult:
     """Return how far the search got, and what is left."""
     best = found.best
-    advice = {one.fingerprint: one.advice for one in best.findings}
+    instead = " (a larger --budget lets the search go on)" if found.stopped == "budget" else ""
+    advice = {one.fingerprint: one.advice.replace(f" ({SMALLEST})", instead) for one in best.findings}
     lines = [
         f"{one.rule} {one.object}: "
         f"{one.summary}{_why_no_second_pod(one, best.draft) or _by_hand(advice.get(one.fingerprint, ''))}"

@@ -106,6 +106,11 @@ def test_a_quota_holds_the_surge_and_other_workloads() -> None:
     assert specs(draft, edits) == [{"hard": {"pods": 50, "requests.memory": "8Gi"}}]
 
 
+def test_replicas_are_left_to_the_autoscaler() -> None:
+    draft = draft_of(workload("  replicas: 2\n") + keda())
+    assert draft.with_edits(first_option(draft, "KC224")).texts["a.yaml"] == workload() + keda()
+
+
 def test_a_database_gets_no_more_pods() -> None:
     assert may_grow(W, Scene(draft_of(workload()).objects, {}))
     assert not may_grow(W, Scene(draft_of(workload(image="mysql:8")).objects, {}))

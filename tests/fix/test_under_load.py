@@ -141,3 +141,10 @@ def test_every_report_tells_the_minimum_and_the_hours(capfd: pytest.CaptureFixtu
         assert "4 is the smallest replicas that survives" in text and "3 fails without any fault" in text
         assert "48 → 96 pod-hours and 144 → 144 node-hours" in text
     assert json.loads(Path("out/result.json").read_bytes())["change"]["pod_hours"] == [48, 96]
+
+
+def test_a_search_that_ran_out_does_not_advise_itself() -> None:
+    copy("cpu-hides-full-pods")
+    asked = level1("none")
+    (left,) = suggest(asked, execute(asked), FixLocations()).left
+    assert "a larger --budget" in left and "--fix" not in left
