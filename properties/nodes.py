@@ -132,7 +132,8 @@ class _Evictions(FreshViewMonitor):
         marks = labels(entry.obj)
         zone = f"{marks.get(REGION, '')}/{marks.get(ZONE, '')}"
         last, other = self._tainted.get(zone, (-TAINT_INTERVAL_S - entry.t, ""))
-        if entry.t - last < TAINT_INTERVAL_S and other != entry.key:
+        late_s = MAX_LAG_S if self.context.facts.get("noise") else 0.0  # the earlier write may have been held up
+        if entry.t - last < TAINT_INTERVAL_S - late_s and other != entry.key:
             text = (
                 f"was tainted NoExecute {entry.t - last:.1f} s after {other} of the same zone; "
                 "the limit is one node per 10 s"

@@ -56,6 +56,7 @@ from kchaos.errors import InvalidScenario
 from kchaos.models.api.ids import object_id
 from kchaos.models.autoscalers import keda_autoscalers
 from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.load import DAY, SPIKE, load_targets
 from kchaos.models.load.plan import fully_grown, plan_of
 from kchaos.models.manifests.load import Loaded, load
 from kchaos.models.manifests.notes import Note
@@ -208,6 +209,11 @@ def _planned(request: RunRequest, system: System, booted: Boot) -> tuple[Sweep, 
     chosen = parse_faults(request.faults, kinds)
     if request.only_corpus:
         return Sweep((), ()), None
+    if chosen and set(chosen) <= {SPIKE, DAY} and not any(load_targets(name, system.load) for name in chosen):
+        raise InvalidScenario(
+            f"{chosen[0]} has nothing to play: no workload has a {'spike' if chosen[0] == SPIKE else 'curve'}",
+            hint="state one under `load` in kchaos.yaml, for a workload or host of these files",
+        )
     if request.triggers:
         plan = plan_triggers(system, booted, request.faults)
     else:

@@ -92,3 +92,8 @@ def test_a_failure_is_replayed_with_its_load_or_not_at_all(tmp_path):
     assert kchaos("replay", saved) == 1
     assert kchaos("replay", saved, "--with", app) == 2
     assert kchaos("replay", saved, "--with", twin, "--config", config) == 0
+
+
+def test_asking_only_for_a_spike_that_is_not_stated_is_refused():
+    with pytest.raises(InvalidScenario, match="no workload has a spike"):
+        execute_verdict_only(request(FIXED)._replace(faults="load-spike"))

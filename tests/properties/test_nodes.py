@@ -121,6 +121,15 @@ def two_nodes_of_a_zone_at_once(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     return about(history.end(), "KC041")
 
 
+@CASES.bug("KC041", "eviction rate")
+def two_nodes_closer_than_noise_explains(bad: bool, patch: pytest.MonkeyPatch) -> Found:
+    history = History(*(node(f"node-{index}") for index in (1, 2, 3)), facts={"noise": True})
+    history.put(_tainted("node-1"), by=BY)
+    history.wait(1.0 if bad else 8.0)
+    history.put(_tainted("node-2"), by=BY)
+    return about(history.end(), "KC041")
+
+
 @CASES.bug("KC041", "all zones down")
 def tainted_though_no_node_is_up(bad: bool, patch: pytest.MonkeyPatch) -> Found:
     history = History(node("node-1"), node("node-2"))

@@ -31,7 +31,7 @@ import msgspec
 from kchaos.engine.inputs.property_rules import IDENT
 from kchaos.engine.inputs.settings_calls import call_error, call_schema, operation_error, operation_schema
 from kchaos.engine.inputs.settings_docs import add_descriptions
-from kchaos.engine.inputs.settings_load import KEY, check_load, load_schema
+from kchaos.engine.inputs.settings_load import KEY, check_load_entries, load_schema
 from kchaos.engine.inputs.settings_properties import Written, declarations, property_schema
 from kchaos.engine.inputs.settings_types import QUANTITY, at_field, convert
 from kchaos.errors import InvalidScenario, Location
@@ -194,6 +194,7 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
         if "kubernetes" in value
         else value
     )
+    check_load_entries(value.get("load"), where, node)
     settings = convert(value, Settings, where, node, "")
     declared = declarations(
         settings.properties,
@@ -210,8 +211,6 @@ def _settings(value: Any, where: str, node: Any) -> SettingsFile:
                 f"not a workload: {key}", location=at_field(where, node, f"workloads.{key}"), hint=hint
             )
         _check_assumptions(entry, where, node, f"workloads.{key}")
-    for key, entry in settings.load.items():
-        check_load(key, entry, where, node)
     for key in settings.custom_resources:
         if re.fullmatch(CUSTOM, key) is None:
             at, group, kind = (

@@ -20,9 +20,17 @@ Problem = tuple[str, str, str]
 """The field, what is wrong, and what to write."""
 
 
-def check_load(key: str, entry: dict[str, Any], where: str, node: Any) -> None:
+def check_load_entries(load: Any, where: str, node: Any) -> None:
     """Raise InvalidScenario, with line and hint, if an entry can't be used."""
+    for key, entry in load.items() if isinstance(load, dict) else ():
+        _check_entry(str(key), entry, where, node)
+
+
+def _check_entry(key: str, entry: Any, where: str, node: Any) -> None:
     prefix = f'load["{key}"]'
+    if not isinstance(entry, dict):
+        hint = "write for example default/web: {requests_per_s: 100, cpu_per_request_s: 0.005}"
+        raise InvalidScenario(f"the load on {key} must be a mapping", location=at_field(where, node, prefix), hint=hint)
     if isinstance(entry.get("spike"), dict):
         check_keys(entry["spike"], Spike, where, node, f"{prefix}.spike.")
     found = next(_in_text(key, entry), None) or next(
