@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kchaos.models import cluster
+from kchaos.models import machines
 from kchaos.models.network import audit, compiler, hops, records
 from kchaos.models.network.overlay import Lease
 from kchaos.models.network.proxy import Proxy
@@ -42,12 +42,12 @@ def overlay_agents_do_not_repair(patch: Patch) -> None:
 @MUTANTS.caught_by("KC051", CONNECTED, "none")
 def two_nodes_share_addresses(patch: Patch) -> None:
     """Pod subnets are disjoint."""
-    lease = cluster.new_lease
+    lease = machines.new_lease
 
     def half(node: str, index: int) -> Lease:
         return lease(node, index)._replace(subnet="10.244.0.128/25") if index == 1 else lease(node, index)
 
-    patch.setattr(cluster, "new_lease", half)
+    patch.setattr(machines, "new_lease", half)
 
 
 @MUTANTS.caught_by("KC052", CONNECTED, "stale-fdb")

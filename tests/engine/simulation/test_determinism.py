@@ -102,3 +102,22 @@ def test_seeds_differ() -> None:
     system = system_of(TEXT)
     digests = {run(system, boot(system, seed), Scenario(seed=seed)).run.digest for seed in range(3)}
     assert len(digests) == 3
+
+
+UNDER_LOAD = """
+from tests.properties.test_load import INGRESS, SPIKE, ZONE
+from tests.under_load import one, prepare, request
+prepared = prepare(request("nodes-come-late", more=INGRESS, overload="slower"))
+print(one(prepared.system, SPIKE, ZONE, booted=prepared.booted).run.digest)
+"""
+
+
+@pytest.mark.slow
+def test_load_and_autoscalers_do_not_depend_on_the_hash_seed() -> None:
+    first, second = (
+        subprocess.check_output(
+            [sys.executable, "-c", UNDER_LOAD], cwd=ROOT, env={**os.environ, "PYTHONHASHSEED": seed}
+        )
+        for seed in "12"
+    )
+    assert first == second and first.strip()
