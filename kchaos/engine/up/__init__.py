@@ -1,0 +1,1 @@
+"""Runs a cluster in real time behind the HTTP layer."""

@@ -1,0 +1,39 @@
+"""What the HTTP layer needs of the cluster behind it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from kchaos.models.api.request import Request
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.watchcache import Change
+from kchaos.models.containers.access import Containers
+from kchaos.models.rest.catalog import Catalog
+
+
+class Backend(Protocol):
+    """A running cluster. All methods are called on the HTTP layer's event loop, and all timestamps are real time."""
+
+    @property
+    def catalog(self) -> Catalog:
+        """Return the kinds that are served now."""
+
+    @property
+    def containers(self) -> Containers:
+        """Return the access to logs, commands and ports. The caller must have had the request authorised."""
+
+    async def request(self, request: Request) -> Obj:
+        """Send a request to an API server as a message, and return the answer. Raises ApiError."""
+
+    def watch(
+        self,
+        request: Request,
+        opened: Callable[[], None],
+        events: Callable[[list[Change]], None],
+        ended: Callable[[Obj | None], None],
+    ) -> Callable[[], None]:
+        """Open a watch, and return a function that closes it.
+
+        ``ended`` gets a Status or None. Before ``opened`` that is the answer to the request, after it the last event.
+        """

@@ -1,0 +1,1 @@
+"""The admission chain of a served cluster, in the order of the real server."""

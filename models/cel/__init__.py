@@ -1,0 +1,1 @@
+"""CEL as Kubernetes extends it, for validation rules and admission policies."""

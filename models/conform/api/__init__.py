@@ -1,0 +1,1 @@
+"""Recorded API requests: their format, and how answers are compared."""

@@ -1,0 +1,1 @@
+"""What simulated containers answer: logs, commands, ports and resource usage."""

@@ -1,0 +1,1 @@
+"""CustomResourceDefinitions and their objects: structural schemas, pruning, defaults and validation."""

@@ -1,0 +1,1 @@
+"""Field management: managedFields and server-side apply."""

@@ -1,0 +1,1 @@
+"""What is known about each served kind: its names and schema, discovery, OpenAPI and typed decoding."""

@@ -1,0 +1,1 @@
+"""What a cluster needs beyond a simulation when real clients use it."""

@@ -1,0 +1,1 @@
+"""What each kind does differently when it is served: defaults, reset fields, validation and conversion."""
