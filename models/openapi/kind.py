@@ -34,6 +34,8 @@ class Kind:
     """The CustomResourceDefinition of a custom resource."""
     version_spec: Obj | None = None
     """The entry for this version in the definition's ``spec.versions``."""
+    storage_hash: str = ""
+    """The ``storageVersionHash`` of a built-in kind that is stored."""
 
     @property
     def api_version(self) -> str:

@@ -1,0 +1,48 @@
+"""The kinds that Kubernetes 1.34 serves without any CustomResourceDefinition, generated from its discovery."""
+
+from __future__ import annotations
+
+from functools import cache
+
+from kchaos.models.api.resources import BY_PLURAL, Resource
+from kchaos.models.openapi.data import read
+from kchaos.models.openapi.kind import Kind, Subresource
+
+_WITH_GENERATION = frozenset({"flowschemas", "prioritylevelconfigurations", "resourceslices"})
+"""Among the kinds that simulations do not know, those that count generations. Discovery does not tell."""
+
+
+@cache
+def builtin_kinds() -> tuple[Kind, ...]:
+    """Return every built-in kind in every served version, in the order of discovery."""
+    out = []
+    for group, version, kind, plural, singular, namespaced, verbs, short, categories, digest, below in read("kinds"):
+        own = f"{group}/{version}" if group else version
+        subresources = {
+            name: Subresource(name, other or own, answer, tuple(allowed.split()))
+            for name, other, answer, allowed in below
+        }
+        counts = BY_PLURAL[plural].has_generation if plural in BY_PLURAL else plural in _WITH_GENERATION
+        resource = Resource(
+            group,
+            version,
+            kind,
+            plural,
+            namespaced,
+            has_status="status" in subresources,
+            has_generation=counts,
+            scale="scale" in subresources,
+            short=tuple(short.split()),
+        )
+        out.append(
+            Kind(
+                resource,
+                singular,
+                tuple(verbs.split()),
+                plural,
+                tuple(categories.split()),
+                subresources,
+                storage_hash=digest,
+            )
+        )
+    return tuple(out)
