@@ -9,24 +9,12 @@ from typing import Any
 import click
 import msgspec
 
+from kchaos.commands.story_files import story_files
 from kchaos.engine.support.output import terminal_safe, write_atomically
 from kchaos.errors import InvalidScenario, KchaosError, Location
 from kchaos.models.conform.judge import Fact, judge
 from kchaos.models.conform.network.stories import failed_facts, is_network, judge_network, name_of
 from kchaos.models.conform.stories import run_story
-
-
-def _stories(paths: tuple[str, ...]) -> list[Path]:
-    out: list[Path] = []
-    for one in paths:
-        path = Path(one)
-        if path.is_dir():
-            out += sorted(path.rglob("*.json"))
-        elif path.is_file():
-            out.append(path)
-        else:
-            raise InvalidScenario("no such file or folder", location=Location(one))
-    return out
 
 
 def _read(path: Path) -> dict[str, Any] | None:
@@ -72,7 +60,7 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | Non
     written: dict[str, Path] = {}
     groups: dict[str, list[int]] = {}
     stories: list[dict[str, Any]] = []
-    for path in _stories(paths):
+    for path in story_files(paths, ".json"):
         story = _read(path)
         if story is None:
             continue
@@ -115,7 +103,7 @@ def conform(paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | Non
             "no story in these paths",
             hint=(
                 "give recorded story files: JSON with story, cluster, and facts or pods; "
-                "or recordings of the node network"
+                "or recordings of the node network; recorded API requests (.jsonl) need --server self"
             ),
         )
     held, of = sum(t[0] for t in groups.values()), sum(t[1] for t in groups.values())
