@@ -1,0 +1,79 @@
+"""Who is asking, and their requests to the cluster.
+
+Sources: k8s.io/apiserver/pkg/endpoints/filters/{authentication,impersonation}.go, server/filters/timeout.go.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import unquote
+
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.request import Identity, Impersonation, Request
+from kchaos.models.api.tree import Obj
+from kchaos.models.security.authentication import ANONYMOUS, Credential
+from kchaos.models.security.tokens import credential_of
+from kchaos.server.answers import TextError
+from kchaos.server.backend import Backend
+from kchaos.server.exchange import Exchange
+
+_EXTRA = "impersonate-extra-"
+_UNPROVEN: Identity = ANONYMOUS
+"""The credential decides who is asking. Should anything look at the request before that, it finds nobody."""
+
+
+class Caller:
+    """Makes the requests of one exchange."""
+
+    __slots__ = ("backend", "credential", "exchange", "impersonation")
+
+    def __init__(self, backend: Backend, exchange: Exchange) -> None:
+        self.backend = backend
+        self.exchange = exchange
+        headers = exchange.headers
+        self.credential: Credential = credential_of(
+            headers.get("authorization", ""), exchange.link.certificate(), headers.get("sec-websocket-protocol", "")
+        )
+        self.impersonation = _impersonation(exchange.impersonation) if exchange.impersonation else None
+
+    def request(
+        self, verb: str, resource: str, namespace: str, name: str, subresource: str, body: Any, options: Obj
+    ) -> Request:
+        """Return a request in the caller's name."""
+        return Request(
+            verb, resource, namespace, name, subresource, body, options, _UNPROVEN, self.credential, self.impersonation
+        )
+
+    async def authorise_path(self) -> None:
+        """Raise 401 or 403 unless the caller may use the path, which is not that of a resource."""
+        exchange = self.exchange
+        options = {
+            "authorise_only": True,
+            "path": exchange.path,
+            "api_version": "",
+            "query": exchange.query,
+            "user_agent": exchange.headers.get("user-agent", ""),
+            "warnings": [],
+            "reply": {},
+        }
+        await self.backend.request(self.request(exchange.method.lower(), "", "", "", "", None, options))
+
+    def worded(self, error: ApiError) -> ApiError:
+        """Return an error as it is sent: that of impersonating without a user is plain text."""
+        if error.code == 500 and self.impersonation is not None and not self.impersonation.user:
+            return TextError.internal(self.exchange.target, error.message)
+        return error
+
+
+def _impersonation(headers: list[tuple[str, str]]) -> Impersonation | None:
+    user, uid = (
+        next((value for name, value in headers if name == f"impersonate-{one}"), "") for one in ("user", "uid")
+    )
+    groups = tuple(value for name, value in headers if name == "impersonate-group")
+    extra: dict[str, list[str]] = {}
+    for name, value in headers:
+        if name.startswith(_EXTRA):
+            extra.setdefault(unquote(name.removeprefix(_EXTRA)), []).append(value)
+    if not (user or uid or groups or extra):
+        return None
+    return Impersonation(user, groups, uid, tuple((key, tuple(values)) for key, values in extra.items()))

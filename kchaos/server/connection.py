@@ -1,0 +1,335 @@
+"""One client connection: uvicorn's protocol, with limits, client certificates and upgrades of any kind.
+
+Requests go to the handler as an ``Exchange`` and not through ASGI, which has none of these three and would
+take a third of the time that a request may cost.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import re
+import ssl
+import time
+import uuid
+from collections import deque
+from collections.abc import Awaitable, Callable
+from email.utils import formatdate
+from typing import Any
+
+import httptools
+from uvicorn.config import Config
+from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
+from uvicorn.server import ServerState
+
+from kchaos.models.api.errors import ApiError, too_many_requests
+from kchaos.models.security.authentication import Certificate
+from kchaos.server.answers import send_error
+from kchaos.server.exchange import BAD_ESCAPE, TEXT, Exchange
+from kchaos.server.limits import BODY_BYTES, Limits
+
+log = logging.getLogger("kchaos.server")
+Handler = Callable[[Exchange], Awaitable[None]]
+_METHOD = re.compile(rb"[A-Za-z]{1,32}(?= /)")
+_ABSOLUTE = re.compile(r"https?://[^/?]*")
+_DISCARDED_BYTES = 64 * 1024 * 1024
+"""A body that is too large is read to its end up to here, because most clients look at the answer only then."""
+
+
+class Site:
+    """What the connections of one server share."""
+
+    def __init__(self, handler: Handler, limits: Limits) -> None:
+        self.handler = handler
+        self.limits = limits
+        self.config = Config(handler, ws="none", interface="asgi3", log_config=None, proxy_headers=False)
+        self.state = ServerState()
+        self.held_bytes = 0
+        self.answers = 0
+        self.audit_prefix = str(uuid.uuid4())[:24]
+        self.tick()
+
+    def tick(self) -> None:
+        """Read the clocks, which requests are spared, and drop the connections whose time is up."""
+        self.now_s = time.monotonic()
+        self.date = formatdate(usegmt=True)
+        for connection in self.connections():
+            if min(connection.read_by_s, connection.write_by_s) < self.now_s:
+                connection.transport.abort()
+
+    def connections(self) -> list[Connection]:
+        """Return the open connections."""
+        return [one for one in self.state.connections if isinstance(one, Connection)]
+
+
+class _BadRequestError(Exception):
+    """A request that the parser takes and Go does not."""
+
+
+class Connection(HttpToolsProtocol):
+    """Reads requests and runs the handler on them, one after another."""
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site.config, site.state, {})
+        self.site = site
+        self.read_by_s = site.now_s + site.limits.head_s
+        self.write_by_s = math.inf
+        self._fields: dict[str, str] = {}
+        self._impersonation: list[tuple[str, str]] | None = None
+        self._other_method = ""
+        self._in_message = False
+        self._message_bytes = 0
+        self._held_bytes = 0
+        self._arriving: Exchange | None = None
+        self._body = bytearray()
+        self._waiting: deque[Exchange] = deque()
+        self._current: Exchange | None = None
+        self._task: asyncio.Task[None] | None = None
+        self._raw: asyncio.StreamReader | None = None
+        self._deaf = False
+        self._peer: tuple[Certificate, float, float] | None = None
+
+    # -- the transport's calls -----------------------------------------------------------------------------------------
+
+    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
+        """Note who has connected."""
+        super().connection_made(transport)
+        peer = transport.get_extra_info("peercert")
+        self._peer = _read_certificate(peer) if peer else None
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Stop working for a client that has gone."""
+        super().connection_lost(exc)
+        self._release()
+        self._waiting.clear()
+        self._arriving, self._body = None, bytearray()
+        if self._task is not None:
+            self._task.cancel()
+
+    def pause_writing(self) -> None:
+        """Give the client some time to read."""
+        super().pause_writing()
+        self.write_by_s = self.site.now_s + self.site.limits.request_s
+
+    def resume_writing(self) -> None:
+        """Go on with a stream."""
+        super().resume_writing()
+        self.write_by_s = math.inf
+        if self._current is not None and self._current.on_writable is not None:
+            self._current.on_writable()
+
+    def data_received(self, data: bytes) -> None:
+        """Parse what has arrived."""
+        if self._raw is not None:
+            self._raw.feed_data(data)
+            return
+        if self._deaf:
+            return
+        at_start = not self._in_message
+        self._held_bytes += len(data)
+        self.site.held_bytes += len(data)
+        try:
+            self.parser.feed_data(data)
+        except httptools.HttpParserUpgrade as upgrade:
+            self._raw = asyncio.StreamReader()
+            self._raw.set_transport(self.transport)
+            self._raw.feed_data(data[upgrade.args[0] :])
+        except httptools.HttpParserInvalidMethodError:
+            self._unknown_method(data if at_start and self._current is None else b"")
+        except httptools.HttpParserError as error:
+            if isinstance(error, httptools.HttpParserCallbackError) and not isinstance(
+                error.__context__, _BadRequestError
+            ):
+                log.exception("reading a request failed")
+            self._refuse(400, "400 Bad Request")
+        else:
+            if self._in_message:
+                self._check_unfinished(len(data))
+
+    # -- the parser's calls --------------------------------------------------------------------------------------------
+
+    def on_message_begin(self) -> None:
+        """Begin a request."""
+        self.url = b""
+        self._fields = {}
+        self._in_message = True
+        self._message_bytes = 0
+        if self._current is None:
+            self.read_by_s = self.site.now_s + self.site.limits.head_s
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        """Note a header. Trailers are left out: they must not change who is asking."""
+        if self._arriving is not None:
+            return
+        key, text = name.decode().lower(), value.decode(errors="replace").rstrip(" \t")
+        fields = self._fields
+        fields[key] = f"{fields[key]}, {text}" if key in fields else text
+        if key.startswith("impersonate-"):
+            if self._impersonation is None:
+                self._impersonation = []
+            self._impersonation.append((key, text))
+
+    def on_headers_complete(self) -> None:
+        """Make the exchange, and wait for its body."""
+        parser, fields = self.parser, self._fields
+        target = self.url.decode(errors="replace")
+        if not target.startswith("/") and (absolute := _ABSOLUTE.match(target)):
+            target = target[absolute.end() :] or "/"
+        if "%" in target and BAD_ESCAPE.search(target.partition("?")[0]):
+            raise _BadRequestError
+        method = self._other_method or parser.get_method().decode()
+        exchange = self._arriving = Exchange(self, method, target, fields, parser.get_http_version() == "1.1")
+        exchange.impersonation, self._impersonation, self._other_method = self._impersonation, None, ""
+        if parser.should_upgrade():
+            if fields.get("content-length", "0") != "0" or "transfer-encoding" in fields:
+                raise _BadRequestError  # the parser would skip the body
+            exchange.upgrade, exchange.keep_alive = fields.get("upgrade", "").lower(), False
+        elif not parser.should_keep_alive():
+            exchange.keep_alive = False
+        if self._current is None:
+            self.read_by_s = self.site.now_s + self.site.limits.request_s
+            if "expect" in fields and fields["expect"].lower() == "100-continue":
+                self.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+
+    def on_body(self, body: bytes) -> None:
+        """Collect the body, up to the limit."""
+        exchange = self._arriving
+        assert exchange is not None
+        if exchange.too_large or len(self._body) + len(body) > BODY_BYTES:
+            exchange.too_large = True
+            self._body.clear()
+        else:
+            self._body += body
+
+    def on_message_complete(self) -> None:
+        """Run the request, or queue it behind the one that is running."""
+        exchange = self._arriving
+        assert exchange is not None
+        exchange.body = bytes(self._body)
+        self._body.clear()
+        self._arriving, self._in_message = None, False
+        if self._current is None:
+            self._start(exchange)
+        else:
+            self._waiting.append(exchange)
+            self.flow.pause_reading()
+
+    # -- the exchange's calls ------------------------------------------------------------------------------------------
+
+    @property
+    def congested(self) -> bool:
+        """Return whether the client has yet to take what was written."""
+        return self.flow.write_paused
+
+    async def drain(self) -> None:
+        """Wait until the connection is not congested."""
+        if self.flow.write_paused:
+            await self.flow.drain()
+
+    def certificate(self) -> Certificate | None:
+        """Return the client's certificate. It is valid for ever or never, as the cluster's clock is not ours."""
+        if self._peer is None:
+            return None
+        certificate, from_s, until_s = self._peer
+        if from_s <= time.time() <= until_s:
+            return certificate
+        return Certificate(certificate.common_name, certificate.organizations, not_after=-math.inf)
+
+    def common_headers(self, audit_id: str | None) -> str:
+        """Return the header lines that every answer has."""
+        site = self.site
+        site.answers += 1
+        audit_id = audit_id or f"{site.audit_prefix}{site.answers:012x}"
+        return f"Audit-Id: {audit_id}\r\nCache-Control: no-cache, private\r\nDate: {site.date}\r\n"
+
+    def raw_reader(self) -> asyncio.StreamReader:
+        """Return what the client sends after a request for an upgrade."""
+        assert self._raw is not None, "the client has not asked for an upgrade"
+        return self._raw
+
+    # -- running requests ----------------------------------------------------------------------------------------------
+
+    def _start(self, exchange: Exchange) -> None:
+        self._current = exchange
+        self.read_by_s = math.inf
+        self._task = self.loop.create_task(self._run(exchange))
+        self.tasks.add(self._task)
+        self._task.add_done_callback(self.tasks.discard)
+
+    async def _run(self, exchange: Exchange) -> None:
+        site = self.site
+        try:
+            if len(self.connections) > site.limits.connections:
+                exchange.keep_alive = False
+                message = f"Too many connections: this server takes {site.limits.connections}, please try again later."
+                send_error(exchange, too_many_requests(message, retry_after_s=1))
+            else:
+                await site.handler(exchange)
+        except Exception as error:
+            log.exception("%s %r failed", exchange.method, exchange.path)
+            if not exchange.started:
+                send_error(exchange, _internal_error(error))
+        if self.flow.write_paused and exchange.finished:
+            await self.flow.drain()  # or the answers to a client that only writes would pile up
+        self._current = self._task = None
+        self._release()
+        self.read_by_s = site.now_s + site.limits.idle_s
+        if not (exchange.finished and exchange.keep_alive) or (self._deaf and not self._waiting):
+            self._deaf = True
+            self.transport.close()
+        elif self._waiting:
+            self._start(self._waiting.popleft())
+        else:
+            self.flow.resume_reading()
+
+    def _release(self) -> None:
+        self.site.held_bytes -= self._held_bytes
+        self._held_bytes = 0
+
+    # -- refusing ------------------------------------------------------------------------------------------------------
+
+    def _unknown_method(self, data: bytes) -> None:
+        """Parse a request again with a method that the parser knows, since Go routes any method."""
+        method = _METHOD.match(data)
+        if method is None or self._other_method:
+            self._refuse(400, "400 Bad Request")
+            return
+        self._other_method = method[0].decode()
+        self.parser = httptools.HttpRequestParser(self)
+        self.data_received(b"REPORT" + data[method.end() :])
+
+    def _check_unfinished(self, received: int) -> None:
+        limits, exchange = self.site.limits, self._arriving
+        self._message_bytes += received
+        if exchange is None and self._message_bytes > limits.head_bytes:
+            self._refuse(431, "431 Request Header Fields Too Large")
+        elif self._message_bytes > _DISCARDED_BYTES:
+            self._refuse(413, "413 Request Entity Too Large")
+        elif self.site.held_bytes > limits.held_bytes:
+            self._refuse(429, "Too many requests, please try again later.\n")
+
+    def _refuse(self, code: int, text: str) -> None:
+        """Stop reading. Answer in plain text, as Go's HTTP server does, unless another answer is under way."""
+        self._deaf = True
+        self._arriving, self._body, self._fields = None, bytearray(), {}
+        if self._current is None:
+            self._release()
+            exchange = Exchange(self, "GET", "/", {}, chunked=False)
+            if code == 429:
+                exchange.add_header("Retry-After", "1")
+            exchange.respond(code, TEXT, text.encode())
+            self.transport.close()
+
+
+def _internal_error(error: Exception) -> ApiError:
+    cause = f"{type(error).__name__}: {error}".encode(errors="replace").decode()
+    return ApiError("InternalError", f"Internal error occurred: {cause}", {"causes": [{"message": cause}]})
+
+
+def _read_certificate(peer: dict[str, Any]) -> tuple[Certificate, float, float]:
+    subject = [pair for part in peer["subject"] for pair in part]
+    user = dict(subject).get("commonName", "")
+    groups = tuple(value for name, value in subject if name == "organizationName")
+    from_s, until_s = (ssl.cert_time_to_seconds(peer[end]) for end in ("notBefore", "notAfter"))
+    return Certificate(user, groups, not_before=-math.inf), from_s, until_s

@@ -1,0 +1,85 @@
+"""Objects and lists in the form that the client asked for: as they are, as a Table, or their metadata alone.
+
+Source: k8s.io/apiserver/pkg/endpoints/handlers/response.go.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+
+from kchaos.models.api.errors import ApiError, bad_request
+from kchaos.models.api.gotext import quote
+from kchaos.models.api.tree import Obj
+from kchaos.models.openapi.kind import Kind
+from kchaos.server.answers import SLICE
+from kchaos.server.exchange import Exchange
+from kchaos.server.negotiation import METADATA, METADATA_LIST, TABLE, Form
+
+_PACKAGES = {"": "core", "events.k8s.io": "core", "flowcontrol.apiserver.k8s.io": "flowcontrol"}
+
+
+def included_object(exchange: Exchange, form: Form) -> str:
+    """Return what each row of a Table holds of its object. Raises 400."""
+    include = exchange.parameter("includeObject") if form.kind == TABLE else ""
+    if include not in ("", "Metadata", "Object", "None"):
+        problem = f"Invalid value: {quote(include)}: must be 'Metadata', 'Object', 'None', or empty"
+        raise bad_request(f"Unable to convert to Table as requested: includeObject: {problem}")
+    return include or "Metadata"
+
+
+def convert(kind: Kind, form: Form, obj: Obj, include: str, headers: bool = True) -> Obj:
+    """Return one object in a form. Raises 406 for the form of a list."""
+    if not form.kind or (obj.get("kind") == "Status" and obj.get("apiVersion") == "v1"):
+        return obj
+    if form.kind == METADATA_LIST:
+        problem = f"the requested object is not a list ({_go_type(kind, obj['kind'], False)})"
+        raise ApiError("NotAcceptable", f"you requested {METADATA_LIST}, but {problem}", code=406)
+    return _table(kind, form, obj, include, headers) if form.kind == TABLE else _metadata(form, obj)
+
+
+def convert_list(kind: Kind, form: Form, listed: Obj, include: str) -> tuple[Obj, str, Iterator[list[Obj]]]:
+    """Return a list in a form: without its items, their key, and the items in slices. Raises 406."""
+    if form.kind == METADATA:
+        problem = f"the requested object is a list ({_go_type(kind, listed['kind'], True)})"
+        raise ApiError("NotAcceptable", f"you requested {METADATA}, but {problem}", code=406)
+    items = listed["items"] or []
+    slices = (items[at : at + SLICE] for at in range(0, len(items), SLICE))
+    shell = {name: value for name, value in listed.items() if name != "items"}
+    if form.kind == TABLE:
+        table = _table(kind, form, {**shell, "items": []}, include, True)
+        del table["rows"]
+        return table, "rows", (_table(kind, form, {**shell, "items": some}, include, False)["rows"] for some in slices)
+    if form.kind == METADATA_LIST:
+        shell = {"kind": METADATA_LIST, "apiVersion": form.api_version, "metadata": listed["metadata"]}
+        return shell, "items", ([_metadata(form, one) for one in some] for some in slices)
+    return shell, "items", slices if kind.definition is not None else (list(map(_untyped, some)) for some in slices)
+
+
+def _untyped(obj: Obj) -> Obj:
+    item = obj.copy()
+    item.pop("kind", None)
+    item.pop("apiVersion", None)
+    return item
+
+
+def _metadata(form: Form, obj: Obj) -> Obj:
+    return {"kind": METADATA, "apiVersion": form.api_version, "metadata": obj.get("metadata") or {}}
+
+
+def _table(kind: Kind, form: Form, obj: Obj, include: str, headers: bool) -> Obj:
+    from kchaos.models.tables.table import as_table
+
+    table = {**as_table(kind, obj, time.time(), include, headers), "apiVersion": form.api_version}
+    if include == "Metadata" and form.api_version != "meta.k8s.io/v1":
+        table["rows"] = [{**row, "object": _metadata(form, row["object"])} for row in table["rows"]]
+    return table
+
+
+def _go_type(kind: Kind, name: str, is_list: bool) -> str:
+    if name == "Scale":
+        return "*autoscaling.Scale"
+    if kind.definition is not None:
+        return "*unstructured.UnstructuredList" if is_list else "*unstructured.Unstructured"
+    group = kind.resource.group
+    return f"*{_PACKAGES.get(group) or group.partition('.')[0]}.{name}"

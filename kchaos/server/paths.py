@@ -1,0 +1,158 @@
+"""The paths that are not those of resources: the index, version, health, metrics, discovery and OpenID.
+
+Sources: k8s.io/apiserver/pkg/server/routes, endpoints/discovery, and k8s.io/kube-aggregator/pkg/apiserver, which
+answers /apis and /apis/GROUP to any method.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import platform
+import sys
+from collections.abc import Sequence
+
+from kchaos.models.api.tree import Obj
+from kchaos.models.containers.metrics import METRICS_KINDS
+from kchaos.models.openapi.discovery import discovery
+from kchaos.models.openapi.kind import Kind
+from kchaos.models.security.tokens import openid_document
+from kchaos.server.answers import encode, send_object, send_text, wants_pretty
+from kchaos.server.backend import Backend
+from kchaos.server.caller import Caller
+from kchaos.server.exchange import Exchange
+from kchaos.server.health import CHECKS, health, health_paths
+from kchaos.server.negotiation import (
+    AGGREGATED,
+    JSON,
+    MEDIA_TYPES,
+    OF_DISCOVERY,
+    PLAIN,
+    Form,
+    negotiate,
+    not_acceptable,
+    route_refusal,
+)
+from kchaos.server.routes import builtin_groups, no_method, unknown_path
+from kchaos.server.specifications import Specifications, send_unless_known
+from kchaos.server.watches import Watches
+
+GIT_VERSION = "v1.34.4"
+_OPENID = {"/.well-known/openid-configuration": JSON, "/openid/v1/jwks": "application/jwk-set+json"}
+_METRICS = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores"
+_MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
+
+
+class Paths:
+    """Answers the paths that are not those of resources. ``address`` is the server's ``host:port``."""
+
+    def __init__(self, backend: Backend, address: str, watches: Watches) -> None:
+        self._backend = backend
+        self._address = address
+        self._watches = watches
+        self._specifications = Specifications()
+
+    async def answer(self, caller: Caller) -> None:
+        """Answer, or raise ApiError."""
+        await caller.authorise_path()
+        exchange = caller.exchange
+        path = exchange.path
+        bare = path.rstrip("/")
+        if bare.startswith(("/api/", "/apis/")) or bare in ("/api", "/apis"):
+            await self._discovery(exchange, bare)
+        elif path.startswith("/openapi/"):
+            await self._specifications.answer(exchange, self._backend.catalog.kinds())
+        elif bare == "/version":
+            _check_route(exchange, (JSON,))
+            await send_object(exchange, 200, Form(pretty=True), version())
+        elif bare in _OPENID and (document := openid_document(bare, self._address)) is not None:
+            _check_route(exchange, (_OPENID[bare],))
+            exchange.respond(200, _OPENID[bare], encode(document, JSON))
+        elif path in ("/", "/index.html"):
+            await send_object(exchange, 200, Form(pretty=True), {"paths": self._index()})
+        elif path in ("/metrics", "/metrics/slis"):
+            exchange.respond(200, _METRICS, (self._metrics() if path == "/metrics" else _health_metrics()).encode())
+        elif (text := health(path, exchange.query)) is not None:
+            send_text(exchange, 200, text)
+        else:
+            raise unknown_path(path)
+
+    def _kinds(self) -> tuple[Kind, ...]:
+        kinds = self._backend.catalog.kinds()
+        return kinds + METRICS_KINDS if self._backend.containers.has_metrics else kinds
+
+    async def _discovery(self, exchange: Exchange, path: str) -> None:
+        parts = path.split("/")[1:]
+        form = negotiate(exchange.headers.get("accept", ""), OF_DISCOVERY if len(parts) == 1 else PLAIN)
+        aggregated = form is not None and form.kind == AGGREGATED
+        document = discovery(path, self._kinds(), aggregated, self._address)
+        if document is None:
+            raise unknown_path(exchange.path)
+        if parts[0] == "api" or (len(parts) == 3 and parts[1] in builtin_groups()):
+            _check_route(exchange, MEDIA_TYPES)
+        if form is None:
+            raise not_acceptable()
+        if not aggregated:
+            await send_object(exchange, 200, form, document)
+            return
+        data = encode(document, form.media_type, wants_pretty(exchange, form))
+        exchange.add_header("Vary", "Accept")
+        content_type = f"{form.media_type};g=apidiscovery.k8s.io;v=v2;as={AGGREGATED}"
+        await send_unless_known(exchange, content_type, data, hashlib.sha512(data).hexdigest().upper())
+
+    def _index(self) -> list[str]:
+        paths = {"/api", "/api/v1", "/apis", "/apis/", "/metrics", "/metrics/slis", "/version", *_OPENID}
+        paths.update(("/openapi/v2", "/openapi/v3", "/openapi/v3/"), health_paths())
+        for kind in self._kinds():
+            if kind.resource.group:
+                paths.update((f"/apis/{kind.resource.group}", f"/apis/{kind.api_version}"))
+        return sorted(paths)
+
+    def _metrics(self) -> str:
+        """Return the few metrics of kube-apiserver that mean the same here."""
+        return _gauge(
+            "apiserver_longrunning_requests",
+            "Gauge of all active long-running apiserver requests.",
+            {'component="apiserver",verb="WATCH"': self._watches.count},
+        ) + _gauge(
+            "kubernetes_build_info",
+            "A metric with a constant '1' value labeled by the version of Kubernetes.",
+            {f'git_version="{GIT_VERSION}",major="1",minor="34"': 1},
+        )
+
+
+def version() -> Obj:
+    """Return the version of Kubernetes whose behaviour is served, and that it is no Go binary that does so."""
+    machine = platform.machine().lower()
+    return {
+        "major": "1",
+        "minor": "34",
+        "emulationMajor": "1",
+        "emulationMinor": "34",
+        "minCompatibilityMajor": "1",
+        "minCompatibilityMinor": "33",
+        "gitVersion": GIT_VERSION,
+        "gitCommit": "kchaos",
+        "gitTreeState": "clean",
+        "buildDate": "1970-01-01T00:00:00Z",
+        "goVersion": f"python{platform.python_version()}",
+        "compiler": sys.implementation.name,
+        "platform": f"{sys.platform}/{_MACHINES.get(machine, machine)}",
+    }
+
+
+def _check_route(exchange: Exchange, produced: Sequence[str]) -> None:
+    """Raise the router's 405 or 406 for a path that is only read."""
+    if exchange.method != "GET":
+        raise no_method()
+    if refused := route_refusal(exchange.headers.get("accept", ""), produced):
+        raise refused
+
+
+def _health_metrics() -> str:
+    values = {f'name="{check}",type="{name}"': 1 for name, checks in CHECKS.items() for check in checks}
+    return _gauge("kubernetes_healthcheck", "This metric records the result of a single healthcheck.", values)
+
+
+def _gauge(name: str, meaning: str, values: dict[str, int]) -> str:
+    lines = (f"{name}{{{labels}}} {value}\n" for labels, value in sorted(values.items()))
+    return f"# HELP {name} {meaning}\n# TYPE {name} gauge\n{''.join(lines)}"

@@ -1,0 +1,99 @@
+"""Serving a cluster on a socket, on the caller's event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import socket
+import sys
+from dataclasses import replace
+
+from kchaos.server.backend import Backend
+from kchaos.server.connection import Connection, Site
+from kchaos.server.handler import Handler, OwnRoutes
+from kchaos.server.limits import Limits
+from kchaos.server.pki import Pki, server_context
+
+_HANDSHAKE_S = 10.0
+_SPARE_FILES = 200
+"""For what else the process opens, and for the connections that are told that there are too many."""
+
+
+class Server:
+    """A listening server."""
+
+    def __init__(self, listener: asyncio.Server, site: Site) -> None:
+        self._listener = listener
+        self.site = site
+        self._tick()
+
+    async def close(self) -> None:
+        """Stop listening, drop all connections, and wait until their handlers have ended."""
+        self._timer.cancel()
+        self._listener.close()
+        for connection in self.site.connections():
+            connection.transport.abort()
+        tasks = list(self.site.state.tasks)
+        for task in tasks:
+            task.cancel()
+        if tasks:
+            await asyncio.wait(tasks)
+        await asyncio.sleep(0)  # transports close their sockets in the next turn of the loop
+
+    def _tick(self) -> None:
+        self.site.tick()
+        self._timer = asyncio.get_running_loop().call_later(self.site.limits.tick_s, self._tick)
+
+
+def new_loop() -> asyncio.AbstractEventLoop:
+    """Return the fastest event loop of this platform."""
+    if sys.platform == "win32":
+        return asyncio.new_event_loop()
+    import uvloop
+
+    return uvloop.new_event_loop()
+
+
+async def start(
+    backend: Backend,
+    sock: socket.socket,
+    pki: Pki | None,
+    routes: OwnRoutes | None = None,
+    limits: Limits | None = None,
+) -> Server:
+    """Serve on a bound socket. ``routes`` answers the paths below /kchaos/.
+
+    Anonymous requests, and plain HTTP for want of ``pki``, are for loopback alone: elsewhere the first get 401, and
+    the second raises ValueError.
+    """
+    host, port = sock.getsockname()[:2]
+    loopback = ipaddress.ip_address(host).is_loopback
+    if pki is None and not loopback:
+        raise ValueError(f"{host} is not a loopback address, so it cannot be served without TLS")
+    limits = _within_open_files(limits or Limits())
+    address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    site = Site(Handler(backend, address, loopback, routes, limits).handle, limits)
+    listener = await asyncio.get_running_loop().create_server(
+        lambda: Connection(site),
+        sock=sock,
+        backlog=2048,
+        ssl=server_context(pki) if pki else None,
+        ssl_handshake_timeout=_HANDSHAKE_S if pki else None,
+    )
+    return Server(listener, site)
+
+
+def _within_open_files(limits: Limits) -> Limits:
+    """Raise the limit of open files to what ``limits`` need, or lower these to what the system allows."""
+    if sys.platform == "win32":
+        return limits
+    import resource
+
+    wanted = limits.connections + _SPARE_FILES
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft == resource.RLIM_INFINITY or soft >= wanted:
+        return limits
+    allowed = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (allowed, hard))
+    connections = max(allowed - _SPARE_FILES, allowed // 2)
+    return replace(limits, connections=connections, watches=min(limits.watches, connections * 3 // 4))
