@@ -74,9 +74,14 @@ case "$1" in
     put "$work/server" toxiproxy-server
     ;;
   kube-apiserver) # a module of its own, because Kubernetes and etcd need different versions of the same libraries
+    version="$(awk '$1 == "k8s.io/kubernetes" { print $2 }' tools/apiserver/go.mod)"
+    minor="${version%.*}"
+    if command -v micromamba >/dev/null && micromamba create -yq -p "$work/env" -c conda-forge "kubernetes-server=${minor#v}"; then
+      put "$work/env/bin/kube-apiserver" kube-apiserver
+      exit
+    fi
     needs="needs Go $(sed -n 's/^go //p' tools/apiserver/go.mod) or newer"
     command -v go >/dev/null || lacks "kube-apiserver ($needs)"
-    version="$(awk '$1 == "k8s.io/kubernetes" { print $2 }' tools/apiserver/go.mod)"
     echo "building kube-apiserver $version; this takes many minutes"
     # The tests ask little of it, so a quick build counts for more than optimised code.
     CGO_ENABLED=0 go build -C tools/apiserver -mod=readonly -trimpath -gcflags="all=-N -l -dwarf=false" \

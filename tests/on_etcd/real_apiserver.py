@@ -19,6 +19,7 @@ from urllib.parse import quote
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.strategy import SERVICE_NETWORK
+from kchaos.models.conform.api.users import USERS
 from kchaos.real.ports import HOST, Ports
 from tests.conftest import tool
 
@@ -90,8 +91,8 @@ class RealApiServer:
 
 
 @contextmanager
-def real_apiserver(etcd: str, folder: Path) -> Iterator[RealApiServer]:
-    """Run a server that is ready. Its keys and its log go into ``folder``."""
+def real_apiserver(etcd: str, folder: Path, *flags: str) -> Iterator[RealApiServer]:
+    """Run a server that is ready, and knows the users of the recordings. Its keys and its log go into ``folder``."""
     with ExitStack() as stack:
         ports = stack.enter_context(closing(Ports()))
         server = RealApiServer(ports.take(), secrets.token_hex(), folder / "server.crt")
@@ -115,6 +116,7 @@ def real_apiserver(etcd: str, folder: Path) -> Iterator[RealApiServer]:
             "--service-account-key-file=server.key",
             "--service-account-signing-key-file=server.key",
             f"--service-account-issuer=https://{HOST}:{server.port}",
+            *flags,
         ]
         log = folder / "kube-apiserver.log"
         output = stack.enter_context(log.open("wb"))
@@ -139,7 +141,10 @@ def _why_not_ready(server: RealApiServer) -> str:
 def _write_settings(folder: Path, token: str) -> None:
     certify = f"req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=IP:{HOST}".split()
     subprocess.run(["openssl", *certify, "-keyout", "server.key", "-out", "server.crt"], cwd=folder, check=True)
-    (folder / "tokens.csv").write_text(f"{token},admin,admin,system:masters\n", encoding="utf-8")
+    users = [
+        f'{key},{one.username},{one.uid},"{",".join(one.groups)}"'.removesuffix(',""') for key, one in USERS.items()
+    ]
+    (folder / "tokens.csv").write_text("\n".join([f"{token},admin,admin,system:masters", *users]), encoding="utf-8")
     # Stored objects name simulated addresses, which may be somebody's real ones. So all calls but those to etcd fail.
     nowhere = {"proxyProtocol": "HTTPConnect", "transport": {"uds": {"udsName": "nobody-listens"}}}
     egress = {

@@ -1,0 +1,55 @@
+"""kchaos's API server answers as the real one: in the sample, in all recordings, and for requests drawn just now."""
+
+import json
+import random
+
+import pytest
+
+from kchaos.cli import run_cli
+from kchaos.real.ports import HOST
+from kchaos.real.single import Member
+from tests.differential.__main__ import record_new
+from tests.on_etcd.real_apiserver import real_apiserver
+from tests.support import ROOT
+from tests.wal.real import put, workspace
+
+AS_RECORDED = ("--enable-admission-plugins=NodeRestriction", "--allow-privileged=true")
+GOLDEN = ROOT.parent / "shared" / "golden" / "api"
+
+
+def requests(folder, capsys):
+    capsys.readouterr()
+    run_cli(["conform", "--server", "self", str(folder), "--json"])
+    result = json.loads(capsys.readouterr().out)
+    return result["requests"], [line["failed"] for line in result["stories"] if line["failed"]]
+
+
+def assert_mostly_equal(folder, at_least, capsys):
+    counts, failed = requests(folder, capsys)
+    assert counts["of"] >= at_least
+    assert counts["status_equal"] >= 0.97 * counts["of"], failed
+    assert counts["body_equal"] >= 0.92 * counts["of"], failed
+
+
+def test_the_sample(capsys):
+    counts, failed = requests(ROOT / "fixtures" / "recordings" / "api", capsys)
+    assert failed == []
+    assert counts["of"] == counts["status_equal"] == counts["body_equal"] >= 100
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not GOLDEN.is_dir(), reason="not run: needs the full set of recordings")
+def test_all_recordings(capsys):
+    assert_mostly_equal(GOLDEN, 7000, capsys)
+
+
+@pytest.mark.soak
+@pytest.mark.needs("kube-apiserver", "etcd")
+def test_new_requests(tmp_path, capsys):
+    with workspace("etcd") as space:
+        etcd = Member(space, space.address("m1"))
+        etcd.start()
+        put(etcd, "ready")
+        with real_apiserver(etcd.endpoint, tmp_path, *AS_RECORDED) as server:
+            record_new(f"https://{HOST}:{server.port}", tmp_path / "new", random.randrange(10**6))
+    assert_mostly_equal(tmp_path / "new", 200, capsys)
