@@ -2,14 +2,14 @@
 
 The order follows pkg/kubeapiserver/options/plugins.go: mutating plugins (CREATE), webhooks, object validation, then
 validating plugins (VALIDATE). The logic of PodSecurity, LimitRanger, NodeRestriction and webhooks is in
-kchaos.models.security. Not modelled: the ServiceAccount token volume, which does not affect the simulation.
+kchaos.models.security. A served cluster has the complete chain of kchaos.models.admission, which builds on these.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from kchaos.models.api.errors import forbidden
+from kchaos.models.api.errors import forbidden, not_found
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get, put
@@ -19,8 +19,14 @@ from kchaos.models.security import limitranger, noderestriction, podsecurity
 
 IMMORTAL = ("default", "kube-system", "kube-public", "kube-node-lease")
 SYSTEM_PRIORITIES = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
+_DEFAULT_STORAGE = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
 
 Plugin = Callable[[StoreView, Request, Resource, Obj], Obj]
+
+
+def shown_name(obj: Obj) -> str:
+    """Return the name that a refusal gives for an object whose name may not be generated yet."""
+    return str(get(obj, "metadata", "name") or get(obj, "metadata", "generateName") or "Unknown")
 
 
 def namespace_lifecycle(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
@@ -30,8 +36,6 @@ def namespace_lifecycle(store: StoreView, request: Request, resource: Resource, 
     name = request.namespace
     namespace = store.get("namespaces", name)
     if namespace is None:
-        from kchaos.models.api.errors import not_found
-
         raise not_found("", "namespaces", name)
     if get(namespace, "status", "phase") == "Terminating" or namespace["metadata"].get("deletionTimestamp"):
         why = f"unable to create new content in namespace {name} because it is being terminated"
@@ -40,7 +44,7 @@ def namespace_lifecycle(store: StoreView, request: Request, resource: Resource, 
             "message": f"namespace {name} is being terminated",
             "field": "metadata.namespace",
         }
-        raise forbidden(resource.group, resource.plural, obj["metadata"].get("name", ""), why, [cause])
+        raise forbidden(resource.group, resource.plural, request.name or shown_name(obj), why, [cause])
     return obj
 
 
@@ -72,7 +76,7 @@ def priority(store: StoreView, request: Request, resource: Resource, obj: Obj) -
         elif name in SYSTEM_PRIORITIES:
             value = SYSTEM_PRIORITIES[name]
         else:
-            raise forbidden("", "pods", obj["metadata"].get("name", ""), f"no PriorityClass with name {name} was found")
+            raise forbidden("", "pods", shown_name(obj), f"no PriorityClass with name {name} was found")
     else:
         defaults = [one for one in classes.values() if one.get("globalDefault")]
         if defaults:
@@ -86,11 +90,9 @@ def priority(store: StoreView, request: Request, resource: Resource, obj: Obj) -
 
 
 def _tolerates(tolerations: list[Obj], key: str) -> bool:
-    for one in tolerations:
-        fits = one.get("key") in (key, None, "") and one.get("effect") in ("NoExecute", None, "")
-        if fits and (one.get("key") or one.get("operator") == "Exists"):
-            return True
-    return False
+    return any(
+        one.get("key") in (key, None, "") and one.get("effect") in ("NoExecute", None, "") for one in tolerations
+    )
 
 
 def default_tolerations(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:
@@ -116,9 +118,8 @@ def default_storage_class(store: StoreView, request: Request, resource: Resource
     return put(obj, newest["metadata"]["name"], "spec", "storageClassName") if newest is not None else obj
 
 
-def newest_default_class(classes: Iterable[Obj]) -> Obj | None:
-    """Return the default StorageClass. If there are several, the newest wins, and the name breaks ties."""
-    default_keys = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
+def newest_default_class(classes: Iterable[Obj], default_keys: tuple[str, ...] = _DEFAULT_STORAGE) -> Obj | None:
+    """Return the class that is annotated as the default. Of several the newest wins, and the name breaks ties."""
     defaults = [
         one for one in classes if any(get(one, "metadata", "annotations", mark) == "true" for mark in default_keys)
     ]
@@ -134,6 +135,7 @@ def protect_storage(store: StoreView, request: Request, resource: Resource, obj:
     finalizer = {
         "persistentvolumeclaims": "kubernetes.io/pvc-protection",
         "persistentvolumes": "kubernetes.io/pv-protection",
+        "volumeattributesclasses": "kubernetes.io/vac-protection",
     }.get(resource.plural)
     if finalizer is None:
         return obj

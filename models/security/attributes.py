@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from kchaos.models.api.errors import ApiError, qualified
+from kchaos.models.api.gotext import quote
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.resources import BY_PLURAL
 
@@ -24,7 +25,8 @@ VIRTUAL: Mapping[str, str] = {
     "tokenreviews": AUTHENTICATION,
 }
 """The review kinds, which are never stored, and their API groups."""
-_NAME = re.compile(r"metadata\.name==?([^,=]+)")
+_EQUALITY = re.compile(r"(?:^|(?<!\\),)([\w.]+)==?([^,=\\]+)(?=,|$)")
+_HTML = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,48 +60,54 @@ def group_of(plural: str, custom: Mapping[str, str]) -> str:
     return VIRTUAL.get(plural) or custom.get(plural, "")
 
 
+def target_of(request: Request, custom: Mapping[str, str]) -> tuple[str, str]:
+    """Return the API group and the plural that a request names. A custom resource's table is ``plural.group``."""
+    version = request.options.get("api_version")
+    if version is not None:
+        group = version.rpartition("/")[0]
+        return group, request.resource.removesuffix(f".{group}") if group else request.resource
+    plural, _, group = request.resource.partition(".")
+    return group or group_of(plural, custom), plural
+
+
+def required_value(fields: str, field: str) -> str:
+    """Return the value that a field selector requires of a field, or an empty string."""
+    return next((value for key, value in _EQUALITY.findall(fields) if key == field), "")
+
+
 def attributes_of(identity: Identity, request: Request, custom: Mapping[str, str], verb: str = "") -> Attributes:
     """Return the authorisation attributes of a request.
 
     A Namespace is in its own namespace; a list or watch that a field selector narrows to one name has that name.
     """
-    verb = verb or request.verb
+    verb, options = verb or request.verb, request.options
+    if options.get("path") and not request.resource:
+        return Attributes(identity, verb, path=options["path"])
     name, namespace = request.name, request.namespace
-    fields = str(request.options.get("field_selector") or "")
+    group, plural = target_of(request, custom)
+    fields = str(options.get("field_selector") or "")
+    if request.verb == "create" and not request.subresource and "api_version" in options:
+        name = ""  # it is in the body, which authorisers do not see
     if request.resource == "namespaces" and name:
         namespace = name
-    if not name and fields and verb in ("list", "watch", "deletecollection"):
-        found = _NAME.search(fields)
-        name = found.group(1) if found is not None else ""
-    return Attributes(
-        identity,
-        verb,
-        group_of(request.resource, custom),
-        request.resource,
-        request.subresource,
-        namespace,
-        name,
-        "",
-        fields,
-    )
+    if not name and fields and verb in ("list", "watch"):
+        name = required_value(fields, "metadata.name")
+    return Attributes(identity, verb, group, plural, request.subresource, namespace, name, "", fields)
 
 
 def refusal(attrs: Attributes, reason: str = "") -> ApiError:
     """Return a 403 error with the real server's message."""
     more = f": {reason}" if reason else ""
+    user = quote(attrs.identity.user)
     if attrs.path:
-        return ApiError(
-            "Forbidden", f'forbidden: User "{attrs.identity.user}" cannot {attrs.verb} path "{attrs.path}"{more}', {}
-        )
-    scope = f'in the namespace "{attrs.namespace}"' if attrs.namespace else "at the cluster scope"
-    text = (
-        f'User "{attrs.identity.user}" cannot {attrs.verb} resource "{attrs.combined}" in API group "{attrs.group}" '
-        f"{scope}{more}"
-    )
-    what = qualified(attrs.group, attrs.resource) + (f' "{attrs.name}"' if attrs.name else "")
+        text = f"User {user} cannot {attrs.verb} path {quote(attrs.path)}"
+        return ApiError("Forbidden", f"forbidden: {text.translate(_HTML)}{more}", {})
+    scope = f"in the namespace {quote(attrs.namespace)}" if attrs.namespace else "at the cluster scope"
+    text = f"User {user} cannot {attrs.verb} resource {quote(attrs.combined)} in API group {quote(attrs.group)} {scope}"
+    what = qualified(attrs.group, attrs.resource) + (f" {quote(attrs.name)}" if attrs.name else "")
     details = {"kind": attrs.resource}
     if attrs.name:
         details["name"] = attrs.name
     if attrs.group:
         details["group"] = attrs.group
-    return ApiError("Forbidden", f"{what} is forbidden: {text}", details)
+    return ApiError("Forbidden", f"{what} is forbidden: {text.translate(_HTML)}{more}", details)

@@ -113,6 +113,11 @@ def bootstrap_objects() -> tuple[tuple[str, Obj], ...]:
     return tuple(objects)
 
 
+def is_add_on(obj: Obj) -> bool:
+    """Return whether a default role or binding belongs to a controller from outside Kubernetes itself."""
+    return str(obj["metadata"]["name"]).rpartition("-")[0] in _ADD_ONS
+
+
 def is_bootstrap(obj: Obj) -> bool:
     """Return whether an object is one of the server's default roles or bindings."""
     labels = obj["metadata"].get("labels")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from kchaos.models.api.errors import forbidden, not_found
+from kchaos.models.api.errors import ApiError, forbidden, not_found
 from kchaos.models.api.request import Identity
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes
@@ -68,6 +68,8 @@ def check_write(rbac: Rbac, allows: Allows, attrs: Attributes, new: Obj, old: Ob
         role = "clusterroles" if ref.get("kind") == "ClusterRole" else "roles"
         if allows(Attributes(identity, "bind", GROUP, role, "", space, ref.get("name", ""))):
             return
+        if ref.get("kind") not in ("Role", "ClusterRole"):
+            raise ApiError("", f'unsupported role reference kind: "{ref.get("kind", "")}"', code=500)
         rules = rbac.role(ref, space)
         if rules is None:
             raise not_found(GROUP, attrs.resource, ref.get("name", ""))

@@ -18,7 +18,7 @@ Decide = Callable[[Attributes], tuple[bool, str]]
 
 def questions(requester: Identity, wanted: Impersonation) -> list[Attributes]:
     """Return the permissions that the requester needs, in the order in which they are checked."""
-    if wanted.user.startswith(SERVICE_ACCOUNT):
+    if service_account_groups(wanted.user):
         space, _, name = wanted.user.removeprefix(SERVICE_ACCOUNT).partition(":")
         out = [Attributes(requester, "impersonate", "", "serviceaccounts", "", space, name)]
     else:
@@ -31,10 +31,18 @@ def questions(requester: Identity, wanted: Impersonation) -> list[Attributes]:
     return out
 
 
+def without_user(wanted: Impersonation) -> str:
+    """Return the error message for groups, extras or a uid without a user. It shows Go's object references."""
+    parts = [f"{{Group  {group}    }}" for group in wanted.groups]
+    parts += [f"{{UserExtra  {one}  {AUTHENTICATION}/v1  {key}}}" for key, values in wanted.extra for one in values]
+    parts += [f"{{UID  {wanted.uid}  {AUTHENTICATION}/v1  }}"] if wanted.uid else []
+    return f"requested [{' '.join(parts)}] without impersonating a user"
+
+
 def impersonated(requester: Identity, wanted: Impersonation, decide: Decide) -> Identity:
     """Return the impersonated identity. Raises 403 if it is not allowed, or 500 if no user is given."""
     if not wanted.user:
-        raise ApiError("InternalError", "without impersonating a user")
+        raise ApiError("InternalError", without_user(wanted))
     for attrs in questions(requester, wanted):
         allowed, reason = decide(attrs)
         if not allowed:

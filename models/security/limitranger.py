@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from kchaos.models.api.errors import forbidden
-from kchaos.models.api.quantity import canonical, milli
+from kchaos.models.api.quantity import canonical, is_binary, milli
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.security.rbac import Tables
@@ -22,10 +22,8 @@ def limits_of(tables: Tables, namespace: str) -> list[Obj]:
     table = tables("limitranges")
     if not table:
         return []
-    prefix = namespace + "/"
-    return [
-        one for key, obj in sorted(table.items()) if key.startswith(prefix) for one in obj["spec"].get("limits") or ()
-    ]
+    keys = sorted(key for key in table if key.startswith(namespace + "/"))
+    return [one for key in keys for one in get(table[key], "spec", "limits", default=())]
 
 
 def _merged(container: Obj, limits: list[Obj], what: str, notes: list[str]) -> Obj:
@@ -39,7 +37,7 @@ def _merged(container: Obj, limits: list[Obj], what: str, notes: list[str]) -> O
         missing = sorted(name for name in wanted if name not in have)
         if missing:
             resources = {**resources, side: {**have, **{name: wanted[name] for name in missing}}}
-            notes.append(f"{', '.join(missing)} {word} for {what} {container['name']}")
+            notes.append(f"{', '.join(missing)} {word} for {what} {container.get('name', '')}")
     return {**container, "resources": resources} if resources is not (container.get("resources") or {}) else container
 
 
@@ -98,6 +96,13 @@ def violations(limit: Obj, requests: Obj, bounds: Obj) -> Iterator[str]:
             yield f"{text} provided ratio is {milli(bounds[name]) / milli(requests[name]):f}"
 
 
+def in_binary(spec: Obj, side: str, name: str) -> bool:
+    """Return whether a pod's sum of a resource is written with a binary suffix, as its first part is."""
+    parts = (spec, *(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
+    amounts = (get(part, "resources", side, name) for part in parts)
+    return is_binary(next((amount for amount in amounts if amount and milli(amount)), ""))
+
+
 def _claim(limit: Obj, claim: Obj) -> Iterator[str]:
     requested = get(claim, "spec", "resources", "requests", default={})
     for name, least in sorted((limit.get("min") or {}).items()):
@@ -127,9 +132,11 @@ def check(
                 messages += violations(limit, amounts.get("requests") or {}, amounts.get("limits") or {})
         elif limit["type"] == "Pod":
             requests, bounds = (
-                {n: canonical(a) for n, a in sums(obj["spec"], side).items()} for side in ("requests", "limits")
+                {n: canonical(a, in_binary(obj["spec"], side, n)) for n, a in sums(obj["spec"], side).items()}
+                for side in ("requests", "limits")
             )
             messages += violations(limit, requests, bounds)
     if messages:
+        messages = list(dict.fromkeys(messages))
         text = messages[0] if len(messages) == 1 else f"[{', '.join(messages)}]"
         raise forbidden(resource.group, resource.plural, obj["metadata"].get("name", ""), text)

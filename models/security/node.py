@@ -10,13 +10,23 @@ from collections.abc import Iterator
 
 from kchaos.models.api.request import Identity
 from kchaos.models.api.tree import Obj, get
-from kchaos.models.security.attributes import Attributes
+from kchaos.models.security.attributes import Attributes, required_value
 from kchaos.models.security.rbac import Tables
 from kchaos.models.security.rules import Rule, allows, rules_of
 
 PREFIX, NODES = "system:node:", "system:nodes"
 LEASES = "kube-node-lease"
-_BY_POD = frozenset({"secrets", "configmaps", "persistentvolumeclaims"})
+_READS = ("get", "list", "watch")
+_OWN_VERBS = ("get", "create", "update", "patch", "delete")
+_STORAGE, _DEVICES = "storage.k8s.io", "resource.k8s.io"
+_GET_ONLY = frozenset(
+    {
+        ("", "persistentvolumeclaims"),
+        ("", "persistentvolumes"),
+        (_STORAGE, "volumeattachments"),
+        (_DEVICES, "resourceclaims"),
+    }
+)
 
 
 def node_of(identity: Identity) -> str:
@@ -31,7 +41,7 @@ def references(pod: Obj) -> Iterator[tuple[str, str]]:
         yield "secrets", secret.get("name", "")
     for container in (
         *(spec.get("initContainers") or ()),
-        *spec.get("containers", ()),
+        *(spec.get("containers") or ()),
         *(spec.get("ephemeralContainers") or ()),
     ):
         for source in container.get("envFrom") or ():
@@ -40,13 +50,18 @@ def references(pod: Obj) -> Iterator[tuple[str, str]]:
         for env in container.get("env") or ():
             yield "configmaps", get(env, "valueFrom", "configMapKeyRef", "name", default="")
             yield "secrets", get(env, "valueFrom", "secretKeyRef", "name", default="")
+    for claim in spec.get("resourceClaims") or ():
+        yield "resourceclaims", claim.get("resourceClaimName") or ""
+    for claim in get(pod, "status", "resourceClaimStatuses", default=()):
+        yield "resourceclaims", claim.get("resourceClaimName") or ""
     for volume in spec.get("volumes") or ():
+        yield "secrets", get(volume, "azureFile", "secretName", default="")
         yield "secrets", get(volume, "secret", "secretName", default="")
         yield "configmaps", get(volume, "configMap", "name", default="")
         yield "persistentvolumeclaims", get(volume, "persistentVolumeClaim", "claimName", default="")
         if volume.get("ephemeral") is not None:
-            yield "persistentvolumeclaims", f"{pod['metadata']['name']}-{volume['name']}"
-        for kind in ("csi", "cephfs", "flexVolume", "iscsi", "rbd", "scaleIO", "storageos"):
+            yield "persistentvolumeclaims", f"{pod['metadata'].get('name')}-{volume.get('name')}"
+        for kind in ("csi", "cephfs", "cinder", "flexVolume", "iscsi", "rbd", "scaleIO", "storageos"):
             yield (
                 "secrets",
                 get(volume, kind, "secretRef", "name") or get(volume, kind, "nodePublishSecretRef", "name", default=""),
@@ -92,7 +107,9 @@ class NodeAuthorizer:
             if not claim:
                 return False
             return self.related(node, "persistentvolumeclaims", claim.get("namespace", ""), claim.get("name", ""))
-        if resource == "volumeattachments":
+        if resource == "pods":
+            return bool(get(self._tables(resource).get(f"{namespace}/{name}"), "spec", "nodeName") == node)
+        if resource in ("volumeattachments", "resourceslices"):
             return bool(get(self._tables(resource).get(name), "spec", "nodeName") == node)
         for pod in self._pods_on(node):
             if pod["metadata"]["namespace"] == namespace:
@@ -112,70 +129,81 @@ class NodeAuthorizer:
             allows(rule, attrs.verb, attrs.group, attrs.resource, attrs.subresource, attrs.name) for rule in self._rules
         )
 
-    def _get(self, node: str, attrs: Attributes, verbs: tuple[str, ...]) -> str:
-        if attrs.verb not in verbs or attrs.subresource:
-            return (
-                f"can only read resources of this type: {', '.join(verbs)}"
-                if attrs.subresource
-                else "can only read namespaced object"
-            )
-        if not attrs.name:
-            return "No Object name found"
-        if not self.related(node, attrs.resource, attrs.namespace, attrs.name):
-            return f"no relationship found between node '{node}' and this object"
-        return ""
-
     def decide(self, attrs: Attributes) -> tuple[bool, str]:
         """Return whether the request is allowed, and the reason if it is not."""
         node = node_of(attrs.identity)
-        if not node:
+        if not node or attrs.path:
             return False, ""
-        resource, sub = attrs.resource, attrs.subresource
-        if attrs.path:
-            return False, ""
-        why: str | None = None
-        if attrs.group == "" and resource in _BY_POD:
-            if resource == "persistentvolumeclaims" and sub == "status":
-                why = "" if self.related(node, resource, attrs.namespace, attrs.name) else "no relationship found"
-            else:
-                why = self._get(
-                    node, attrs, ("get",) if resource == "persistentvolumeclaims" else ("get", "list", "watch")
-                )
-        elif (attrs.group, resource) in (("", "persistentvolumes"), ("storage.k8s.io", "volumeattachments")):
-            why = self._get(node, attrs, ("get",))
-        elif attrs.group == "" and resource == "serviceaccounts":
-            why = self._account(node, attrs)
-        elif resource == "leases" and attrs.group == "coordination.k8s.io":
-            if attrs.verb not in ("get", "create", "update", "patch", "delete"):
-                why = "can only get, create, update, patch, or delete a node lease"
-            elif attrs.namespace != LEASES:
-                why = f'can only access leases in the "{LEASES}" system namespace'
-            elif attrs.verb != "create" and attrs.name != node:
-                why = "can only access node lease with the same name as the requesting node"
-            else:
-                return True, ""
-        elif attrs.group == "" and resource in ("nodes", "pods") and attrs.verb in ("get", "list", "watch"):
-            why = self._reads(node, attrs)
-        if why:
-            return False, why
-        if why == "":
-            return True, ""
-        return self._by_rules(attrs), ""
+        why = self._objection(node, attrs)
+        return (self._by_rules(attrs), "") if why is None else (not why, why)
 
-    def _account(self, node: str, attrs: Attributes) -> str:
-        if attrs.subresource == "token" and attrs.verb == "create":
-            related = self.related(node, "serviceaccounts", attrs.namespace, attrs.name)
-            return "" if related else f"no relationship found between node '{node}' and this object"
-        return self._get(node, attrs, ("get",))
+    def _objection(self, node: str, attrs: Attributes) -> str | None:
+        """Return why a request is denied, "" if it is allowed, or None if the role of all nodes decides."""
+        kind, verb, sub = (attrs.group, attrs.resource), attrs.verb, attrs.subresource
+        if kind == ("coordination.k8s.io", "leases"):
+            if verb in _OWN_VERBS and attrs.namespace != LEASES:
+                return f'can only access leases in the "{LEASES}" system namespace'
+            return _own(node, attrs, "node lease")
+        if kind in (("", "nodes"), ("", "pods")):
+            return self._reads(node, attrs) if verb in _READS and not sub else None
+        if kind == (_STORAGE, "csinodes"):
+            return "cannot authorize CSINode subresources" if sub else _own(node, attrs, "CSINode")
+        if kind == ("", "persistentvolumeclaims") and sub == "status":
+            return (
+                self._unrelated(node, attrs) if verb in ("update", "patch") else "can only get/update/patch this type"
+            )
+        if kind in _GET_ONLY:
+            if verb != "get":
+                return "can only get individual resources of this type"
+            return "cannot get subresource" if sub else self._unrelated(node, attrs)
+        if kind == ("", "serviceaccounts") and (verb != "get" or sub):
+            if verb != "create" or not attrs.name:
+                return "can only create tokens for individual service accounts"
+            if sub != "token":
+                return "can only create token subresource of serviceaccount"
+            return self._unrelated(node, attrs)
+        if kind in (("", "secrets"), ("", "configmaps"), ("", "serviceaccounts")):
+            if verb not in _READS:
+                return "can only read resources of this type"
+            if sub:
+                return "cannot read subresource"
+            return self._unrelated(node, attrs) if attrs.namespace else "can only read namespaced object of this type"
+        return self._slices(node, attrs) if kind == (_DEVICES, "resourceslices") else None
 
-    def _reads(self, node: str, attrs: Attributes) -> str | None:
+    def _unrelated(self, node: str, attrs: Attributes) -> str:
+        if not attrs.name:
+            return "No Object name found"
+        related = self.related(node, attrs.resource, attrs.namespace, attrs.name)
+        return "" if related else f"no relationship found between node '{node}' and this object"
+
+    def _slices(self, node: str, attrs: Attributes) -> str:
+        if attrs.subresource:
+            return "cannot authorize ResourceSlice subresources"
+        if attrs.verb in _OWN_VERBS:
+            return "" if attrs.verb == "create" else self._unrelated(node, attrs)
+        if (
+            attrs.verb in ("list", "watch", "deletecollection")
+            and required_value(attrs.fields, "spec.nodeName") == node
+        ):
+            return ""
+        return "can only list/watch/deletecollection resourceslices with nodeName field selector"
+
+    def _reads(self, node: str, attrs: Attributes) -> str:
         """Limit a kubelet's reads to its own Node and pods (AuthorizeNodeWithSelectors, default since 1.32)."""
         if attrs.resource == "nodes":
-            return "" if attrs.name == node else f"node '{node}' cannot read '{attrs.name}', only its own Node object"
-        if attrs.verb == "get":
-            pod = self._tables("pods").get(f"{attrs.namespace}/{attrs.name}")
-            related = pod is not None and pod["spec"].get("nodeName") == node
-            return "" if related else f"no relationship found between node '{node}' and this object"
-        if f"spec.nodeName={node}" in attrs.fields.replace("==", "=").split(","):
+            what = f"'{attrs.name}'" if attrs.name else "all nodes"
+            return "" if attrs.name == node else f"node '{node}' cannot read {what}, only its own Node object"
+        if attrs.verb != "get" and required_value(attrs.fields, "spec.nodeName") == node:
             return ""
+        if attrs.verb == "get" or attrs.name:
+            return self._unrelated(node, attrs)
         return "can only list/watch pods with spec.nodeName field selector"
+
+
+def _own(node: str, attrs: Attributes, what: str) -> str:
+    """Return why a node may not touch an object that is named after a node. Admission checks the name of a new one."""
+    if attrs.verb not in _OWN_VERBS:
+        return f"can only get, create, update, patch, or delete a {what}"
+    if attrs.verb != "create" and attrs.name != node:
+        return f"can only access {what} with the same name as the requesting node"
+    return ""

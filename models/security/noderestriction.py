@@ -6,7 +6,7 @@ staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go.
 
 from __future__ import annotations
 
-from kchaos.models.api.errors import ApiError, forbidden, not_found
+from kchaos.models.api.errors import forbidden, not_found
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get
@@ -30,6 +30,13 @@ _KUBELET_LABELS = frozenset(
         "beta.kubernetes.io/arch",
     }
 )
+_VOLUME_OBJECTS = {
+    "csi": "csidrivers (via CSI volumes)",
+    "glusterfs": "endpoints (via glusterFS volumes)",
+    "persistentVolumeClaim": "persistentvolumeclaims",
+    "ephemeral": "persistentvolumeclaims (via ephemeral volumes)",
+}
+_RESIZE_STATUS = ("capacity", "conditions", "allocatedResources", "allocatedResourceStatuses")
 
 
 def _within(space: str, suffix: str) -> bool:
@@ -67,45 +74,108 @@ def _pod_create(tables: Tables, node: str, pod: Obj) -> str:
         return f'node "{node}" can only create pods with a controller owner reference set to itself'
     if owner.get("blockOwnerDeletion"):
         return f'node "{node}" must not set blockOwnerDeletion on an owner reference'
-    uid = get(tables("nodes").get(node), "metadata", "uid", default="")
-    if owner.get("uid") != uid:
+    found = tables("nodes").get(node)
+    if found is None:
+        raise not_found("", "node", node)
+    if owner.get("uid") != (uid := found["metadata"].get("uid", "")):
         return f"node {node} UID mismatch: expected {uid} got {owner.get('uid', '')}"
+    referenced = _referenced(pod)
+    return f'node "{node}" can not create pods that reference {referenced}' if referenced else ""
+
+
+def _referenced(pod: Obj) -> str:
+    """Return the first kind of API object that a pod needs, if any (HasAPIObjectReference)."""
     if pod["spec"].get("serviceAccountName"):
-        return f'node "{node}" can not create pods that reference a service account'
-    for resource, name in references(pod):
-        if name:
-            return f'node "{node}" can not create pods that reference {resource}'
-    return ""
+        return "serviceaccounts"
+    needed = {resource for resource, name in references(pod) if name}
+    kinds = [resource for resource in ("secrets", "configmaps") if resource in needed]
+    kinds += ["resourceclaims"] if pod["spec"].get("resourceClaims") else []
+    kinds += [_VOLUME_OBJECTS[key] for one in pod["spec"].get("volumes") or () for key in one if key in _VOLUME_OBJECTS]
+    return kinds[0] if kinds else ""
 
 
 def _pod(tables: Tables, node: str, request: Request, operation: str, new: Obj | None) -> str:
-    if operation == "CREATE" and not request.subresource:
+    sub = request.subresource
+    if sub not in ("", "status", "eviction"):
+        return f"unexpected pod subresource \"{sub}\", only 'status' and 'eviction' are allowed"
+    if operation == "CREATE" and not sub:
         assert new is not None
         return _pod_create(tables, node, new)
+    if operation == "UPDATE" and not sub:
+        return f'unexpected operation "UPDATE", node "{node}" can only create and delete mirror pods'
     old = tables("pods").get(f"{request.namespace}/{request.name}")
     if old is None:
-        raise not_found("", "pods", request.name)
-    if old["spec"].get("nodeName") == node:
-        return ""
-    what = {"status": "update pod status for", "eviction": "evict"}.get(request.subresource, "delete")
-    return f'node "{node}" can only {what} pods with spec.nodeName set to itself'
+        raise not_found("", "pod", request.name)
+    if old["spec"].get("nodeName") != node:
+        who = node if sub == "eviction" else f'"{node}"'
+        what = {"status": "update pod status for", "eviction": "evict"}.get(sub, "delete")
+        return f"node {who} can only {what} pods with spec.nodeName set to itself"
+    if sub == "status" and _differs(new, old, "metadata", "labels"):
+        return f'node "{node}" cannot update labels through pod status'
+    if sub == "status" and _differs(new, old, "status", "resourceClaimStatuses"):
+        return f'node "{node}" cannot update resource claim statues'  # as the real server spells it
+    return ""
 
 
-def _node(node: str, request: Request, operation: str, new: Obj | None, old: Obj | None) -> str:
-    name = request.name or get(new, "metadata", "name", default="")
-    if operation == "CREATE":
-        labels = forbidden_labels(get(new, "metadata", "labels", default={}), {})
-        if labels:
-            return f"is not allowed to set the following labels: {', '.join(labels)}"
+def _differs(new: Obj | None, old: Obj | None, *path: str) -> bool:
+    return bool((get(new, *path) or None) != (get(old, *path) or None))
+
+
+def _node(node: str, name: str, operation: str, new: Obj | None, old: Obj | None) -> str:
     if name != node:
         return f'node "{node}" is not allowed to modify node "{name}"'
-    if operation == "UPDATE" and new is not None and old is not None:
-        if (get(new, "spec", "taints") or []) != (get(old, "spec", "taints") or []):
-            return f'node "{node}" is not allowed to modify taints'
-        labels = forbidden_labels(new["metadata"].get("labels") or {}, old["metadata"].get("labels") or {})
-        if labels:
-            return f"is not allowed to modify labels: {', '.join(labels)}"
-    return ""
+    if new is None:
+        return ""
+    labels = forbidden_labels(get(new, "metadata", "labels", default={}), get(old, "metadata", "labels", default={}))
+    if operation == "CREATE":
+        return f'node "{node}" is not allowed to set the following labels: {", ".join(labels)}' if labels else ""
+    for path in (("spec", "taints"), ("metadata", "ownerReferences")):
+        if _differs(new, old, *path):
+            return f'node "{node}" is not allowed to modify {path[1]}'
+    return f"is not allowed to modify labels: {', '.join(labels)}" if labels else ""
+
+
+def _claim(node: str, request: Request, new: Obj | None, old: Obj | None) -> str:
+    if request.subresource != "status":
+        return "may only update PVC status"
+    fields = {**get(new, "status", default={}), **get(old, "status", default={})}
+    paths = [("spec",), *(("metadata", key) for key in ("labels", "annotations", "finalizers", "ownerReferences"))]
+    paths += [("status", field) for field in fields if field not in _RESIZE_STATUS]
+    changed = ", ".join(".".join(path) for path in paths if _differs(new, old, *path))
+    why = f'node "{node}" is not allowed to update fields other than status.quantity and status.conditions'
+    return f"{why}: {changed}" if changed else ""
+
+
+def _token(tables: Tables, node: str, request: Request, spec: Obj) -> str:
+    ref = spec.get("boundObjectRef") or {}
+    if (ref.get("apiVersion"), ref.get("kind")) != ("v1", "Pod") or not ref.get("name"):
+        return "node requested token not bound to a pod"
+    if not ref.get("uid"):
+        return "node requested token with a pod binding without a uid"
+    pod = tables("pods").get(f"{request.namespace}/{ref['name']}")
+    if pod is None:
+        raise not_found("", "pod", ref["name"])
+    if ref["uid"] != pod["metadata"]["uid"]:
+        return (
+            f"the UID in the bound object reference ({ref['uid']}) does not match the UID in record. "
+            "The object might have been deleted and then recreated"
+        )
+    if pod["spec"].get("nodeName") != node:
+        return "node requested token bound to a pod scheduled on a different node"
+    audience, *more = spec.get("audiences") or [""]
+    if more:
+        return "node may only request 0 or 1 audiences"
+    for volume in pod["spec"].get("volumes") or ():
+        for source in get(volume, "projected", "sources", default=()):
+            if (
+                "serviceAccountToken" in source
+                and get(source, "serviceAccountToken", "audience", default="") == audience
+            ):
+                return ""
+    return (
+        f'audience "{audience}" not found in pod spec volume, {request.identity.user} is not authorized to request '
+        "tokens for this audience"
+    )
 
 
 def check(
@@ -120,7 +190,7 @@ def check(
     if plural == "pods":
         why = _pod(tables, node, request, operation, new)
     elif plural == "nodes":
-        why = _node(node, request, operation, new, old)
+        why = _node(node, name, operation, new, old)
     elif plural == "leases":
         if request.namespace != LEASES:
             why = f'can only access leases in the "{LEASES}" system namespace'
@@ -128,6 +198,13 @@ def check(
             why = "can only access node lease with the same name as the requesting node"
     elif plural == "csinodes" and name != node:
         why = "can only access CSINode with the same name as the requesting node"
+    elif plural == "persistentvolumeclaims":
+        why = _claim(node, request, new, old)
+    elif plural == "serviceaccounts" and request.subresource == "token":
+        why = _token(tables, node, request, get(new, "spec", default={}))
+    elif plural == "resourceslices" and operation != "UPDATE" and get(new or old, "spec", "nodeName") != node:
+        # A deletion is checked again when the object has been read.
+        why = f"can only {operation.lower()} ResourceSlice with the same NodeName as the requesting node"
+        why = why if new or old else ""
     if why:
-        refused: ApiError = forbidden(resource.group, plural, name, why)
-        raise refused
+        raise forbidden(resource.group, plural, name or get(new, "metadata", "generateName") or "Unknown", why)

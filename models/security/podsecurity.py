@@ -18,7 +18,7 @@ PREFIX = "pod-security.kubernetes.io/"
 LEVELS = ("privileged", "baseline", "restricted")
 LATEST = 34
 _VERSION = re.compile(r"v1\.(0|[1-9]\d*)")
-_TEMPLATES = {
+TEMPLATES = {
     "deployments": ("spec", "template"),
     "replicasets": ("spec", "template"),
     "daemonsets": ("spec", "template"),
@@ -78,22 +78,32 @@ def violation_message(level: Level, found: list[tuple[str, str]]) -> str:
     )
 
 
-def _significant(new: Obj, old: Obj) -> bool:
-    """Return whether a pod update must be checked. Changes to other fields cannot weaken security."""
-    fields = ("containers", "initContainers", "ephemeralContainers", "securityContext")
-    return any(new["spec"].get(field) != old["spec"].get(field) for field in fields)
+def _images(pod: Obj) -> list[tuple[str, str]]:
+    fields = ("containers", "initContainers", "ephemeralContainers")
+    return [(field, one.get("image", "")) for field in fields for one in pod["spec"].get(field) or ()]
+
+
+def _warn_level(labels: Obj) -> Level:
+    """Return the level to warn about, which is the enforced one unless a label says otherwise."""
+    if PREFIX + "warn" in labels:
+        return level_of(labels, "warn")
+    enforced = level_of(labels, "enforce")
+    if PREFIX + "warn-version" not in labels:
+        return enforced
+    return level_of({**labels, PREFIX + "warn": enforced.name}, "warn")
 
 
 def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespace: str) -> list[str]:
     """Return the warnings for a pod or workload. Raises 403 if a pod violates the enforced level."""
-    if resource.plural != "pods" and resource.plural not in _TEMPLATES:
+    if resource.plural != "pods" and resource.plural not in TEMPLATES:
         return []
     space = tables("namespaces").get(namespace)
     labels = (space["metadata"].get("labels") or {}) if space is not None else {}
     if not any(key.startswith(PREFIX) for key in labels):
         return []
+    warn = _warn_level(labels)
     if resource.plural == "pods":
-        if old is not None and not _significant(obj, old):
+        if old is not None and _images(obj) == _images(old):  # no other change can weaken security
             return []
         pod = obj
         enforced = level_of(labels, "enforce")
@@ -101,13 +111,13 @@ def check(tables: Tables, resource: Resource, obj: Obj, old: Obj | None, namespa
             raise forbidden(
                 "", "pods", obj["metadata"].get("name", ""), f"violates {violation_message(enforced, found)}"
             )
-        warn = level_of(labels, "warn")
+        if warn == enforced:
+            return []
     else:
-        template = get(obj, *_TEMPLATES[resource.plural])
+        template = get(obj, *TEMPLATES[resource.plural])
         if not template or not template.get("spec"):
             return []
         pod = {"metadata": template.get("metadata") or {}, "spec": template["spec"]}
-        warn = level_of(labels, "warn" if PREFIX + "warn" in labels else "enforce")
     found = evaluate(pod, warn)
     return [f"would violate {violation_message(warn, found)}"] if found else []
 
@@ -146,6 +156,8 @@ def check_namespace(tables: Tables, obj: Obj, old: Obj | None) -> list[str]:
         )
     new, was = level_of(labels, "enforce"), level_of(before, "enforce")
     if old is None or new == was or new.name == "privileged":
+        return []
+    if new.version == was.version and LEVELS.index(new.name) < LEVELS.index(was.name):
         return []
     violators: dict[str, list[str]] = {}
     for key, pod in sorted(tables("pods").items()):

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import AS_CONNECTED, Identity, Request
 from kchaos.models.api.tree import Obj
-from kchaos.models.security.attributes import Attributes, attributes_of, group_of, refusal
+from kchaos.models.security.attributes import Attributes, attributes_of, refusal, target_of
 from kchaos.models.security.authentication import Authenticator
 from kchaos.models.security.bootstrap import bootstrap_objects
 from kchaos.models.security.escalation import MASTERS, check_write
@@ -66,6 +66,11 @@ class Security:
         """Groups of kinds that CustomResourceDefinitions define, by plural."""
         self._ordinary: dict[str, bool] = {}
 
+    def share(self, other: Security) -> None:
+        """Use the keys, static tokens and webhooks of the same control plane's other chain."""
+        self.webhooks, self.custom, self.pod_mutators = other.webhooks, other.custom, other.pod_mutators
+        self.authenticator.keys = other.authenticator.keys
+
     def committed(self, event: Written) -> None:
         """Process a write, so that changes to roles, bindings and a node's pods take effect immediately."""
         if event.resource == "pods":
@@ -106,12 +111,11 @@ class Security:
         """Raise 403 unless the request is allowed."""
         if not self.enforced or MASTERS in identity.groups:
             return
-        user = identity.user
-        if not user.startswith(PREFIX):
+        if request.resource and "api_version" not in request.options and not identity.user.startswith(PREFIX):
             space = request.name if request.resource == "namespaces" and request.name else request.namespace
-            group = group_of(request.resource, self.custom)
+            group, plural = target_of(request, self.custom)
             if self.rbac.allowed(
-                identity, verb or request.verb, group, request.resource, request.subresource, space, request.name
+                identity, verb or request.verb, group, plural, request.subresource, space, request.name
             ):
                 return
         attrs = attributes_of(identity, request, self.custom, verb)

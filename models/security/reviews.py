@@ -7,14 +7,24 @@ pkg/registry/authentication/{selfsubjectreview,tokenreview}, pkg/apis/authorizat
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity, Request
+from kchaos.models.api.resources import Resource
+from kchaos.models.api.selector_text import parse_fields, parse_labels
+from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
-from kchaos.models.security.attributes import AUTHENTICATION, AUTHORIZATION, VIRTUAL, Attributes
-from kchaos.models.security.authentication import ISSUER, Authenticator, Bearer, ServiceAccountToken, of_service_account
+from kchaos.models.api.validation.field import Errors, forbidden, invalid, required, status_error
+from kchaos.models.security.attributes import AUTHORIZATION, VIRTUAL, Attributes
+from kchaos.models.security.authentication import (
+    ISSUER,
+    Authenticator,
+    ServiceAccountToken,
+    Unauthorized,
+    of_service_account,
+)
+from kchaos.models.security.node import node_of
 from kchaos.models.security.rbac import Rbac
 from kchaos.models.security.rules import Rule
 
@@ -27,6 +37,11 @@ _NAMES = {
     "selfsubjectreviews": "SelfSubjectReview",
     "tokenreviews": "TokenReview",
 }
+_NAMELESS = Resource(AUTHORIZATION, "v1", "", "")
+"""The real server's errors name no kind."""
+_NO_PATH = " "
+"""Stands for an empty path, which only the URL pattern ``*`` matches."""
+_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
 Decide = Callable[[Attributes], tuple[bool, str]]
 
 
@@ -40,39 +55,88 @@ def user_info(identity: Identity) -> Obj:
     return out
 
 
-def _invalid(why: str) -> ApiError:
-    field, _, rest = why.partition(": ")
-    kind, _, text = rest.partition(": ")
-    reason = {"Invalid value": "FieldValueInvalid"}[kind]
-    return ApiError(
-        "Invalid",
-        f'.{AUTHORIZATION} "" is invalid: {why}',
-        {"group": AUTHORIZATION, "causes": [{"reason": reason, "message": f"{kind}: {text}", "field": field}]},
-    )
+def _selector_errors(selector: Obj, path: str) -> Errors:
+    raw, terms = selector.get("rawSelector"), selector.get("requirements") or ()
+    errors = []
+    if raw and terms:
+        errors.append(invalid(f"{path}.rawSelector", raw, "may not specified at the same time as requirements"))
+    if not raw and not terms:
+        why = f"when {path} is specified, requirements or rawSelector is required"
+        errors.append(required(f"{path}.requirements", why))
+    for index, term in enumerate(terms):
+        at = f"{path}.requirements[{index}]"
+        if not term.get("key") and path.endswith("fieldSelector"):
+            errors.append(required(f"{at}.key", "must be specified"))
+        if term.get("operator") in _OPERATORS[:2] and not term.get("values"):
+            errors.append(required(f"{at}.values", "must be specified when `operator` is 'In' or 'NotIn'"))
+        if term.get("operator") in _OPERATORS[2:] and term.get("values"):
+            why = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"
+            errors.append(forbidden(f"{at}.values", why))
+    return errors
 
 
-def _attributes(identity: Identity, spec: Obj) -> Attributes:
-    resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
-    if resource is not None and path is not None:
-        value = json.dumps({"Path": path.get("path", ""), "Verb": path.get("verb", "")}, separators=(",", ":"))
-        raise _invalid(
-            f"spec.nonResourceAttributes: Invalid value: {value}: cannot be specified in combination with "
-            f"resourceAttributes"
-        )
-    if path is not None:
-        return Attributes(identity, path.get("verb", ""), path=path.get("path", "/"))
+def _errors(request: Request, spec: Obj, meta: Obj) -> Errors:
+    resource, url = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")
+    shown = {"Path": url.get("path", ""), "Verb": url.get("verb", "")} if url is not None else None
+    local = request.resource == "localsubjectaccessreviews"
+    errors = []
+    if resource is not None and url is not None:
+        why = "cannot be specified in combination with resourceAttributes"
+        errors.append(invalid("spec.nonResourceAttributes", shown, why))
+    if resource is None and url is None:
+        why = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
+        errors.append(invalid("spec.resourceAttributes", None, why))
+    if request.resource != "selfsubjectaccessreviews" and not spec.get("user") and not spec.get("groups"):
+        errors.append(invalid("spec.user", "", "at least one of user or group must be specified"))
+    for field in ("fieldSelector", "labelSelector"):
+        if resource is not None and resource.get(field) is not None:
+            errors += _selector_errors(resource[field], f"spec.resourceAttributes.{field}")
+    if any(value and key != "managedFields" and (key != "namespace" or not local) for key, value in meta.items()):
+        errors.append(invalid("metadata", meta, "must be empty except for namespace" if local else "must be empty"))
+    if local and resource is not None and (space := resource.get("namespace", "")) != request.namespace:
+        errors.append(invalid("spec.resourceAttributes.namespace", space, "must match metadata.namespace"))
+    if local and url is not None:
+        errors.append(invalid("spec.nonResourceAttributes", shown, "disallowed on this kind of request"))
+    return errors
+
+
+def _usable(field: str, term: Obj) -> bool:
+    if field == "labelSelector":
+        return term.get("operator") in _OPERATORS
+    return term.get("operator") in _OPERATORS[:2] and len(term["values"]) == 1
+
+
+def _ignored(field: str, selector: Obj) -> str:
+    """Return the evaluation error for a selector that cannot be used in full, or an empty string."""
+    usable = [_usable(field, term) for term in selector.get("requirements") or ()]
+    try:
+        (parse_labels if field == "labelSelector" else parse_fields)(selector.get("rawSelector", ""))
+    except (ApiError, ValueError):
+        usable.append(False)
+    if all(usable):
+        return ""
+    return f"spec.resourceAttributes.{field} {'partially ' if any(usable) else ''}ignored due to parse error"
+
+
+def _status(decide: Decide, identity: Identity, spec: Obj) -> Obj:
+    resource, url = spec.get("resourceAttributes"), spec.get("nonResourceAttributes") or {}
+    ignored = []
     if resource is None:
-        raise _invalid(
-            "spec.resourceAttributes: Invalid value: null: exactly one of nonResourceAttributes or resourceAttributes "
-            "must be specified"
+        attrs = Attributes(identity, url.get("verb", ""), path=url.get("path") or _NO_PATH)
+    else:
+        selector = resource.get("fieldSelector") or {}
+        terms = [one for one in selector.get("requirements") or () if _usable("fieldSelector", one)]
+        fields = selector.get("rawSelector") or ",".join(
+            f"{one['key']}={one['values'][0]}" for one in terms if one["operator"] == "In"
         )
-    fields = ("verb", "group", "resource", "subresource", "namespace", "name")
-    return Attributes(identity, *(resource.get(field, "") for field in fields))
-
-
-def _status(decide: Decide, attrs: Attributes) -> Obj:
+        verb, group, plural, sub, space, name = (
+            resource.get(field, "") for field in ("verb", "group", "resource", "subresource", "namespace", "name")
+        )
+        attrs = Attributes(identity, verb, group, plural, sub, space, name, fields=fields)
+        ignored = [_ignored(field, resource.get(field) or {}) for field in ("fieldSelector", "labelSelector")]
     allowed, reason = decide(attrs)
-    return {"allowed": allowed, **({"reason": reason} if reason else {})}
+    texts = {"reason": reason, "evaluationError": "; ".join(filter(None, ignored))}
+    return {"allowed": allowed, **{key: text for key, text in texts.items() if text}}
 
 
 def _rule(rule: Rule) -> Obj:
@@ -87,12 +151,16 @@ def _rules(rbac: Rbac, identity: Identity, spec: Obj) -> Obj:
     if not spec.get("namespace"):
         raise ApiError("BadRequest", "no namespace on request")
     held, errors = rbac.rules_for(identity, spec["namespace"])
+    incomplete = bool(node_of(identity))
+    errors = list(dict.fromkeys(["node authorizer does not support user rule resolution"] * incomplete + errors))
     status: Obj = {
         "resourceRules": [_rule(rule) for rule in held if not rule.urls],
         "nonResourceRules": [_rule(rule) for rule in held if rule.urls],
-        "incomplete": bool(errors),
+        "incomplete": incomplete,
     }
-    return {**status, "evaluationError": ", ".join(errors)} if errors else status
+    if errors:
+        status["evaluationError"] = errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]"
+    return status
 
 
 def _token(authenticator: Authenticator, spec: Obj, now_s: float) -> Obj:
@@ -104,12 +172,9 @@ def _token(authenticator: Authenticator, spec: Obj, now_s: float) -> Obj:
         if isinstance(token, ServiceAccountToken):
             identity, good = of_service_account(token, now_s, authenticator.tables, audiences)
         else:
-            good = tuple(one for one in audiences if one == ISSUER)
-            if not good:
-                raise ApiError("Unauthorized", "Unauthorized")
-            identity = authenticator.authenticate(Bearer(token), now_s)
-    except ApiError:
-        return {"user": {}, "error": "invalid bearer token"}
+            identity, good = authenticator.of_bearer(token, now_s, audiences)
+    except Unauthorized as error:
+        return {"user": {}, "error": f"[invalid bearer token, {error.why}]" if error.why else "invalid bearer token"}
     return {"authenticated": True, "user": user_info(identity), "audiences": list(good)}
 
 
@@ -119,24 +184,20 @@ def review(
     """Return the response to a review request that has already been authorised. Raises ApiError."""
     if request.verb != "create":
         raise ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource")
-    plural = request.resource
-    spec: Obj = (request.body or {}).get("spec") or {}
-    group = VIRTUAL[plural]
-    out: Obj = {"kind": _NAMES[plural], "apiVersion": f"{group}/v1", "metadata": {}}
-    if group == AUTHENTICATION:
-        if plural == "selfsubjectreviews":
-            return {**out, "status": {"userInfo": user_info(identity)}}
+    plural, body = request.resource, request.body or {}
+    spec: Obj = body.get("spec") or {}
+    meta = {key: value for key, value in (body.get("metadata") or {}).items() if value is not None}
+    out: Obj = {"kind": _NAMES[plural], "apiVersion": f"{VIRTUAL[plural]}/v1", "metadata": meta}
+    if plural == "selfsubjectreviews":
+        return {**out, "metadata": {"creationTimestamp": stamp(now_s)}, "status": {"userInfo": user_info(identity)}}
+    if plural == "tokenreviews":
         return {**out, "spec": spec, "status": _token(authenticator, spec, now_s)}
     if plural == "selfsubjectrulesreviews":
-        return {**out, "spec": {}, "status": _rules(rbac, identity, spec)}
-    if plural == "selfsubjectaccessreviews":
-        return {**out, "spec": spec, "status": _status(decide, _attributes(identity, spec))}
-    other = Identity(spec.get("user", ""), tuple(spec.get("groups") or ()))
-    attrs = _attributes(other, spec)
-    if not other.user and not other.groups:
-        raise _invalid('spec.user: Invalid value: "": at least one of user or group must be specified')
-    if plural == "localsubjectaccessreviews" and attrs.namespace != request.namespace:
-        raise _invalid(
-            f'spec.resourceAttributes.namespace: Invalid value: "{attrs.namespace}": must match metadata.namespace'
-        )
-    return {**out, "spec": spec, "status": _status(decide, attrs)}
+        return {**out, "metadata": {}, "spec": {}, "status": _rules(rbac, identity, spec)}
+    if errors := _errors(request, spec, meta):
+        raise ApiError.from_status(status_error(_NAMELESS, "", errors))
+    if plural == "localsubjectaccessreviews":
+        out["metadata"] = {**meta, "namespace": request.namespace}
+    if plural != "selfsubjectaccessreviews":
+        identity = Identity(spec.get("user", ""), tuple(spec.get("groups") or ()))
+    return {**out, "spec": spec, "status": _status(decide, identity, spec)}

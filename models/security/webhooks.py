@@ -2,14 +2,14 @@
 
 Webhook configurations select the requests, and kchaos.yaml can specify the responses. A webhook backed by pods in the
 cluster allows requests by default while those pods serve, and its calls fail while they do not. An unknown webhook
-allows everything and changes nothing. CEL conditions are ignored.
+allows everything and changes nothing, but in a served cluster it cannot be reached. Only there do CEL conditions count.
 
 Source: staging/src/k8s.io/apiserver/pkg/admission/plugin/webhook/{generic,mutating,validating,predicates}.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Literal, NamedTuple, get_args
 
@@ -139,6 +139,8 @@ def matches_rules(hook: Obj, resource: Resource, request: Request, operation: st
     return False
 
 
+Conditions = Callable[[Obj, Obj], bool]
+"""Returns whether a webhook's matchConditions hold for the object of the current request. Raises ApiError."""
 _OPERATIONS = {"create": "CREATE", "update": "UPDATE", "patch": "UPDATE", "delete": "DELETE"}
 
 
@@ -153,6 +155,10 @@ class Webhooks:
         self.services: dict[str, Service] = {}
         self.said: Mapping[str, WebhookTable] = {}
         self.backends = Backends()
+        self.served = False
+        """Whether the cluster is all there is, so that a webhook without simulated pods cannot be reached."""
+        self.explained = False
+        """Whether clients are warned that no webhook is really called."""
         self._call_counts: dict[str, int] = {}
 
     @property
@@ -160,14 +166,16 @@ class Webhooks:
         """Return whether there is any webhook."""
         return bool(self._tables("mutatingwebhookconfigurations") or self._tables("validatingwebhookconfigurations"))
 
-    def _hooks(self, kind: str, resource: Resource, request: Request, obj: Obj, operation: str) -> Iterator[Hook]:
-        if resource.group == "admissionregistration.k8s.io" and "webhookconfigurations" in resource.plural:
+    def _hooks(
+        self, kind: str, resource: Resource, request: Request, obj: Obj, operation: str, holds: Conditions | None = None
+    ) -> Iterator[Hook]:
+        if resource.group == "admissionregistration.k8s.io":
             return
         for key, configuration in sorted(self._tables(kind).items()):
             for hook in configuration.get("webhooks") or ():
                 if not matches_rules(hook, resource, request, operation):
                     continue
-                labels: Mapping[str, str] = obj["metadata"].get("labels") or {}
+                labels: Mapping[str, str] = get(obj, "metadata", "labels", default={})
                 if hook.get("objectSelector") and not compile_selector(hook["objectSelector"])(labels):
                     continue
                 if hook.get("namespaceSelector") and (resource.namespaced or resource.plural == "namespaces"):
@@ -177,6 +185,8 @@ class Webhooks:
                     names = get(space, "metadata", "labels", default={})
                     if not compile_selector(hook["namespaceSelector"])(names):
                         continue
+                if holds is not None and hook.get("matchConditions") and not holds(hook, obj):
+                    continue
                 yield Hook(hook, self.said.get(hook["name"]) or self.said.get(key))
 
     def _service(self, hook: Hook) -> Service | None:
@@ -199,7 +209,7 @@ class Webhooks:
         else:
             outcome = self.backends.reach(place, self._call_counts.get(place, 0))
         if table is None and outcome is None:
-            return None
+            return Service(up=False) if self.served and place not in self.services else None
         table = table or WebhookTable()
         late = outcome == "timeout" or table.answers == "timeout"
         answers = (WebhookResponse(deny=DENIAL),) if table.answers == "deny" else (WebhookResponse(patch=table.patch),)
@@ -227,11 +237,22 @@ class Webhooks:
             )
         else:
             url = place
-        why = "context deadline exceeded" if known.listens else "dial tcp: connect: connection refused"
+        why = "context deadline exceeded" if known.listens else self._refusal(service, url)
         text = (
             f'failed calling webhook "{spec["name"]}": failed to call webhook: Post "{url}?timeout={seconds}s": {why}'
         )
-        raise ApiError("InternalError", f"Internal error occurred: {text}")
+        raise ApiError("InternalError", f"Internal error occurred: {text}", {"causes": [{"message": text}]})
+
+    def _refusal(self, service: Obj | None, url: str) -> str:
+        if not self.served:
+            return "dial tcp: connect: connection refused"
+        host = url.partition("//")[2].partition("/")[0]
+        if service:
+            found = self._tables("services").get(f"{service['namespace']}/{service['name']}")
+            if found is None:
+                return f'service "{service["name"]}" not found'
+            host = f"{get(found, 'spec', 'clusterIP', default='')}:{service.get('port', 443)}"
+        return f"dial tcp {host if ':' in host else host + ':443'}: connect: connection refused"
 
     def places(self) -> list[str]:
         """Return the services behind all webhooks of the store."""
@@ -264,7 +285,9 @@ class Webhooks:
     def _denied(hook: Hook, response: WebhookResponse) -> ApiError:
         return ApiError("Forbidden", f'admission webhook "{hook.spec["name"]}" denied the request: {response.deny}')
 
-    def mutate(self, resource: Resource, request: Request, obj: Obj, operation: str) -> Obj:
+    def mutate(
+        self, resource: Resource, request: Request, obj: Obj, operation: str, holds: Conditions | None = None
+    ) -> Obj:
         """Return the object after calling each mutating webhook in turn.
 
         A webhook with reinvocationPolicy IfNeeded is called again if others changed the object.
@@ -272,7 +295,7 @@ class Webhooks:
         if not self._tables("mutatingwebhookconfigurations"):
             return obj
         called: list[tuple[Hook, Obj]] = []
-        for hook in self._hooks("mutatingwebhookconfigurations", resource, request, obj, operation):
+        for hook in self._hooks("mutatingwebhookconfigurations", resource, request, obj, operation, holds):
             obj = self._apply(hook, obj)
             called.append((hook, obj))
         for hook, after in called:
@@ -289,11 +312,13 @@ class Webhooks:
         changed: Obj = json_patch(obj, list(response.patch)) if response.patch else obj
         return changed
 
-    def validate(self, resource: Resource, request: Request, obj: Obj, operation: str) -> None:
+    def validate(
+        self, resource: Resource, request: Request, obj: Obj, operation: str, holds: Conditions | None = None
+    ) -> None:
         """Call all validating webhooks. Raises 403 or 500."""
         if not self._tables("validatingwebhookconfigurations"):
             return
-        for hook in self._hooks("validatingwebhookconfigurations", resource, request, obj, operation):
+        for hook in self._hooks("validatingwebhookconfigurations", resource, request, obj, operation, holds):
             response = self._ask(hook, obj)
             if response is not None and response.deny:
                 raise self._denied(hook, response)

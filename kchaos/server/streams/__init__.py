@@ -1,0 +1,1 @@
+"""The transport of logs, commands and forwarded ports: WebSocket and SPDY."""

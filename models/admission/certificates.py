@@ -1,0 +1,64 @@
+"""Who may ask for, approve and sign certificates.
+
+Sources: plugin/pkg/admission/certificates/{approval,signing,subjectrestriction}, pkg/certauthorization,
+plugin/pkg/admission/noderestriction (admitCSR).
+"""
+
+from __future__ import annotations
+
+import base64
+
+from kchaos.models.admission.attempt import Attempt
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.security.attributes import Attributes
+from kchaos.models.security.escalation import MASTERS
+from kchaos.models.security.node import node_of
+
+_CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client"
+_NODE_SIGNERS = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
+
+
+def _subject(attempt: Attempt, csr: Obj, part: str) -> list[object]:
+    """Return the values of one part of the requested subject: ``CN`` or ``O``."""
+    from cryptography import x509  # slow to import, and rarely needed
+
+    try:
+        subject = x509.load_pem_x509_csr(base64.b64decode(csr["spec"].get("request") or "")).subject
+    except (ValueError, x509.InvalidVersion) as error:
+        raise attempt.refusal(csr, "unable to parse csr: PEM block type must be CERTIFICATE REQUEST") from error
+    return [one.value for one in subject if one.rfc4514_attribute_name == part]
+
+
+def check_node_subject(attempt: Attempt, csr: Obj) -> Obj:
+    """Refuse a node's request for the certificate of another node."""
+    identity = attempt.request.identity
+    for_node = node_of(identity) and get(csr, "spec", "signerName") in _NODE_SIGNERS
+    if for_node and _subject(attempt, csr, "CN") != [identity.user]:
+        raise attempt.refusal(csr, f"can only create a node CSR with CN={identity.user}")
+    return csr
+
+
+def check_subject(attempt: Attempt, csr: Obj) -> None:
+    """Refuse a request for a client certificate that no role could restrict."""
+    if csr["spec"].get("signerName") == _CLIENT_SIGNER and MASTERS in _subject(attempt, csr, "O"):
+        raise attempt.refusal(csr, f"use of {_CLIENT_SIGNER} signer with {MASTERS} group is not allowed")
+
+
+def _check_signer(attempt: Attempt, csr: Obj, verb: str) -> None:
+    signer = get(attempt.old, "spec", "signerName", default="")
+    for name in (signer, signer.partition("/")[0] + "/*"):
+        asked = Attributes(attempt.request.identity, verb, "certificates.k8s.io", "signers", name=name)
+        if attempt.security.decide(asked)[0]:
+            return
+    raise attempt.refusal(csr, f'user not permitted to {verb} requests with signerName "{signer}"')
+
+
+def check_approver(attempt: Attempt, csr: Obj) -> None:
+    """Refuse an approval or denial by a user who may not ``approve`` for the signer."""
+    _check_signer(attempt, csr, "approve")
+
+
+def check_signing(attempt: Attempt, csr: Obj) -> None:
+    """Refuse a change of the certificate or the conditions by a user who may not ``sign`` for the signer."""
+    if any(get(csr, "status", key) != get(attempt.old, "status", key) for key in ("certificate", "conditions")):
+        _check_signer(attempt, csr, "sign")

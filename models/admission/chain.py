@@ -1,0 +1,215 @@
+"""The default admission plugins and NodeRestriction, in the order of pkg/kubeapiserver/options/plugins.go.
+
+Mutating plugins see an object before it is validated, validating plugins after. Which of them apply is worked out
+once for each table, subresource and operation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import lru_cache
+from typing import NamedTuple
+
+from kchaos.models.admission import accounts, certificates, classes, quotas, scheduling
+from kchaos.models.admission.attempt import Attempt, Mutator, Validator
+from kchaos.models.api.errors import forbidden, not_found
+from kchaos.models.api.request import Request
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.apiserver import admission
+from kchaos.models.apiserver.quota import charged_resources
+from kchaos.models.apiserver.store import StoreView
+from kchaos.models.openapi.kind import Kind
+from kchaos.models.security import limitranger, noderestriction, podsecurity, rbac
+from kchaos.models.security.attributes import VIRTUAL
+from kchaos.models.security.request_stages import Security
+from kchaos.models.security.webhooks import Conditions
+from kchaos.runtime import Runtime
+
+CREATE, UPDATE, DELETE = "CREATE", "UPDATE", "DELETE"
+WEBHOOK_WARNING = (
+    "kchaos sends no request to webhooks: one whose Service has ready pods allows everything unchanged, any other "
+    "counts as unreachable, so that its failurePolicy decides; `webhooks` in kchaos.yaml can set another answer"
+)
+_CSRS, _CLAIMS = "certificatesigningrequests", "persistentvolumeclaims"
+_WEBHOOK_TABLES = ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
+_NOT_CHARGED = frozenset({"bindings", "events", *VIRTUAL})
+_NODE_WRITES = ("pods", "nodes", "leases", "csinodes", _CLAIMS, "serviceaccounts", "resourceslices")
+
+
+def _simulated(plugin: admission.Plugin) -> Mutator:
+    """Return a plugin that simulations have too."""
+    return lambda attempt, obj: plugin(attempt.store, attempt.request, attempt.kind.resource, obj)
+
+
+def _namespace_exists(attempt: Attempt, obj: Obj) -> Obj:
+    if attempt.store.get("namespaces", attempt.request.namespace) is None:
+        raise not_found("", "namespaces", attempt.request.namespace)
+    return obj
+
+
+def _spare_system_namespaces(attempt: Attempt, obj: Obj) -> Obj:
+    if attempt.request.name in admission.IMMORTAL[:3]:
+        raise forbidden("", "namespaces", attempt.request.name, "this namespace may not be deleted")
+    return obj
+
+
+def _restrict_nodes(attempt: Attempt, obj: Obj) -> Obj:
+    new = None if attempt.operation == DELETE else obj
+    noderestriction.check(
+        attempt.store.table, attempt.request, attempt.kind.resource, attempt.operation, new, attempt.old
+    )
+    return obj
+
+
+def _without_overhead(spec: Obj, side: str) -> dict[str, int]:
+    return charged_resources({**spec, "overhead": None}, side)
+
+
+def _check_limits(attempt: Attempt, obj: Obj) -> None:
+    if not get(attempt.old, "metadata", "deletionTimestamp"):
+        space = attempt.request.namespace
+        limitranger.check(attempt.store.table, attempt.kind.resource, space, obj, _without_overhead)
+
+
+def _check_pod_security(attempt: Attempt, obj: Obj) -> None:
+    texts = admission.pod_security_warnings(attempt.store, attempt.request, attempt.kind.resource, obj, attempt.old)
+    if texts:
+        admission.warn(attempt.request, texts)
+
+
+def _explain_webhooks(attempt: Attempt, obj: Obj) -> None:
+    if attempt.security.webhooks.explained and obj.get("webhooks") not in (None, [], get(attempt.old, "webhooks")):
+        admission.warn(attempt.request, [WEBHOOK_WARNING])
+
+
+_NEW_POD, _POD = ("pods", "", CREATE), ("pods", "", UPDATE)
+_RESIZE, _EPHEMERAL = ("pods", "resize", UPDATE), ("pods", "ephemeralcontainers", UPDATE)
+_NEW_CLAIM, _CLAIM = (_CLAIMS, "", CREATE), (_CLAIMS, "", UPDATE)
+
+Write = tuple[str, str, str]
+"""A table, a subresource and an operation."""
+
+
+def _on(*writes: Write) -> Callable[[Write], bool]:
+    return frozenset(writes).__contains__
+
+
+def _saved(*tables: str) -> list[Write]:
+    return [(table, "", operation) for table in tables for operation in (CREATE, UPDATE)]
+
+
+_MUTATORS: tuple[tuple[Mutator, Callable[[Write], bool]], ...] = (
+    (_spare_system_namespaces, _on(("namespaces", "", DELETE))),
+    (_simulated(admission.limit_defaults), _on(_NEW_POD, _RESIZE)),
+    (accounts.with_account, _on(_NEW_POD)),
+    (_restrict_nodes, lambda write: write[0] in _NODE_WRITES),
+    (certificates.check_node_subject, _on((_CSRS, "", CREATE))),
+    (scheduling.with_not_ready_taint, _on(("nodes", "", CREATE))),
+    (scheduling.with_priority, _on(_NEW_POD)),
+    (scheduling.keep_priority, _on(_POD)),
+    (_simulated(admission.default_tolerations), _on(_NEW_POD, _POD)),
+    (_simulated(admission.default_storage_class), _on(_NEW_CLAIM)),
+    (
+        _simulated(admission.protect_storage),
+        _on(_NEW_CLAIM, ("persistentvolumes", "", CREATE), ("volumeattributesclasses", "", CREATE)),
+    ),
+    (scheduling.with_runtime_class, _on(_NEW_POD)),
+    (classes.with_ingress_class, _on(("ingresses", "", CREATE))),
+)
+_VALIDATORS: tuple[tuple[Validator, Callable[[Write], bool]], ...] = (
+    (_check_limits, _on(_NEW_POD, _RESIZE, _NEW_CLAIM, _CLAIM)),
+    (accounts.check_ephemeral_containers, _on(_EPHEMERAL)),
+    (_restrict_nodes, _on(("resourceslices", "", DELETE))),
+    (_check_pod_security, _on(_EPHEMERAL, *_saved("pods", "namespaces", *podsecurity.TEMPLATES))),
+    (scheduling.check_single_default, _on(*_saved("priorityclasses"))),
+    (classes.check_expansion, _on(_CLAIM)),
+    (scheduling.check_overhead, _on(_NEW_POD)),
+    (certificates.check_approver, _on((_CSRS, "approval", UPDATE))),
+    (certificates.check_signing, _on((_CSRS, "status", UPDATE))),
+    (certificates.check_subject, _on((_CSRS, "", CREATE))),
+    (_explain_webhooks, _on(*_saved(*_WEBHOOK_TABLES))),
+)
+_GROWING = (_RESIZE, _CLAIM, (_CLAIMS, "status", UPDATE), ("services", "", UPDATE), ("resourceclaims", "", UPDATE))
+"""The updates that can take more of a quota."""
+
+
+class _Plan(NamedTuple):
+    mutators: tuple[Mutator, ...]
+    validators: tuple[Validator, ...]
+    charge: Validator | None
+
+
+@lru_cache(maxsize=4096)
+def _plan(table: str, subresource: str, operation: str, namespaced: bool) -> _Plan:
+    write = (table, subresource, operation)
+    mutators = [plugin for plugin, applies in _MUTATORS if applies(write)]
+    if namespaced and table not in VIRTUAL and operation in (CREATE, UPDATE):
+        mutators.insert(0, _simulated(admission.namespace_lifecycle) if operation == CREATE else _namespace_exists)
+    counted = namespaced and (subresource, operation) == ("", CREATE) and table not in _NOT_CHARGED
+    charge = quotas.charge_quotas if counted or write in _GROWING else None
+    validators = tuple(plugin for plugin, applies in _VALIDATORS if applies(write))
+    return _Plan(tuple(mutators), validators, quotas.charge_changed_scope if write == _POD else charge)
+
+
+def _conditions(attempt: Attempt) -> Conditions:
+    def hold(hook: Obj, obj: Obj) -> bool:
+        from kchaos.models.admission.policies import match_conditions_hold  # CEL is slow to import
+
+        new = obj if attempt.operation in (CREATE, UPDATE) else None
+        store, request, old = attempt.store, attempt.request, attempt.old
+        return match_conditions_hold(
+            hook["matchConditions"], store, request, attempt.kind, new, old, attempt.operation, attempt.security
+        )
+
+    return hold
+
+
+class Admission:
+    """Runs the plugins that apply to a request.
+
+    For a subresource, ``kind`` is the parent's and ``new`` is what was sent, such as an Eviction or a Scale.
+    """
+
+    def __init__(self, security: Security, rt: Runtime) -> None:
+        self._security = security
+        self._rt = rt
+        security.webhooks.served = True
+
+    def mutate(
+        self, store: StoreView, request: Request, kind: Kind, new: Obj | None, old: Obj | None, operation: str
+    ) -> Obj:
+        """Return the object after the mutating plugins, or an empty one for a deletion. Raises ApiError."""
+        security, obj = self._security, new or {}
+        attempt = Attempt(store, request, kind, old, operation, security, self._rt)
+        for plugin in _plan(kind.table, request.subresource, operation, kind.resource.namespaced).mutators:
+            obj = plugin(attempt, obj)
+        if new is None:
+            return obj
+        if store.table(_WEBHOOK_TABLES[0]):
+            obj = security.webhooks.mutate(kind.resource, request, obj, operation, _conditions(attempt))
+        if security.pod_mutators and (kind.table, request.subresource, operation) == _NEW_POD:
+            for mutate in security.pod_mutators:
+                obj = mutate(obj)
+        if kind.table in rbac.KINDS:
+            security.confirm(request, obj, old)
+        return obj
+
+    def validate(
+        self, store: StoreView, request: Request, kind: Kind, new: Obj | None, old: Obj | None, operation: str
+    ) -> None:
+        """Run the validating plugins, and charge quotas unless the request is a dry run. Raises ApiError."""
+        security, obj = self._security, new or old or {}
+        attempt = Attempt(store, request, kind, old, operation, security, self._rt)
+        plan = _plan(kind.table, request.subresource, operation, kind.resource.namespaced)
+        if new is None and store.table(_WEBHOOK_TABLES[0]):  # they can only refuse, and select by the stored object
+            security.webhooks.mutate(kind.resource, request, obj, operation, _conditions(attempt))
+        for plugin in plan.validators:
+            plugin(attempt, obj)
+        if store.table("validatingadmissionpolicybindings"):
+            from kchaos.models.admission.policies import check_policies  # CEL is slow to import
+
+            check_policies(store, request, kind, new, old, operation, security)
+        if store.table(_WEBHOOK_TABLES[1]):
+            security.webhooks.validate(kind.resource, request, obj, operation, _conditions(attempt))
+        if plan.charge is not None:
+            plan.charge(attempt, obj)
