@@ -1,0 +1,83 @@
+"""Objects and lists as a Table or as their metadata alone.
+
+Source: k8s.io/apiserver/pkg/endpoints/handlers/response.go. tools/table_columns.py generates ``columns.json``.
+"""
+
+from __future__ import annotations
+
+from functools import cache, lru_cache
+from importlib import resources
+
+import msgspec
+
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.openapi.kind import Kind
+from kchaos.models.strategies.builtin import builtin_strategy
+from kchaos.models.tables import cluster, network, storage, workloads
+from kchaos.models.tables.cells import Cells, Printer, name
+from kchaos.models.tables.custom import custom_columns
+from kchaos.models.tables.pods import row_conditions
+
+META = "meta.k8s.io/v1"
+_PRINTERS = {**cluster.PRINTERS, **network.PRINTERS, **storage.PRINTERS, **workloads.PRINTERS}
+_PRINTED_AS_STORED = (("autoscaling/v1", "HorizontalPodAutoscaler"), ("events.k8s.io/v1", "Event"))
+
+
+def as_table(
+    kind: Kind, obj: Obj, now_s: float, include_object: str = "Metadata", headers: bool = True, version: str = META
+) -> Obj:
+    """Return an object of ``kind``, its Scale or a list as a Table. ``include_object``: Metadata, Object or None."""
+    is_list = obj.get("kind") == kind.list_kind
+    columns, printer = _layout(kind, (obj.get("apiVersion"), obj.get("kind")) == ("autoscaling/v1", "Scale"))
+    rows = []
+    for one in obj["items"] or () if is_list else (obj,):
+        row: Obj = {"cells": printer(one, now_s)}
+        if kind.table == "pods" and (conditions := row_conditions(one)):
+            row["conditions"] = conditions
+        if include_object == "Object":
+            row["object"] = one
+        elif include_object != "None" or get(one, "metadata", "annotations", "k8s.io/initial-events-end") == "true":
+            row["object"] = as_metadata(one, version)
+        else:
+            row["object"] = None
+        rows.append(row)
+    stamp = get(obj, "metadata", "resourceVersion")
+    return {
+        "kind": "Table",
+        "apiVersion": version,
+        "metadata": obj["metadata"] if is_list else {"resourceVersion": stamp} if stamp else {},
+        "columnDefinitions": columns if headers or kind.table == "apiservices" else None,
+        "rows": rows if rows or printer is not _created else None,
+    }
+
+
+def as_metadata(obj: Obj, version: str = META) -> Obj:
+    """Return an object as PartialObjectMetadata."""
+    return {"kind": "PartialObjectMetadata", "apiVersion": version, "metadata": obj.get("metadata") or {}}
+
+
+@cache
+def _columns() -> dict[str, list[Obj]]:
+    found: dict[str, list[Obj]] = msgspec.json.decode(
+        resources.files(__package__).joinpath("columns.json").read_bytes()
+    )
+    return found
+
+
+@lru_cache(maxsize=256)
+def _layout(kind: Kind, scale: bool) -> tuple[list[Obj], Printer]:
+    standard = _columns()["Role"]
+    if kind.version_spec is not None:
+        return custom_columns(kind.version_spec, scale, standard)
+    shown = "Scale" if scale else kind.resource.kind
+    if shown not in _PRINTERS:
+        return standard, _created
+    printer = _PRINTERS[shown]
+    if (kind.api_version, shown) not in _PRINTED_AS_STORED:
+        return _columns()[shown], printer
+    to_stored = builtin_strategy(kind).to_stored
+    return _columns()[shown], lambda obj, now_s: printer(to_stored(obj) if name(obj) else obj, now_s)
+
+
+def _created(obj: Obj, now_s: float) -> Cells:
+    return [name(obj), get(obj, "metadata", "creationTimestamp", default="0001-01-01T00:00:00Z")]
