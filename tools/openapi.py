@@ -1,9 +1,10 @@
 """Generates the data files of models/openapi from a real API server's OpenAPI and discovery documents.
 
-    python tools/openapi.py RECORDED
+    python tools/openapi.py RECORDED KUBERNETES
 
-RECORDED holds v2.json.gz, v3-index.json, v3/ and aggregated-discovery-{api,apis}.json.gz. The same input gives the same
-bytes.
+RECORDED holds v2.json.gz, v3-index.json, v3/ and aggregated-discovery-{api,apis}.json.gz, all without descriptions.
+KUBERNETES is the source of the same release, which has them: the "Dir" of `go mod download -json
+k8s.io/kubernetes@v1.34.4`. The same input gives the same bytes.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import base64
 import gzip
 import hashlib
 import json
+import re
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +30,9 @@ STORED_AS = {
     "resourceslices": "resource.k8s.io/v1beta2",
 }
 """Kinds that etcd holds in another version than the served one. Aggregated discovery does not tell."""
+STREAMS = ("attach", "exec", "log", "portforward", "proxy")
+"""Subresources whose paths follow no pattern."""
+CREDIT = "Descriptions: Copyright The Kubernetes Authors, Apache License 2.0, from github.com/kubernetes/kubernetes."
 
 
 def load(path: Path) -> Any:
@@ -98,14 +103,69 @@ def _plain(schema: Any) -> Any:
     return out | {key: _plain(out[key]) for key in ("items", "additionalProperties") if key in out}
 
 
+def descriptions(names: list[str], swagger: Any, source: Path) -> dict[str, Any]:
+    """Return, by schema, the description of each property, and the schema's own under ""."""
+    out = {}
+    for name in names:
+        schema = swagger["definitions"][name]
+        parts = {"": schema, **schema.get("properties", {})}
+        out[name] = {key: one["description"] for key, one in parts.items() if "description" in one}
+    # A server adds the values of enumerations, which the published specification leaves out.
+    name = key = ""
+    for line in (source / "pkg/generated/openapi/zz_generated.openapi.go").read_text().splitlines():
+        if found := re.match(r"func schema_(\w+)\(", line):
+            name = found[1].replace("k8sio_", "io_k8s_").replace("_", ".")
+            name = name.replace("pkg.apis.apiextensions", "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions")
+        elif found := re.fullmatch(r'\t{5}"([\w-]+)": \{', line):
+            key = found[1]
+        elif name in out and (found := re.fullmatch(r'\t{7}Description: +(".*Possible enum values:.*"),', line)):
+            out[name][key] = json.loads(found[1])
+    return out
+
+
+def routes(v2: Any, swagger: Any) -> dict[str, Any]:
+    """Return what models/openapi/paths.py cannot derive from the kinds, in the form of OpenAPI v2."""
+    shared = {key: swagger["parameters"][key] for key in v2["parameters"]}
+    create = swagger["paths"]["/api/v1/namespaces"]["post"]["parameters"]
+    paths, answers = {}, []
+    for path, item in v2["paths"].items():
+        if re.fullmatch(r"/apis?/|/(?!api).*", path) or path.removesuffix("/{path}").rpartition("/")[2] in STREAMS:
+            paths[path] = _described(item, swagger["paths"][path])
+        elif item.get("delete", {}).get("x-kubernetes-action") == "delete":
+            answer = item["delete"]["responses"]["200"]["schema"]["$ref"].rpartition("/")[2]
+            answers += [] if answer.endswith(".Status") else [answer]
+    return {
+        "info": v2["info"],
+        "shared": shared,
+        "inline": {one["name"]: one for one in create if one.get("in") == "query"},
+        "paths": paths,
+        "returned_by_delete": sorted(answers),
+    }
+
+
+def _described(value: Any, source: Any) -> Any:
+    """Return ``value`` with the descriptions that ``source`` has in the same places."""
+    if isinstance(value, list):
+        return [_described(one, other) for one, other in zip(value, source, strict=False)]
+    if not isinstance(value, dict):
+        return value
+    out = {key: _described(one, source[key]) for key, one in value.items()}
+    return out | ({"description": source["description"]} if "description" in source else {})
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("recorded", type=Path)
-    recorded = parser.parse_args().recorded
+    parser.add_argument("kubernetes", type=Path)
+    arguments = parser.parse_args()
+    recorded, source = arguments.recorded, arguments.kubernetes
     index = load(recorded / "v3-index.json")["paths"]
-    documents = {path: load(recorded / entry["file"]) for path, entry in index.items()}
+    schemas = definitions({path: load(recorded / entry["file"]) for path, entry in index.items()})
+    swagger = load(source / "api/openapi-spec/swagger.json")
     write("kinds.json.gz", kinds(recorded))
-    write("definitions.json.gz", definitions(documents))
+    write("definitions.json.gz", schemas)
+    write("descriptions.json.gz", {"credit": CREDIT, "schemas": descriptions(list(schemas), swagger, source)})
+    write("routes.json.gz", {"credit": CREDIT, **routes(load(recorded / "v2.json.gz"), swagger)})
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """The Go structs behind the built-in kinds, read from ``types.json`` (made by tools/gotypes from k8s.io/api 0.34).
 
-One table serves the template hash (field order), schema checks (names and types) and strategic merge patches (merge
-keys).
+One table serves the template hash (field order), decoding and schema checks (names and types), strategic merge patches
+(merge keys) and protobuf (field numbers).
 """
 
 from __future__ import annotations
@@ -22,9 +22,12 @@ class Field(NamedTuple):
     merge_key: str
     strategy: str
     omitempty: int
+    """0: always written; 1: omitempty; 2: omitzero, which leaves out a zero struct too."""
+    number: int = 0
+    """The protobuf field number, or 0 if protobuf leaves the field out."""
 
 
-class Types(NamedTuple):
+class Types(msgspec.Struct, frozen=True):
     """``kinds``: "apps/v1/Deployment" -> struct id; ``structs``: struct id -> fields in order."""
 
     kinds: dict[str, str]
@@ -34,10 +37,7 @@ class Types(NamedTuple):
 @cache
 def types() -> Types:
     """Return the table; read once."""
-    raw = msgspec.json.decode(resources.files(__package__).joinpath("types.json").read_bytes())
-    return Types(
-        raw["kinds"], {name: tuple(Field(*f) for f in fields or ()) for name, fields in raw["structs"].items()}
-    )
+    return msgspec.json.decode(resources.files(__package__).joinpath("types.json").read_bytes(), type=Types)
 
 
 @cache
@@ -57,3 +57,10 @@ def members(struct: str) -> dict[str, Field]:
 def struct_of(api_version: str, kind: str) -> str | None:
     """Return the struct id of a kind, or None if it is not built in."""
     return types().kinds.get(f"{api_version}/{kind}")
+
+
+def wire_struct(api_version: str, kind: str) -> str | None:
+    """Like ``struct_of``, but also for what belongs to every API group, such as DeleteOptions and Status."""
+    if kind == "Status":
+        return "meta/v1.Status"
+    return struct_of(api_version, kind) or struct_of("meta.k8s.io/v1", kind)

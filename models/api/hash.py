@@ -145,12 +145,15 @@ def _quantity(value: Any) -> str:
         return f"{zero} s:(string) Format:(resource.Format)}}"
     if text.endswith("i"):
         amount, scale, form = int(exact(text)), 0, "BinarySI"
-    elif "e" in text:
-        digits, _, power = text.partition("e")
-        amount, scale, form = int(digits), int(power), "DecimalExponent"
     else:
-        suffix = text[-1] if text[-1].isalpha() else ""
-        amount, scale, form = int(text.removesuffix(suffix)), _SUFFIX_POWER[suffix], "DecimalSI"
+        if "e" in text.lower()[:-1]:
+            digits, _, power = text.lower().partition("e")
+            scale, form = int(power), "DecimalExponent"
+        else:
+            suffix = text[-1] if text[-1].isalpha() else ""
+            digits, scale, form = text.removesuffix(suffix), _SUFFIX_POWER[suffix], "DecimalSI"
+        whole, _, fraction = digits.partition(".")
+        amount, scale = int(whole + fraction), scale - len(fraction)
     return (
         f"{{i:(resource.int64Amount){{value:(int64){amount} scale:(resource.Scale){scale}}}"
         f" d:(resource.infDecAmount){{Dec:(*inf.Dec)<nil>}} s:(string){text} Format:(resource.Format){form}}}"

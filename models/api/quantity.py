@@ -29,20 +29,28 @@ _SUFFIX = {
     "Ei": Fraction(2**60),
 }
 _FORM = re.compile(r"([+-]?)(\d+\.?\d*|\.\d+)(?:([eE][+-]?\d+)|([numkMGTPE]|[KMGTPE]i))?")
+_PARTS = re.compile(r"([+-]?)0*([0-9]*)(?:\.([0-9]*))?([eEinumkKMGTP]*[-+]?[0-9]*)")
+_EXPONENT = re.compile(r"[eE]([-+]?[0-9]{1,18})")
+_DECIMAL = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}
+_DECIMAL_SUFFIX = {power: suffix for suffix, power in _DECIMAL.items()}
+_BINARY = ("", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei")
+_MAX_DIGITS = 1000
+"""Amounts with more digits are refused, and larger exponents count as this one: they would take minutes to compute."""
+MALFORMED = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 
 Quantity = str | int | float
 
 
-@lru_cache(maxsize=65536)
+@lru_cache(maxsize=65536, typed=True)
 def exact(quantity: Quantity) -> Fraction:
     """Return the exact amount. Raises ValueError with the real server's message."""
     found = _FORM.fullmatch(str(quantity))
     if found is None or isinstance(quantity, bool):
-        raise ValueError("quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'")
+        raise ValueError(MALFORMED)
     sign, digits, exponent, suffix = found.groups()
     amount = Fraction(digits)
     if exponent:
-        amount *= Fraction(10) ** int(exponent[1:])
+        amount *= Fraction(10) ** max(-_MAX_DIGITS, min(int(exponent[1:]), _MAX_DIGITS))
     amount *= _SUFFIX[suffix or ""]
     return -amount if sign == "-" else amount
 
@@ -83,30 +91,76 @@ def is_binary(quantity: Quantity) -> bool:
     return str(quantity).endswith("i")
 
 
-@lru_cache(maxsize=65536)
 def canonical_text(quantity: Quantity) -> str:
-    """Return a quantity as the API server stores it.
+    """Return a quantity as the API server stores it. Raises ValueError with the real server's message.
 
-    ``0.5Gi`` becomes ``512Mi``, ``1000m`` becomes ``1``, and ``0.1`` becomes ``100m``.
+    ``0.5Gi`` becomes ``512Mi``, ``1000m`` becomes ``1``, and ``0.1`` becomes ``100m``. Like the real server, this keeps
+    some spellings that only look canonical, such as ``1.500`` and ``+1``, and reads a bare suffix as zero.
     """
     text = str(quantity)
-    amount = exact(quantity)
-    if is_binary(text) and amount.denominator == 1:
-        return canonical(int(amount) * 1000, binary=True)
-    found = _FORM.fullmatch(text)
-    if found is not None and found.group(3):
-        whole = milli(quantity)
-        power = -3
-        while whole and whole % 1000 == 0:
-            whole, power = whole // 1000, power + 3
-        return f"{whole}e{power}" if power else str(whole)
-    scaled, suffixes = amount, ("", "m", "u", "n")
-    for suffix in suffixes:
-        if scaled.denominator == 1:
-            return canonical(int(scaled) * 1000) if suffix == "" else f"{int(scaled)}{suffix}"
-        scaled *= 1000
-    nano = amount * 10**9
-    return f"{-((-nano.numerator) // nano.denominator)}n"
+    return _canonical_short(text) if len(text) < 64 else _canonical_text(text)
+
+
+def _canonical_text(text: str) -> str:
+    if len(text) > _MAX_DIGITS:
+        raise ValueError("unable to parse numeric part of quantity")
+    found = _PARTS.fullmatch(text)
+    if found is None or not text:
+        raise ValueError(MALFORMED)
+    sign, whole, fraction, suffix = found[1].strip("+"), found[2] or "0", found[3] or "", found[4]
+    digits = whole + fraction
+    written = any(character.isdigit() for character in text[: found.start(4)])
+    if suffix and suffix in _BINARY:
+        steps = _BINARY.index(suffix)
+        small = not fraction and len(whole) + 3 * steps <= 14
+        if small and int(whole) % 8:
+            return text
+        if not small and not written:
+            raise ValueError("unable to parse numeric part of quantity")
+        nano = min(_ceiling(int(digits) * 1024**steps, 9 - len(fraction)), (2**63 - 1) * 10**9)
+        if nano % 10**9 == 0 and nano >= 1024 * 10**9:
+            return sign + canonical(nano // 10**6, binary=True)
+        return _decimal_text(sign, nano, -9, exponent=False)
+    exponent = _EXPONENT.fullmatch(suffix)
+    if exponent is None and suffix not in _DECIMAL:
+        raise ValueError("unable to parse quantity's suffix")
+    power = ((int(exponent[1]) + 2**31) % 2**32 - 2**31 if exponent else _DECIMAL[suffix]) - len(fraction)
+    if len(digits) <= 18 and power >= -9 and power % 3 == 0 and digits[0] != "0" and not digits.endswith("000"):
+        return text
+    if power >= -9:
+        return _decimal_text(sign, int(digits), power, exponent is not None)
+    if not written:
+        raise ValueError("unable to parse numeric part of quantity")
+    return _decimal_text(sign, _ceiling(int(digits), max(power + 9, -_MAX_DIGITS)), -9, exponent is not None)
+
+
+_canonical_short = lru_cache(maxsize=65536)(_canonical_text)
+
+
+def _ceiling(amount: int, power: int) -> int:
+    """Return ``amount`` times ten to the ``power``, rounded up."""
+    scale: int = 10 ** abs(power)
+    return amount * scale if power >= 0 else -(-amount // scale)
+
+
+def _decimal_text(sign: str, amount: int, power: int, exponent: bool) -> str:
+    """Write ``amount`` times ten to the ``power`` with the largest power of 1000 that leaves a whole number."""
+    if amount == 0:
+        return "0"
+    digits = str(amount).rstrip("0")
+    power += len(str(amount)) - len(digits)
+    digits, power = digits + "0" * (power % 3), power - power % 3
+    return sign + digits + (f"e{power}" if exponent and power else _DECIMAL_SUFFIX.get(power, ""))
+
+
+def rounded_to_milli(quantity: Quantity) -> str:
+    """Return the stored form, rounded away from zero to thousandths as the entries of a ResourceList are."""
+    text = canonical_text(quantity)
+    thousandths = exact(text) * 1000
+    if thousandths.denominator == 1:
+        return text
+    size = -(-abs(thousandths.numerator) // thousandths.denominator)
+    return _decimal_text("-" if thousandths < 0 else "", size, -3, _EXPONENT.search(text) is not None)
 
 
 def add(one: Quantity, other: Quantity) -> str:

@@ -46,3 +46,15 @@ def builtin_kinds() -> tuple[Kind, ...]:
             )
         )
     return tuple(out)
+
+
+@cache
+def metrics_kinds() -> tuple[Kind, ...]:
+    """Return the kinds of metrics.k8s.io, for the discovery of a cluster that has a metrics server."""
+    return tuple(
+        Kind(Resource("metrics.k8s.io", "v1beta1", kind, plural, plural == "pods"), "", ("get", "list"), table)
+        for kind, plural, table in (
+            ("NodeMetrics", "nodes", "nodes.metrics.k8s.io"),
+            ("PodMetrics", "pods", "pods.metrics.k8s.io"),
+        )
+    )

@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
 from kchaos.models.api.tree import Obj
@@ -19,13 +19,16 @@ Groups = dict[str, dict[str, list[Kind]]]
 _VERSION = re.compile(r"v([0-9]+)(?:(alpha|beta)([0-9]+))?")
 
 
-def discovery(path: str, kinds: Sequence[Kind], aggregated: bool, address: str) -> Obj | None:
+def discovery(
+    path: str, kinds: Sequence[Kind], aggregated: bool, address: str, services: Iterable[Obj] = ()
+) -> Obj | None:
     """Return the document at /api, /api/v1, /apis, /apis/GROUP or /apis/GROUP/VERSION, or None if there is none.
 
-    ``aggregated`` asks for apidiscovery.k8s.io/v2, which only /api and /apis have; v2beta1 differs in ``apiVersion``
-    alone. ``address`` is the server's ``host:port``.
+    ``aggregated`` asks for apidiscovery.k8s.io/v2, which only /api and /apis have. ``address`` is the server's
+    ``host:port``. ``services`` are the APIServices: those that name a Service add a version without resources, as when
+    the real server cannot reach it.
     """
-    groups = grouped(tuple(kinds))
+    groups = _with_services(grouped(tuple(kinds)), services)
     match path.strip("/").split("/"):
         case ["api"] if aggregated:
             return _aggregated({"": groups[""]})
@@ -41,7 +44,7 @@ def discovery(path: str, kinds: Sequence[Kind], aggregated: bool, address: str) 
             return {"kind": "APIGroupList", "apiVersion": "v1", "groups": listed}
         case ["apis", group] if group and group in groups:
             return {"kind": "APIGroup", "apiVersion": "v1", **_group(group, list(groups[group]))}
-        case ["apis", group, version] if group and version in groups.get(group, ()):
+        case ["apis", group, version] if group and groups.get(group, {}).get(version):
             return {
                 "kind": "APIResourceList",
                 "apiVersion": "v1",
@@ -63,7 +66,7 @@ def version_order(version: str) -> tuple[int, int, int, str]:
 def grouped(kinds: tuple[Kind, ...]) -> Groups:
     """Return kinds by group and version, in the order of their priority."""
     groups: Groups = {}
-    for kind in sorted(kinds, key=lambda one: one.resource.group if one.definition is not None else ""):
+    for kind in sorted(kinds, key=_group_order):
         groups.setdefault(kind.resource.group, {}).setdefault(kind.resource.version, []).append(kind)
     return {
         name: {
@@ -72,6 +75,22 @@ def grouped(kinds: tuple[Kind, ...]) -> Groups:
         }
         for name, versions in groups.items()
     }
+
+
+def _group_order(kind: Kind) -> tuple[int, str]:
+    """Built-in groups stay as they come. Custom ones follow by name, and then those of other servers."""
+    if kind.definition is not None:
+        return 1, kind.resource.group
+    return (0 if kind.table == kind.resource.plural else 2), ""
+
+
+def _with_services(groups: Groups, services: Iterable[Obj]) -> Groups:
+    remote = [one["spec"] for one in services if one["spec"].get("service") and one["spec"].get("group")]
+    for spec in sorted(remote, key=lambda one: (-one["groupPriorityMinimum"], one["group"], -one["versionPriority"])):
+        versions = groups.get(spec["group"], {})
+        if spec["version"] not in versions:
+            groups = {**groups, spec["group"]: {**versions, spec["version"]: []}}
+    return groups
 
 
 def _group(name: str, versions: list[str]) -> Obj:
@@ -133,6 +152,8 @@ def _aggregated(groups: Groups) -> Obj:
             "metadata": {"name": name} if name else {},
             "versions": [
                 {"version": version, "resources": [_entry(kind) for kind in kinds], "freshness": "Current"}
+                if kinds
+                else {"version": version, "freshness": "Stale"}
                 for version, kinds in versions.items()
             ],
         }
@@ -143,7 +164,7 @@ def _aggregated(groups: Groups) -> Obj:
 
 def _entry(kind: Kind) -> Obj:
     def response(api_version: str, name: str) -> Obj:
-        implied = kind.definition is None and api_version == kind.api_version
+        implied = kind.table == kind.resource.plural and api_version == kind.api_version
         group, _, version = ("" if implied else api_version).rpartition("/")
         return {"group": group, "version": version, "kind": name}
 

@@ -1,7 +1,9 @@
-"""The OpenAPI v3 schemas of the built-in kinds, without descriptions.
+"""The OpenAPI v3 schemas of the built-in kinds.
 
 A reference is ``{"$ref": NAME}`` with the bare name of a definition. Its markers and default stand beside it, without
 the ``allOf`` that the published documents need.
+
+The descriptions are those of Kubernetes: Copyright The Kubernetes Authors, Apache License 2.0.
 """
 
 from __future__ import annotations
@@ -41,3 +43,22 @@ def _names() -> dict[tuple[str, str, str], str]:
         for name, schema in definitions().items()
         for one in schema.get("x-kubernetes-group-version-kind", ())
     }
+
+
+@cache
+def described(name: str) -> Obj:
+    """Return a schema with its descriptions. They are read only when someone asks for an OpenAPI document."""
+    schema, texts = definition(name), _descriptions()[name]
+
+    def with_text(part: Obj, key: str) -> Obj:
+        return {"description": texts[key], **part} if key in texts else part
+
+    if "properties" in schema:
+        schema = {**schema, "properties": {key: with_text(one, key) for key, one in schema["properties"].items()}}
+    return with_text(schema, "")
+
+
+@cache
+def _descriptions() -> dict[str, dict[str, str]]:
+    found: dict[str, dict[str, str]] = read("descriptions")["schemas"]
+    return found

@@ -1,15 +1,18 @@
 // Command gotypes prints, as JSON, the Go structs behind the built-in Kubernetes kinds: fields in order, Go type as the spew
-// library prints it, JSON name and patch tags. Its output is models/api/types.json; run it with `make types`.
+// library prints it, JSON name, patch tags and protobuf number. Its output is models/api/types.json; run it with `make types`.
 package main
 
 import (
 	"encoding/json"
 	"os"
 	"reflect"
+	"strconv"
 	"strings"
 
 	admission "k8s.io/api/admissionregistration/v1"
 	apps "k8s.io/api/apps/v1"
+	authentication "k8s.io/api/authentication/v1"
+	authorization "k8s.io/api/authorization/v1"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscaling "k8s.io/api/autoscaling/v2"
 	batch "k8s.io/api/batch/v1"
@@ -18,6 +21,7 @@ import (
 	core "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	events "k8s.io/api/events/v1"
+	flowcontrol "k8s.io/api/flowcontrol/v1"
 	networking "k8s.io/api/networking/v1"
 	node "k8s.io/api/node/v1"
 	policy "k8s.io/api/policy/v1"
@@ -26,12 +30,15 @@ import (
 	scheduling "k8s.io/api/scheduling/v1"
 	storage "k8s.io/api/storage/v1"
 	apiextensions "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	aggregator "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
+	metrics "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 )
 
-// field is [Go name, JSON name ("" = inlined, "-" = not serialised), type, patch merge key, patch strategy, omitempty].
-type field [6]any
+// field is [Go name, JSON name ("" = inlined, "-" = not serialised), type, patch merge key, patch strategy,
+// omission (1 omitempty, 2 omitzero), protobuf number (0 = none)].
+type field [7]any
 
 var structs = map[string][]field{}
 
@@ -40,6 +47,9 @@ func name(t reflect.Type) string {
 	case reflect.Pointer:
 		return "*" + name(t.Elem())
 	case reflect.Slice:
+		if t.Name() != "" {
+			return t.String() + "=[]" + name(t.Elem())
+		}
 		return "[]" + name(t.Elem())
 	case reflect.Map:
 		plain := "map[" + name(t.Key()) + "]" + name(t.Elem())
@@ -83,8 +93,11 @@ func walk(t reflect.Type) {
 		json := tag[0]
 		omit := 0
 		for _, o := range tag[1:] {
-			if o == "omitempty" || o == "omitzero" {
-				omit = 1
+			if o == "omitempty" {
+				omit = max(omit, 1)
+			}
+			if o == "omitzero" {
+				omit = 2
 			}
 			if o == "inline" {
 				json = ""
@@ -93,9 +106,21 @@ func walk(t reflect.Type) {
 		if json == "" && !f.Anonymous {
 			json = f.Name
 		}
-		fields = append(fields, field{f.Name, json, name(f.Type), f.Tag.Get("patchMergeKey"), f.Tag.Get("patchStrategy"), omit})
+		fields = append(fields, field{f.Name, json, name(f.Type), f.Tag.Get("patchMergeKey"), f.Tag.Get("patchStrategy"), omit, number(f)})
 	}
 	structs[key(t)] = fields
+}
+
+func number(f reflect.StructField) int {
+	tag := strings.Split(f.Tag.Get("protobuf"), ",")
+	if len(tag) < 2 {
+		return 0
+	}
+	n, err := strconv.Atoi(tag[1])
+	if err != nil {
+		panic(err)
+	}
+	return n
 }
 
 func main() {
@@ -104,7 +129,8 @@ func main() {
 		core.AddToScheme, apps.AddToScheme, batch.AddToScheme, autoscaling.AddToScheme, autoscalingv1.AddToScheme, policy.AddToScheme,
 		networking.AddToScheme, rbac.AddToScheme, storage.AddToScheme, scheduling.AddToScheme, discovery.AddToScheme,
 		coordination.AddToScheme, admission.AddToScheme, node.AddToScheme, certificates.AddToScheme, events.AddToScheme,
-		resource.AddToScheme, apiextensions.AddToScheme, aggregator.AddToScheme,
+		resource.AddToScheme, apiextensions.AddToScheme, aggregator.AddToScheme, flowcontrol.AddToScheme, authentication.AddToScheme,
+		authorization.AddToScheme, metrics.AddToScheme,
 	} {
 		if err := add(scheme); err != nil {
 			panic(err)
@@ -117,6 +143,12 @@ func main() {
 			continue
 		}
 		kinds[gvk.GroupVersion().String()+"/"+gvk.Kind] = strings.TrimSuffix(name(t), "{}")
+	}
+	for _, one := range []any{
+		meta.DeleteOptions{}, meta.PartialObjectMetadata{}, meta.APIVersions{}, meta.APIGroup{}, meta.APIGroupList{}, meta.APIResourceList{},
+	} {
+		t := reflect.TypeOf(one)
+		kinds["meta.k8s.io/v1/"+t.Name()] = strings.TrimSuffix(name(t), "{}")
 	}
 	out, err := json.Marshal(map[string]any{"kinds": kinds, "structs": structs})
 	if err != nil {

@@ -51,7 +51,7 @@ QUANTITY = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinu
         (pod(resources={"limits": {"cpu": []}}), QUANTITY),
         (
             manifest("v1", "Service", spec={"ports": [{"port": 1, "targetPort": True}]}),
-            "json: cannot unmarshal bool into Go value of type int32",
+            FIELD.format("bool", "ServicePort.spec.ports.targetPort", "int32"),
         ),
         (pod(bogus=1), ""),
         (pod(command=None), ""),
