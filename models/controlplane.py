@@ -15,7 +15,7 @@ from kchaos.models.api.resources import by_kind
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.server import ApiServer, Hooks
-from kchaos.models.apiserver.store import Store
+from kchaos.models.apiserver.store import Key, Store
 from kchaos.models.client.client import RetryingClient, Session
 from kchaos.models.controllers.base import Controller, EventSink
 from kchaos.models.controllers.catalog import CONTROLLERS
@@ -59,7 +59,7 @@ class ControlPlane:
         self.store.subscribe(self.security.committed)
         self._events = events
         self._elect = elect
-        self._controllers = controllers
+        self.controllers = list(controllers)
         self.hosts = tuple(f"master-{i}" for i in range(masters))
         self.servers = tuple(f"{host}/{APISERVER}" for host in self.hosts)
         self.apis: dict[str, ApiServer] = {}
@@ -104,7 +104,7 @@ class ControlPlane:
             self.servers,
             index,
             self.constants,
-            self._controllers,
+            self.controllers,
             self._events,
             self._elect,
             lambda: self._stepped_down(host, MANAGER),
@@ -181,6 +181,14 @@ class ControlPlane:
             raise HarnessError(f"unknown kind {obj['apiVersion']} {obj['kind']}")
         space = obj["metadata"].get("namespace", "default") if resource.namespaced else ""
         return self.execute(Request("create", resource.plural, space, body=obj, identity=USER))
+
+    def write(self, objects: Mapping[tuple[str, Key], Obj | None]) -> None:
+        """Store objects by resource and key, past the API servers. None removes one."""
+        for (resource, key), obj in objects.items():
+            if obj is None:
+                self.store.remove(resource, key, APISERVER)
+            else:
+                self.store.put(resource, key, obj, APISERVER)
 
     def execute(self, request: Request) -> Obj:
         """Execute a request immediately on the first API server. Raises ApiError."""

@@ -12,6 +12,7 @@ from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.server import ApiServer
+from kchaos.models.apiserver.store import Key
 from kchaos.models.client.client import Client, Session
 from kchaos.models.client.informer import Informers
 from kchaos.models.client.recorder import Correlator
@@ -83,7 +84,7 @@ class EtcdControlPlane(ControlPlane):
         self._setup = TeamClient(self._rt, self.servers, self._responses)
         self._event_client = Client(world.start("setup-host", "events"), self.servers)
         self._measure()
-        self._wait_for(self._write_default_roles())
+        self._write_default_roles()
         for one in roles():
             self.create(one)
 
@@ -110,15 +111,23 @@ class EtcdControlPlane(ControlPlane):
         etcd = self._connections[rt.host] = self.etcd.connect(rt, lambda: not owner.crashed)
         return EtcdApiServer(rt, etcd, self._codec, self.journal, self.security, self.hooks)
 
-    async def _write_default_roles(self) -> None:
-        values: dict[str, bytes] = {}
+    def _write_default_roles(self) -> None:
+        objects: dict[tuple[str, Key], Obj] = {}
+        make_bootstrap(lambda resource, key, obj, _actor: objects.update({(resource, key): obj}))
+        self.write({at: obj for at, obj in objects.items() if self.store.get(*at) is None})
 
-        def put(resource: str, key: str, obj: Obj, _actor: str) -> None:
-            values[path_of(resource, key)] = self._codec.encode(path_of(resource, key), obj)
+    def write(self, objects: Mapping[tuple[str, Key], Obj | None]) -> None:
+        """Store objects in etcd, and let time pass until that is done. One that is changed meanwhile is left alone."""
+        paths = {path_of(*at): obj for at, obj in objects.items()}
+        values = {path: None if obj is None else self._codec.encode(path, obj) for path, obj in paths.items()}
+        self._wait_for(self._write(values))
 
-        make_bootstrap(put)
-        while missing := [path for path in values if path not in self.journal.store.revisions][:BATCH]:
-            proposal = Proposal(Transaction(dict.fromkeys(missing, 0), {path: values[path] for path in missing}))
+    async def _write(self, values: Mapping[str, bytes | None]) -> None:
+        revisions = self.journal.store.revisions
+        before = {path: revisions.get(path, 0) for path in values}
+        while missing := [path for path in values if revisions.get(path, 0) == before[path]][:BATCH]:
+            expected = {path: before[path] for path in missing}
+            proposal = Proposal(Transaction(expected, {path: values[path] for path in missing}))
             self.journal.proposed(proposal)
             try:
                 await self._connections[self.hosts[0]].commit(proposal.transaction)

@@ -19,6 +19,8 @@ CODES = {
     "Conflict": 409,
     "Expired": 410,
     "Gone": 410,
+    "RequestEntityTooLarge": 413,
+    "UnsupportedMediaType": 415,
     "Invalid": 422,
     "TooManyRequests": 429,
     "InternalError": 500,
@@ -37,18 +39,20 @@ class ApiError(Exception):
         self.message = message
         self.details = details
         self.code = CODES.get(reason, 500) if code is None else code
+        self.metadata: Obj = {}
 
     def status(self) -> Obj:
         """Return the wire form, a metav1.Status."""
         out: dict[str, Any] = {
             "kind": "Status",
             "apiVersion": "v1",
-            "metadata": {},
+            "metadata": self.metadata,
             "status": "Failure",
             "message": self.message,
-            "reason": self.reason,
         }
-        if self.details:
+        if self.reason:
+            out["reason"] = self.reason
+        if self.details is not None:
             out["details"] = self.details
         out["code"] = self.code
         return out
@@ -56,9 +60,40 @@ class ApiError(Exception):
     @classmethod
     def from_status(cls, status: Obj) -> ApiError:
         """Return the exception for a metav1.Status."""
-        return cls(
-            status.get("reason", "Unknown"), status.get("message", ""), status.get("details"), status.get("code")
-        )
+        error = cls(status.get("reason", ""), status.get("message", ""), status.get("details"), status.get("code"))
+        error.metadata = status.get("metadata") or {}
+        return error
+
+
+def aggregate(messages: list[str]) -> str:
+    """Return several errors as Go joins them (apimachinery/pkg/util/errors)."""
+    texts = list(dict.fromkeys(messages))
+    return texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
+
+
+def bad_request(message: str) -> ApiError:
+    """Return 400."""
+    return ApiError("BadRequest", message)
+
+
+def plain_error(message: str) -> ApiError:
+    """Return the 500 without a reason that the real server makes of an ordinary Go error."""
+    return ApiError("", message)
+
+
+def internal_error(why: str) -> ApiError:
+    """Return 500 InternalError."""
+    return ApiError("InternalError", f"Internal error occurred: {why}", {"causes": [{"message": why}]})
+
+
+def no_such_resource() -> ApiError:
+    """Return the 404 for a kind or subresource that is not served."""
+    return ApiError("NotFound", "the server could not find the requested resource", {})
+
+
+def method_not_allowed() -> ApiError:
+    """Return 405."""
+    return ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource", {})
 
 
 def _details(group: str, plural: str, name: str) -> Obj:

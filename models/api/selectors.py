@@ -1,14 +1,12 @@
-"""Label and field selectors, compiled once to a predicate.
+"""Label selectors, compiled once to a predicate.
 
-Rules: k8s.io/apimachinery/pkg/labels/selector.go, pkg/fields/selector.go, metav1.LabelSelectorAsSelector.
+Rules: k8s.io/apimachinery/pkg/labels/selector.go, metav1.LabelSelectorAsSelector.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping
 from functools import lru_cache
-from typing import Any
 
 from kchaos.canonical import encode
 from kchaos.models.api.tree import Obj
@@ -40,15 +38,16 @@ def _compiled(text: str) -> Predicate:
     tests = [requirement(k, "In", (v,)) for k, v in (selector.get("matchLabels") or {}).items()]
     for one in selector.get("matchExpressions") or ():
         tests.append(requirement(one["key"], one["operator"], tuple(one.get("values") or ())))
-    return _all(tests)
+    return all_of(tests)
 
 
 def from_map(labels: Labels) -> Predicate:
     """Compile the map selector of a Service or ReplicationController. An empty map selects nothing."""
-    return _all([requirement(k, "In", (v,)) for k, v in labels.items()]) if labels else _never
+    return all_of([requirement(k, "In", (v,)) for k, v in labels.items()]) if labels else _never
 
 
-def _all(tests: list[Predicate]) -> Predicate:
+def all_of(tests: list[Predicate]) -> Predicate:
+    """Return the predicate that holds if all of ``tests`` do."""
     if not tests:
         return _always
     if len(tests) == 1:
@@ -89,55 +88,3 @@ def requirement(key: str, operator: str, values: tuple[str, ...]) -> Predicate:
 
         return compare
     raise ValueError(f"{operator!r} is not a valid label selector operator")
-
-
-_TERM = re.compile(r"\s*(?:(!)\s*)?([\w./-]+)\s*(?:(==|=|!=|>|<)\s*([\w.-]*)|\s(in|notin)\s*\(([^)]*)\))?\s*(?:,|$)")
-
-
-@lru_cache(maxsize=4096)
-def parse_labels(text: str) -> Predicate:
-    """Return the predicate of ``a=b,c in (d,e),!f``. Raises ValueError."""
-    tests: list[Predicate] = []
-    at = 0
-    while at < len(text):
-        found = _TERM.match(text, at)
-        if found is None or found.end() == at:
-            raise ValueError(f"unable to parse requirement: {text[at:]!r}")
-        negated, key, sign, value, word, listed = found.groups()
-        if negated:
-            tests.append(requirement(key, "DoesNotExist", ()))
-        elif sign:
-            operator = {"=": "In", "==": "In", "!=": "NotIn", ">": "Gt", "<": "Lt"}[sign]
-            tests.append(requirement(key, operator, (value,)))
-        elif word:
-            values = tuple(part.strip() for part in listed.split(","))
-            tests.append(requirement(key, "In" if word == "in" else "NotIn", values))
-        else:
-            tests.append(requirement(key, "Exists", ()))
-        at = found.end()
-    return _all(tests)
-
-
-@lru_cache(maxsize=65536)
-def parse_fields(text: str) -> Callable[[Obj], bool]:
-    """Return the predicate of ``spec.nodeName=x,status.phase!=Running`` over whole objects. Raises ValueError."""
-    tests: list[tuple[tuple[str, ...], str, bool]] = []
-    for part in text.split(","):
-        if not part.strip():
-            continue
-        found = re.fullmatch(r"\s*([\w.-]+)\s*(!=|==|=)\s*(.*?)\s*", part)
-        if found is None:
-            raise ValueError(f"invalid selector: {part!r}; can't understand it")
-        tests.append((tuple(found[1].split(".")), found[3], found[2] != "!="))
-
-    def matches(obj: Obj) -> bool:
-        for path, wanted, equal in tests:
-            node: Any = obj
-            for key in path:
-                node = node.get(key) if isinstance(node, dict) else None
-            shown = "" if node is None else ("true" if node is True else "false" if node is False else str(node))
-            if (shown == wanted) is not equal:
-                return False
-        return True
-
-    return matches

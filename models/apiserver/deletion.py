@@ -15,7 +15,8 @@ FOREGROUND = "foregroundDeletion"
 ORPHANS_BY_DEFAULT = {("", "replicationcontrollers"), ("batch", "jobs")}
 
 
-def _gc_finalizers(resource: Resource, finalizers: list[str], policy: str | None) -> list[str]:
+def gc_finalizers(resource: Resource, finalizers: list[str], policy: str | None) -> list[str]:
+    """Return the finalizers after a deletion with this propagation policy; None is the kind's default."""
     if policy is None:
         if FOREGROUND in finalizers or ORPHAN in finalizers:
             return finalizers
@@ -28,7 +29,8 @@ def _gc_finalizers(resource: Resource, finalizers: list[str], policy: str | None
     return kept
 
 
-def _pod_grace(pod: Obj, requested_s: int | None) -> int:
+def pod_grace_s(pod: Obj, requested_s: int | None) -> int:
+    """Return a pod's grace period. One that does not run needs none."""
     grace = requested_s if requested_s is not None else get(pod, "spec", "terminationGracePeriodSeconds", default=30)
     if not get(pod, "spec", "nodeName") or get(pod, "status", "phase") in ("Failed", "Succeeded"):
         return 0
@@ -44,7 +46,7 @@ def mark_deleted(
     Foreground, Orphan, or None for the kind's default.
     """
     meta = obj["metadata"]
-    finalizers = _gc_finalizers(resource, list(meta.get("finalizers") or ()), policy)
+    finalizers = gc_finalizers(resource, list(meta.get("finalizers") or ()), policy)
     new = dict(meta)
     if finalizers != list(meta.get("finalizers") or ()):
         new["finalizers"] = finalizers
@@ -52,7 +54,7 @@ def mark_deleted(
             del new["finalizers"]
     already = meta.get("deletionTimestamp")
     if resource.plural == "pods":
-        grace = _pod_grace(obj, grace_s)
+        grace = pod_grace_s(obj, grace_s)
         if already:
             left = meta.get("deletionGracePeriodSeconds", 0)
             if grace_s is not None and grace < left:  # may only be shortened

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from kchaos.models.api.errors import ApiError, too_many_requests
+from kchaos.models.api.errors import forbidden, plain_error, too_many_requests
 from kchaos.models.api.pods import ready
 from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.times import stamp
@@ -36,8 +36,7 @@ def charge_budget(store: StoreView, pod: Obj, now_s: float) -> Obj | None:
         return None
     pdbs = matching_pdbs(store, pod)
     if len(pdbs) > 1:
-        raise ApiError(
-            "InternalError",
+        raise plain_error(
             "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
         )
     if not pdbs:
@@ -63,6 +62,9 @@ def charge_budget(store: StoreView, pod: Obj, now_s: float) -> Obj | None:
             ],
             10,
         )
+    if len(status.get("disruptedPods") or ()) > MAX_DISRUPTED:
+        why = "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
+        raise forbidden("policy", "poddisruptionbudget", name, why)
     if status.get("disruptionsAllowed", 0) <= 0:
         message = (
             f"The disruption budget {name} needs {status.get('desiredHealthy', 0)} healthy pods"

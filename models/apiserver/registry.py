@@ -9,12 +9,20 @@ from typing import Any
 
 from kchaos.models.api.decode import decode_error, without_null_items
 from kchaos.models.api.defaults import default_object
-from kchaos.models.api.errors import ApiError, already_exists, conflict, forbidden, not_found
+from kchaos.models.api.errors import (
+    ApiError,
+    already_exists,
+    conflict,
+    forbidden,
+    method_not_allowed,
+    no_such_resource,
+    not_found,
+)
 from kchaos.models.api.hash import rand_suffix
 from kchaos.models.api.patch import json_patch, merge_patch, strategic_merge_patch
 from kchaos.models.api.request import USER, Request
 from kchaos.models.api.resources import BY_PLURAL, Resource
-from kchaos.models.api.selectors import parse_fields, parse_labels
+from kchaos.models.api.selector_text import parse_fields, parse_labels
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.validation import status_error, validate_create, validate_update
@@ -22,6 +30,7 @@ from kchaos.models.apiserver import admission
 from kchaos.models.apiserver.deletion import can_be_removed, mark_deleted
 from kchaos.models.apiserver.eviction import charge_budget
 from kchaos.models.apiserver.resize import admit_resize
+from kchaos.models.apiserver.scale import scale_of
 from kchaos.models.apiserver.store import Key, StoreView
 from kchaos.models.apiserver.strategy import ServiceAllocator, job_status_error, prepare_create, prepare_update
 from kchaos.models.security.request_stages import Security
@@ -50,7 +59,7 @@ class Registry:
         """Return the kind. Raises 404 for one that is not served."""
         found = BY_PLURAL.get(plural) or self._custom.get(plural)
         if found is None:
-            raise ApiError("NotFound", "the server could not find the requested resource")
+            raise no_such_resource()
         return found
 
     def execute(self, request: Request, table: dict[Key, Obj] | None, list_rv: int) -> Obj:
@@ -59,7 +68,7 @@ class Registry:
         verb = request.verb
         if verb == "get":
             found = self._read(resource, request, table)
-            return _scale_of(resource, found) if request.subresource == "scale" else found
+            return scale_of(resource, found) if request.subresource == "scale" else found
         if verb == "list":
             return self._list(resource, request, table, list_rv)
         if verb == "create":
@@ -76,7 +85,7 @@ class Registry:
             return self._delete(resource, request, self._read(resource, request, None))
         if verb == "deletecollection":
             return self._delete_collection(resource, request)
-        raise ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource")
+        raise method_not_allowed()
 
     # -- reads -------------------------------------------------------------------------------------------------------
 
@@ -212,7 +221,7 @@ class Registry:
 
     def _patch(self, resource: Resource, request: Request) -> Obj:
         target = self._read(resource, request, None)
-        current = _scale_of(resource, target) if request.subresource == "scale" else target
+        current = scale_of(resource, target) if request.subresource == "scale" else target
         kind = request.options.get("patch_type", "strategic")
         body: Any = request.body
         if kind == "json":
@@ -220,14 +229,14 @@ class Registry:
         elif kind == "merge":
             patched = _decoded(request, current, merge_patch(current, body))
         elif kind == "strategic":
-            patched = strategic_merge_patch(current, body)
+            patched = strategic_merge_patch(current, body, keep_order=True)
         else:
             raise ApiError("BadRequest", f"not modelled: patch type {kind}")
         return self._update(resource, request, patched)
 
     def _update_scale(self, resource: Resource, request: Request, body: Obj) -> Obj:
         if not resource.scale:
-            raise ApiError("NotFound", "the server could not find the requested resource")
+            raise no_such_resource()
         old = self._read(resource, request, None)
         replicas = get(body, "spec", "replicas", default=0)
         requested_rv = get(body, "metadata", "resourceVersion")
@@ -236,7 +245,7 @@ class Registry:
         changed = prepare_update(resource, put(old, replicas, "spec", "replicas"), old, "")
         if errors := validate_update(changed, old):
             raise ApiError.from_status(status_error(resource, request.name, errors))
-        return _scale_of(resource, self._write(resource, request, changed, old))
+        return scale_of(resource, self._write(resource, request, changed, old))
 
     # -- deletion ----------------------------------------------------------------------------------------------------
 
@@ -342,21 +351,3 @@ def _decoded(request: Request, current: Obj, patched: Obj) -> Obj:
             raise ApiError("Invalid", f'"" is invalid: patch: {why}')
         return without_null_items(patched)
     return patched
-
-
-def _scale_of(resource: Resource, obj: Obj) -> Obj:
-    """Return the autoscaling/v1 Scale of a workload."""
-    if not resource.scale:
-        raise ApiError("NotFound", "the server could not find the requested resource")
-    meta = {k: obj["metadata"][k] for k in ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")}
-    selector = obj["spec"].get("selector") or {}
-    labels = selector.get("matchLabels", {}) if "matchLabels" in selector else selector
-    text = ",".join(f"{k}={v}" for k, v in sorted(labels.items()) if isinstance(v, str))
-    status = {"replicas": get(obj, "status", "replicas", default=0), **({"selector": text} if text else {})}
-    return {
-        "kind": "Scale",
-        "apiVersion": "autoscaling/v1",
-        "metadata": meta,
-        "spec": {"replicas": obj["spec"].get("replicas", 1)},
-        "status": status,
-    }

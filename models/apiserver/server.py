@@ -6,18 +6,20 @@ Network messages are tuples:
 - ``("watch", id, resource, namespace, label selector, field selector, since rv, bookmarks, identity, credential)`` gets
   ``("events", id, [(type, object)…])`` messages and finally ``("end", id, Status | None)``.
 - ``("unwatch", id)`` closes a watch.
+- ``("watch-request", id, Request)``, in a served cluster only, gets ``("opened", id)`` and then the messages of a
+  watch, or ``("end", id, Status)`` if it is refused.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Protocol
 
-from kchaos.models.api.errors import ApiError
+from kchaos.models.api.errors import ApiError, internal_error
 from kchaos.models.api.request import AS_CONNECTED, Identity, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.registry import Registry
-from kchaos.models.apiserver.store import Store
+from kchaos.models.apiserver.store import Key, Store, StoreView
 from kchaos.models.apiserver.watchcache import Change, WatchCache, Watcher
 from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
@@ -50,6 +52,30 @@ Audit = Callable[[Request, str, int], None]
 """Receives a request, the stage it reached (authentication, authorization, admission, complete) and its status code."""
 Interceptor = Callable[[str, Request], ApiError | None]
 """A fault in the request path, called ``before`` and ``after`` the commit. A returned error replaces the response."""
+OPENING = ("req", "watch", "watch-request")
+"""The messages that start something."""
+
+
+class Extension(Protocol):
+    """The complete API machinery that each server of a served cluster has (kchaos.models.rest)."""
+
+    def wait_s(self, request: Request, waited_s: float) -> float:
+        """Return how long to hold a request before asking again; 0 if it can be served now."""
+
+    def execute(self, store: StoreView, request: Request, table: dict[Key, Obj] | None, list_rv: int) -> Obj:
+        """Execute an authorised request in place of the registry. Raises ApiError."""
+
+    def collection(self, request: Request) -> Obj:
+        """Return the list of the objects that a request to delete a collection means. Raises ApiError."""
+
+    def watch(self, sender: str, key: int, request: Request) -> None:
+        """Open an authorised watch. Raises ApiError to refuse it."""
+
+    def presented(self, watcher: Watcher, batch: list[Change]) -> list[Change]:
+        """Return changes in the version that a watch has asked for."""
+
+    def cache_updated(self) -> None:
+        """Note that all watches have been sent what the cache has."""
 
 
 class Hooks:
@@ -64,6 +90,10 @@ class Hooks:
         """Called after each request from an ordinary user, like the real server's audit log."""
         self.on_slow_audit: list[Callable[[Request, str, int, float], None]] = []
         """Called instead by servers whose requests take time, with the seconds that it took."""
+        self.on_error: list[Callable[[Request, Exception], None]] = []
+        """Called by a served cluster with an unexpected exception, which its client gets as a 500."""
+        self.extend: Callable[[ApiServer], Extension] | None = None
+        """Set in a served cluster."""
         self.interceptors: list[Interceptor] = []
         self.watch_filters: list[WatchFilter] = []
         self.alone: dict[str, int] = {}
@@ -73,6 +103,16 @@ class Hooks:
         """
         self.unanswered = 0
         """Requests that hang, or hung until their client gave up."""
+
+    def as_answer(self, request: Request, error: Exception) -> ApiError:
+        """Return what a client is told of an exception. In a simulation, an unexpected one ends the run."""
+        if isinstance(error, ApiError):
+            return error
+        if self.extend is None:
+            raise error
+        for hook in self.on_error:
+            hook(request, error)
+        return internal_error(f"kchaos failed on this request, please report it: {type(error).__name__}: {error}")
 
 
 class ApiServer:
@@ -92,6 +132,18 @@ class ApiServer:
         store.subscribe(self._committed)
         rt.listen(self._receive)
         rt.call_later(BOOKMARK_S, self._bookmarks, background=True)
+        self.extension: Extension | None = None
+        self.extend()
+
+    @property
+    def parts(self) -> tuple[Runtime, Store, Security, Hooks]:
+        """Return what an extension works with."""
+        return self._rt, self._store, self._security, self._hooks
+
+    def extend(self) -> None:
+        """Get the complete machinery, if the cluster is served."""
+        if self._hooks.extend is not None:
+            self.extension = self._hooks.extend(self)
 
     # -- requests ----------------------------------------------------------------------------------------------------
 
@@ -121,8 +173,10 @@ class ApiServer:
         return response
 
     def _admitted(self, request: Request) -> Obj:
+        if request.options.get("authorise_only"):
+            return {}
         if request.resource in REVIEWS:
-            return self._security.review(request, self._rt.wall())
+            return self._review(request)
         for hook in self._hooks.on_request:
             hook(request)
         for interceptor in self._hooks.interceptors:
@@ -130,12 +184,25 @@ class ApiServer:
                 raise error
         table = None
         if request.verb in ("get", "list") and request.options.get("resource_version") == "0":
-            table = self.cache.table(request.resource)
-        response = self.registry.execute(request, table, self.cache.applied)
+            table = self._cached(request)
+        if self.extension is None:
+            response = self.registry.execute(request, table, self.cache.applied)
+        else:
+            response = self.extension.execute(self._store, request, table, self.cache.applied)
         for interceptor in self._hooks.interceptors:
             if (error := interceptor("after", request)) is not None:
                 raise error
         return response
+
+    def _review(self, request: Request) -> Obj:
+        if self.extension is None:
+            return self._security.review(request, self._rt.wall())
+        return self.extension.execute(self._store, request, None, 0)
+
+    def _cached(self, request: Request) -> dict[Key, Obj]:
+        if "api_version" in request.options:
+            self.catch_up()
+        return self.cache.table(request.resource)
 
     def _receive(self, sender: str, payload: Any) -> None:
         if isinstance(payload, Disconnected):
@@ -146,11 +213,24 @@ class ApiServer:
                 self.cache.close(sender, payload.payload[1])
             return
         kind = payload[0]
-        if self._hooks.alone and self._rt.host in self._hooks.alone and kind in ("req", "watch"):
+        if self._hooks.alone and self._rt.host in self._hooks.alone and kind in OPENING:
             self._hooks.unanswered += 1
-            if kind == "watch":
+            if kind != "req":
                 self._rt.send(sender, ("end", payload[1], None), payload[1])
-        elif kind == "req":
+        elif self.extension is not None and kind in ("req", "watch-request"):
+            self._hold(self.extension, sender, payload, 0.0)
+        else:
+            self._dispatch(sender, payload)
+
+    def _hold(self, extension: Extension, sender: str, payload: tuple[Any, ...], waited_s: float) -> None:
+        if wait_s := extension.wait_s(payload[2], waited_s):
+            self._rt.call_later(wait_s, self._hold, extension, sender, payload, waited_s + wait_s)
+        else:
+            self._dispatch(sender, payload)
+
+    def _dispatch(self, sender: str, payload: tuple[Any, ...]) -> None:
+        kind = payload[0]
+        if kind == "req":
             webhooks = self._security.webhooks
             if payload[2].verb in WRITE_VERBS and webhooks.configured and (wait := webhooks.wait_s(payload[2])):
                 self._rt.call_later(min(wait, MAX_WEBHOOK_WAIT_S), self._respond, sender, payload)
@@ -158,6 +238,8 @@ class ApiServer:
                 self._respond(sender, payload)
         elif kind == "watch":
             self._open(sender, payload)
+        elif kind == "watch-request":
+            self._open_request(sender, payload[1], payload[2])
         elif kind == "unwatch":
             self.cache.close(sender, payload[1])
 
@@ -165,14 +247,15 @@ class ApiServer:
         try:
             response: tuple[Any, ...] = ("resp", payload[1], self.execute(payload[2]), None)
             code = 200
-        except ApiError as error:
+        except Exception as failure:
+            error = self._hooks.as_answer(payload[2], failure)
             code = error.code
             response = ("resp", payload[1], None, error.status())
         for hook in self._hooks.on_response:
             hook(payload[2], code)
         if not code:  # a fault drops the response
             return
-        if payload[2].verb in ("get", "list"):
+        if payload[2].verb in ("get", "list") or "api_version" in payload[2].options:
             self._rt.send(sender, response)
         else:
             self._rt.call_later(WRITE_S, self._rt.send, sender, response)
@@ -186,10 +269,10 @@ class ApiServer:
         )
         try:
             self._authorise_watch(request)
-        except ApiError as refused:
-            self._rt.send(sender, ("end", key, refused.status()), key)
+            watcher = Watcher(sender, key, resource, namespace, labels, fields, bookmarks)
+        except Exception as failure:
+            self._rt.send(sender, ("end", key, self._hooks.as_answer(request, failure).status()), key)
             return
-        watcher = Watcher(sender, key, resource, namespace, labels, fields, bookmarks)
         try:
             first = self.cache.open(watcher, since)
         except LookupError:
@@ -198,6 +281,15 @@ class ApiServer:
             return
         if first:
             self._send_first(watcher, first)
+
+    def _open_request(self, sender: str, key: int, request: Request) -> None:
+        assert self.extension is not None
+        try:
+            self._authorise_watch(request)
+            self.extension.watch(sender, key, request)
+        except Exception as failure:
+            self.cache.close(sender, key)
+            self._rt.send(sender, ("end", key, self._hooks.as_answer(request, failure).status()), key)
 
     def _send_first(self, watcher: Watcher, batch: list[Change]) -> None:
         self._rt.send(watcher.address, ("events", watcher.key, batch), watcher.key)
@@ -211,6 +303,7 @@ class ApiServer:
         try:
             request = with_identity(request, security.authenticate(request, self._rt.wall()))
             stage = "authorization"
+            request = with_identity(request, security.acting(request.identity, request))
             security.authorise(request.identity, request)
             stage = "complete"
         except ApiError as error:
@@ -229,10 +322,14 @@ class ApiServer:
         closed = 0
         for watcher in self.cache.watchers():
             if not resource or watcher.resource == resource:
-                self.cache.close(watcher.address, watcher.key)
-                self._rt.send(watcher.address, ("end", watcher.key, status), watcher.key)
+                self.end(watcher, status)
                 closed += 1
         return closed
+
+    def end(self, watcher: Watcher, status: Obj | None) -> None:
+        """Close one watch, and tell its client."""
+        self.cache.close(watcher.address, watcher.key)
+        self._rt.send(watcher.address, ("end", watcher.key, status), watcher.key)
 
     def _committed(self, _event: object) -> None:
         if not self._due and not self.frozen:
@@ -241,12 +338,24 @@ class ApiServer:
 
     def _update_cache(self) -> None:
         self._due = False
-        if self.frozen:
-            return
+        if not self.frozen:
+            self._apply()
+
+    def catch_up(self) -> None:
+        """Bring the cache up to date, unless a fault holds it back. Real clients are slower than its usual lag."""
+        if not self.frozen and self.cache_lag_s <= CACHE_LAG_S:
+            self._apply()
+
+    def _apply(self) -> None:
+        if self.cache.applied + 1 < self._store.log_start:  # it has fallen behind the log, and starts again
+            self.close_watches()
+            self.cache = WatchCache(self._store)
         for watcher in self.cache.apply():
             batch: list[Change] = watcher.pending
             watcher.pending = []
             self._send_new(watcher, batch)
+        if self.extension is not None:
+            self.extension.cache_updated()
 
     def _send_new(self, watcher: Watcher, batch: list[Change]) -> None:
         self.send_changes(watcher, batch)
@@ -255,6 +364,8 @@ class ApiServer:
         """Send changes on one watch, after passing them through the fault filters."""
         for filter_ in self._hooks.watch_filters:
             batch = filter_(watcher, batch)
+        if self.extension is not None:
+            batch = self.extension.presented(watcher, batch)
         if batch:
             self._rt.send(watcher.address, ("events", watcher.key, batch), watcher.key)
 

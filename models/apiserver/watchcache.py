@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from kchaos.models.api.selectors import parse_fields, parse_labels
+from kchaos.models.api.selector_text import parse_fields, parse_labels
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.store import Event, Key, Store
 
@@ -134,6 +134,10 @@ class WatchCache:
         if watcher is not None:
             group = self._by_node.get(watcher.node, {}) if watcher.node else self._by_resource[watcher.resource]
             group.pop((address, key), None)
+
+    def is_open(self, watcher: Watcher) -> bool:
+        """Return whether a watch has not ended."""
+        return self._watchers.get((watcher.address, watcher.key)) is watcher
 
     def close_all(self, host: str) -> None:
         """End the watches of all processes on ``host`` (its connection is gone)."""

@@ -23,7 +23,7 @@ COMPACTION = "compact_rev_key"
 ALLOCATIONS = "/kchaos/service-allocations"
 """Written with every new Service, so that two servers cannot hand out one address or node port."""
 _FOLDERS = {
-    **{plural: plural for plural in BY_PLURAL},
+    **{plural: plural for plural in (*BY_PLURAL, "flowschemas", "prioritylevelconfigurations", "resourceslices")},
     "replicationcontrollers": "controllers",
     "endpoints": "services/endpoints",
     "services": "services/specs",
@@ -48,7 +48,8 @@ _EVENT_FIELDS = {
 
 def path_of(resource: str, key: Key) -> str:
     """Return the etcd key of an object."""
-    return f"{PREFIX}{_FOLDERS[resource]}/{key}"
+    plural, _, group = resource.partition(".")
+    return f"{PREFIX}{group}/{plural}/{key}" if group else f"{PREFIX}{_FOLDERS[resource]}/{key}"
 
 
 def object_at(path: str) -> tuple[str, Key] | None:
@@ -58,7 +59,9 @@ def object_at(path: str) -> tuple[str, Key] | None:
     folder, _, key = path.removeprefix(PREFIX).partition("/")
     if folder not in _RESOURCES:
         below, _, key = key.partition("/")
-        folder = f"{folder}/{below}"
+        group, folder = folder, f"{folder}/{below}"
+        if key and "." in group and folder not in _RESOURCES:  # a custom resource
+            return f"{below}.{group}", key
     return (_RESOURCES[folder], key) if key and folder in _RESOURCES else None
 
 

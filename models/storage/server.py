@@ -7,7 +7,7 @@ accept stale data.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -17,7 +17,8 @@ from kchaos.models.api.request import AS_CONNECTED, Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.registry import Registry
-from kchaos.models.apiserver.server import ApiServer, Hooks
+from kchaos.models.apiserver.server import OPENING, ApiServer, Hooks
+from kchaos.models.apiserver.store import Key, StoreView
 from kchaos.models.apiserver.watchcache import Change as WatchChange
 from kchaos.models.apiserver.watchcache import WatchCache, Watcher
 from kchaos.models.client.client import TIMEOUT_S
@@ -53,6 +54,12 @@ class _Exchange:
 def accepts_stale(request: Request) -> bool:
     """Return whether a request may be answered from the watch cache."""
     return request.verb in READS and request.options.get("resource_version") == "0"
+
+
+def _is_plain_read(request: Request) -> bool:
+    """Return whether the history can judge the answer. Clients from outside may ask for pages and old versions."""
+    inside = "api_version" not in request.options
+    return inside and request.verb in READS and request.resource in BY_PLURAL and not request.subresource
 
 
 class EtcdApiServer(ApiServer):
@@ -101,9 +108,10 @@ class EtcdApiServer(ApiServer):
         self._store = self.replica = Replica(self._codec, snapshot)
         self.cache = WatchCache(self.replica)
         shared, self._security = self._security, Security(self.replica.table)
-        self._security.webhooks, self._security.custom = shared.webhooks, shared.custom
+        self._security.share(shared)
         self.replica.subscribe(self._security.committed)
         self.replica.subscribe(self._committed)
+        self.extend()
 
     def _changed(self, changes: Sequence[Change]) -> None:
         self.ready = True
@@ -113,7 +121,7 @@ class EtcdApiServer(ApiServer):
     # -- requests ------------------------------------------------------------------------------------------------------
 
     def _receive(self, sender: str, payload: Any) -> None:
-        if not self.ready and isinstance(payload, tuple) and payload[0] in ("req", "watch"):
+        if not self.ready and isinstance(payload, tuple) and payload[0] in OPENING:
             self._rt.send(sender, Refused(payload))
         else:
             super()._receive(sender, payload)
@@ -125,9 +133,10 @@ class EtcdApiServer(ApiServer):
         at_least = 0 if accepts_stale(request) else self._journal.store.revision
         try:
             response, status, code = await self.serve(request), None, 200
-        except ApiError as error:
+        except Exception as failure:
+            error = self._hooks.as_answer(request, failure)
             response, status, code = None, error.status(), error.code
-        if request.verb in READS and request.resource in BY_PLURAL and not request.subresource and code in (200, 404):
+        if _is_plain_read(request) and code in (200, 404):
             scoped = request if BY_PLURAL[request.resource].namespaced else replace(request, namespace="")
             self._journal.read(self._rt.host, self._etcd.member, scoped, response, at_least)
         for hook in self._hooks.on_response:
@@ -181,21 +190,27 @@ class EtcdApiServer(ApiServer):
 
     async def _execute(self, exchange: _Exchange) -> Obj:
         request = exchange.request
+        if request.options.get("authorise_only"):
+            return {}
         if request.resource in REVIEWS:
             await self._sync(exchange)
-            return self._security.review(request, self._rt.wall())
+            return self._review(request)
         for hook in self._hooks.on_request:
             hook(request)
         self._intercept("before", request)
         if accepts_stale(request):
-            registry = Registry(self.replica, self._rt, self._security)
-            response = registry.execute(request, self.cache.table(request.resource), self.cache.applied)
+            response = self._decide(self.replica, request, self._cached(request))
         elif request.verb == "deletecollection":
             response = await self._delete_each(exchange)
         else:
             response = await self._decide_and_commit(exchange, request)
         self._intercept("after", request)
         return response
+
+    def _decide(self, store: StoreView, request: Request, table: dict[Key, Obj] | None) -> Obj:
+        if self.extension is None:
+            return Registry(store, self._rt, self._security).execute(request, table, self.cache.applied)
+        return self.extension.execute(store, request, table, self.cache.applied)
 
     def _intercept(self, phase: str, request: Request) -> None:
         for interceptor in self._hooks.interceptors:
@@ -209,7 +224,7 @@ class EtcdApiServer(ApiServer):
         while self._rt.now() < exchange.received_s + TIMEOUT_S:
             draft = Draft(self.replica)
             try:
-                response = Registry(draft, self._rt, self._security).execute(request, None, 0)
+                response = self._decide(draft, request, None)
             except ApiError:
                 if exchange.synced:
                     raise
@@ -240,16 +255,22 @@ class EtcdApiServer(ApiServer):
     async def _delete_each(self, exchange: _Exchange) -> Obj:
         """Delete a collection one by one, as the real server does: a transaction holds at most 128 writes."""
         request = exchange.request
-        found = await self._decide_and_commit(exchange, replace(request, verb="list"))
+        if self.extension is None:
+            found = await self._decide_and_commit(exchange, replace(request, verb="list"))
+        else:
+            await self._sync(exchange)
+            found = self.extension.collection(request)
         deleted = []
         for item in found["items"]:
             one = replace(request, verb="delete", name=item["metadata"]["name"])
+            if self.extension is not None:  # the collection may be large, and span namespaces
+                one.namespace, exchange.received_s = item["metadata"].get("namespace", ""), self._rt.now()
             try:
                 deleted.append(await self._decide_and_commit(exchange, one))
             except ApiError as error:
                 if error.reason != "NotFound":
                     raise
-        return {**found, "items": deleted}
+        return {**found, "items": deleted} if self.extension is None else found
 
     def _audit(self, exchange: _Exchange, error_code: int = 0) -> None:
         request, exchange.audited = exchange.request, True
@@ -265,17 +286,21 @@ class EtcdApiServer(ApiServer):
         _, key, resource, _, _, _, since, _, identity, credential = payload
         self._positions[sender, key] = since
         if self._is_user(Request("watch", resource, identity=identity, credential=credential)):
-            self._rt.spawn(self._open_with_current_rights(sender, payload), "watch")
+            self._rt.spawn(self._with_current_rights(sender, key, partial(super()._open, sender, payload)), "watch")
         else:
             super()._open(sender, payload)
 
-    async def _open_with_current_rights(self, sender: str, payload: tuple[Any, ...]) -> None:
+    def _open_request(self, sender: str, key: int, request: Request) -> None:
+        opening = partial(super()._open_request, sender, key, request)
+        self._rt.spawn(self._with_current_rights(sender, key, opening), "watch")
+
+    async def _with_current_rights(self, sender: str, key: int, opening: Callable[[], None]) -> None:
         try:
             await self._etcd.sync()
         except Unavailable:
-            self._rt.send(sender, ("end", payload[1], None), payload[1])
+            self._rt.send(sender, ("end", key, None), key)
         else:
-            super()._open(sender, payload)
+            opening()
 
     def _send_first(self, watcher: Watcher, batch: list[WatchChange]) -> None:
         self._record(watcher, batch)
@@ -286,7 +311,8 @@ class EtcdApiServer(ApiServer):
         super()._send_new(watcher, batch)
 
     def _record(self, watcher: Watcher, batch: list[WatchChange]) -> None:
-        if watcher.labels is not None or watcher.other is not None or watcher.node:
+        selective = watcher.labels is not None or watcher.other is not None or watcher.node
+        if selective or (watcher.address, watcher.key) not in self._positions:
             return
         revisions = [int(obj["metadata"]["resourceVersion"]) for _, obj in batch]
         after = self._positions[watcher.address, watcher.key]

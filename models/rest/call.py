@@ -1,0 +1,175 @@
+"""One request on its way through the registry, and what the requests of one server share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import lru_cache, partial
+
+from kchaos.models.admission.chain import Admission
+from kchaos.models.api.errors import ApiError, conflict, forbidden, not_found
+from kchaos.models.api.request import Request
+from kchaos.models.api.times import stamp
+from kchaos.models.api.tree import Obj
+from kchaos.models.apiserver.store import Key, StoreView
+from kchaos.models.crd.kinds import holds
+from kchaos.models.fields.manager import FieldManager, after_admission
+from kchaos.models.openapi.kind import Kind
+from kchaos.models.rest.catalog import Catalog
+from kchaos.models.rest.options import WriteOptions
+from kchaos.models.security.request_stages import Security
+from kchaos.models.storage.layout import PREFIX, path_of
+from kchaos.models.strategies.services import ServiceAllocator
+from kchaos.runtime import Runtime
+
+_NO_OPTIONS = WriteOptions()
+
+
+class Machinery:
+    """What lives as long as an API server."""
+
+    def __init__(self, rt: Runtime, catalog: Catalog, security: Security) -> None:
+        self.rt = rt
+        self.catalog = catalog
+        self.security = security
+        self.admission = Admission(security, rt)
+        self.services = ServiceAllocator(lambda: rt.random("service-allocator"))
+        self.field_manager = lru_cache(maxsize=1024)(self._field_manager)
+
+    def _field_manager(self, kind: Kind, subresource: str) -> FieldManager:
+        reset = () if subresource == "scale" else self.catalog.strategy(kind).reset_fields(subresource)
+        return FieldManager(kind, subresource, reset, partial(self._convert, kind.table))
+
+    def _convert(self, table: str, obj: Obj, api_version: str) -> Obj | None:
+        source, target = self.catalog.of_table(table, obj["apiVersion"]), self.catalog.of_table(table, api_version)
+        if source is None or target is None:
+            return None
+        return self.catalog.strategy(target).from_stored(self.catalog.strategy(source).to_stored(obj))
+
+
+def new_uid(rt: Runtime) -> str:
+    """Return a random UUID of version 4."""
+    bits = f"{rt.random('uid').getrandbits(128):032x}"
+    return f"{bits[:8]}-{bits[8:12]}-4{bits[13:16]}-{'89ab'[ord(bits[16]) & 3]}{bits[17:20]}-{bits[20:]}"
+
+
+class Call:
+    """An authorised request with its kind. ``request`` is what admission sees: it gets the name and the options."""
+
+    __slots__ = ("kind", "machinery", "now", "now_s", "options", "outside", "request", "store", "strategy")
+
+    def __init__(self, machinery: Machinery, store: StoreView, request: Request, kind: Kind) -> None:
+        self.machinery = machinery
+        self.store = store
+        self.request = request
+        self.kind = kind
+        self.strategy = machinery.catalog.strategy(kind)
+        self.outside = "api_version" in request.options
+        self.options = _NO_OPTIONS
+        self.now_s = machinery.rt.wall()
+        self.now = stamp(self.now_s)
+
+    def use(self, options: WriteOptions) -> None:
+        """Go on with these options."""
+        self.options = options
+        if options.dry_run:
+            self.request = replace(self.request, options={**self.request.options, "dry_run": True})
+
+    def name(self, name: str) -> None:
+        """Go on with the object of this name."""
+        old = self.request
+        if name != old.name:  # replace() would take as long as storing the object
+            self.request = Request(
+                old.verb, old.resource, old.namespace, name, old.subresource, old.body, old.options, old.identity
+            )
+
+    def warn(self, warnings: Iterable[str]) -> None:
+        """Add to the Warning headers."""
+        if (known := self.request.options.get("warnings")) is not None:
+            known += [text for text in dict.fromkeys(warnings) if text not in known]
+
+    def answer_with(self, code: int) -> None:
+        """Set the status code of a success."""
+        if (reply := self.request.options.get("reply")) is not None:
+            reply["code"] = code
+
+    # -- the object ----------------------------------------------------------------------------------------------------
+
+    @property
+    def key(self) -> Key:
+        """Return the key of the object that the request names."""
+        request = self.request
+        return f"{request.namespace}/{request.name}" if self.kind.resource.namespaced else request.name
+
+    def stored(self) -> Obj:
+        """Return the object as it is stored. Raises 404."""
+        found = self.store.get(self.kind.table, self.key)
+        if found is None:
+            raise self.not_found()
+        return found
+
+    def put(self, stored: Obj) -> Obj:
+        """Write an object in the stored version, unless this is a dry run. Return it in the kind's version."""
+        if not self.options.dry_run:
+            stored = self.store.put(self.kind.table, self.key, stored, self.request.identity.actor)
+        return self.strategy.from_stored(stored)
+
+    def remove(self, stored: Obj) -> Obj:
+        """Remove the object, unless this is a dry run. Return its last state in the kind's version."""
+        if not self.options.dry_run:
+            actor = self.request.identity.actor
+            stored = self.store.remove(self.kind.table, self.key, actor, stored)
+            if self.kind.table == "services" and self.store.get("endpoints", self.key) is not None:
+                self.store.remove("endpoints", self.key, actor)
+        return self.strategy.from_stored(stored)
+
+    def not_found(self) -> ApiError:
+        """Return 404."""
+        return not_found(self.kind.resource.group, self.kind.resource.plural, self.request.name)
+
+    def conflict(self, why: str) -> ApiError:
+        """Return 409."""
+        return conflict(self.kind.resource.group, self.kind.resource.plural, self.request.name, why)
+
+    def check_preconditions(self, stored: Obj | None, uid: str | None, version: str | None = None) -> None:
+        """Raise the 409 of the storage layer unless the object has this uid and resourceVersion."""
+        if why := failed_precondition(stored, uid, version):
+            path = path_of(self.kind.table, self.key)
+            key = f"/{path.removeprefix(PREFIX)}" if self.options.dry_run else path
+            raise self.conflict(
+                f"StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: {why}"
+            )
+
+    # -- admission -----------------------------------------------------------------------------------------------------
+
+    def mutate(self, new: Obj, old: Obj | None) -> Obj:
+        """Return an object after the mutating admission of its creation or update."""
+        kind, machinery = self.kind, self.machinery
+        if old is None and kind.definition is not None and holds(kind.definition, "Terminating"):
+            why = "create not allowed while custom resource definition is terminating"
+            raise forbidden(kind.resource.group, kind.resource.plural, self.request.name, why)
+        operation = "CREATE" if old is None else "UPDATE"
+        changed = machinery.admission.mutate(self.store, self.request, kind, new, old, operation)
+        if changed is not new and machinery.security.webhooks.configured and new["kind"] == kind.resource.kind:
+            warnings: list[str] = []
+            changed = after_admission(new, self.strategy.default(changed), warnings)
+            self.warn(warnings)
+        return changed
+
+    def validate(self, new: Obj | None, old: Obj | None, operation: str) -> None:
+        """Raise what the validating admission has against an operation."""
+        self.machinery.admission.validate(self.store, self.request, self.kind, new, old, operation)
+
+
+def failed_precondition(obj: Obj | None, uid: str | None, version: str | None) -> str:
+    """Return why an object is not the one that a client means, or an empty string."""
+    meta = obj["metadata"] if obj is not None else {}
+    for label, wanted, name in (("UID", uid, "uid"), ("ResourceVersion", version, "resourceVersion")):
+        if wanted is not None and wanted != (found := meta.get(name, "")):
+            return f"Precondition failed: {label} in precondition: {wanted}, {label} in object meta: {found}"
+    return ""
+
+
+def success(**members: object) -> Obj:
+    """Return the Status of something that went well."""
+    return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", **members}

@@ -1,0 +1,115 @@
+"""The four kinds of PATCH. Source: staging/src/k8s.io/apiserver/pkg/endpoints/handlers/patch.go."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+from kchaos.models.api.errors import ApiError, bad_request
+from kchaos.models.api.gotext import plain, quote
+from kchaos.models.api.patch import check_patch, json_patch, merge_patch, strategic_merge_patch
+from kchaos.models.api.tree import Obj
+from kchaos.models.api.validation.field import invalid
+from kchaos.models.fields.manager import undecodable
+from kchaos.models.openapi.typed import DecodeError, decode_typed
+from kchaos.models.rest.call import Call
+from kchaos.models.rest.decoding import (
+    check_name,
+    check_strictly,
+    decode,
+    duplicate_errors,
+    expected_type,
+    in_namespace,
+    is_custom,
+    needs_decoding,
+    stated_type,
+    unknown_errors,
+    with_defaults,
+)
+from kchaos.models.rest.options import invalid_object
+from kchaos.models.rest.quoting import patched_json
+from kchaos.models.rest.writing import Change, admitted, managed
+
+_CUSTOM_TYPES = "application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml"
+
+
+def patch_type(call: Call) -> str:
+    """Return json, merge, strategic or apply. Raises 415 for one that the kind does not take."""
+    found: str = call.request.options.get("patch_type", "strategic")
+    if isinstance(body := call.request.body, ApiError) and body.code in (413, 415):
+        raise body
+    if found == "strategic" and call.kind.definition is not None:
+        if not call.outside:
+            return "merge"
+        why = f"the body of the request was in an unknown format - accepted media types include: {_CUSTOM_TYPES}"
+        raise ApiError("UnsupportedMediaType", why)
+    return found
+
+
+def patching(call: Call, how: str) -> Change:
+    """Return the change that a PATCH makes."""
+    return partial(_patched, call, how)
+
+
+def _patched(call: Call, how: str, old: Obj | None) -> Obj:
+    if isinstance(call.request.body, ApiError):
+        raise call.request.body
+    if how == "apply":
+        new = _applied(call, old)
+    else:
+        assert old is not None
+        new = managed(call, with_defaults(call, _edited(call, how, old)), old)
+    if old is None and (uid := new["metadata"].get("uid")):
+        raise call.conflict(f"uid mismatch: the provided object specified uid {uid}, and no existing object was found")
+    new = in_namespace(call, new)
+    check_name(call, new)
+    return admitted(call, new, old)
+
+
+def _applied(call: Call, old: Obj | None) -> Obj:
+    manager, options = call.machinery.field_manager(call.kind, call.request.subresource), call.options
+    merged = manager.apply(old, call.request.body, options.manager, options.force, call.now)
+    try:
+        new = decode(call, merged)[0]
+    except DecodeError as error:
+        raise undecodable(call.request.body, str(error)) from None
+    if duplicates := duplicate_errors(call):
+        if options.validation == "Strict":
+            raise bad_request(f"error strict decoding YAML: error converting YAML to JSON: {duplicates[0]}")
+        check_strictly(call, duplicates)
+    return with_defaults(call, new)
+
+
+def _edited(call: Call, how: str, old: Obj) -> Obj:
+    patch = call.request.body
+    errors = duplicate_errors(call)
+    patched: Any
+    if how == "strategic":
+        patched = strategic_merge_patch(old, patch, keep_order=not call.outside)
+    else:
+        if call.options.validation != "Ignore":
+            errors = [f"json patch {error}" if how == "json" else error for error in errors] + check_patch(how, patch)
+        patched = json_patch(old, patch) if how == "json" else merge_patch(old, patch)
+    if not needs_decoding(call):
+        trusted: Obj = patched
+        return trusted
+    try:
+        if how == "strategic":
+            new, unknown = decode_typed(*expected_type(call), patched, unstructured=True)
+        else:
+            new, unknown = _decoded_into(call, patched, old, how)
+        check_strictly(call, errors + unknown_errors(unknown))
+    except DecodeError as error:
+        shown = plain(patch) if how == "strategic" else patched_json(patched, old, how == "merge")
+        raise invalid_object("", "", "", [invalid("patch", shown, str(error))]) from None
+    return new
+
+
+def _decoded_into(call: Call, patched: Any, old: Obj, how: str) -> tuple[Obj, list[str]]:
+    expected = expected_type(call)
+    if is_custom(call) and not (isinstance(patched, dict) and patched.get("kind")):
+        return decode(call, patched, patched_json(patched, old, how == "merge"))
+    new, unknown = decode(call, patched)
+    if not is_custom(call) and (stated := stated_type(patched, expected)) != expected:
+        raise DecodeError(f"the apiVersion {quote(stated.api_version)} is not that of the URL")
+    return new, unknown

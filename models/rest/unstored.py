@@ -1,0 +1,76 @@
+"""What is answered without being stored: reviews, tokens, the status of components, and connections.
+
+Sources: pkg/registry/core/componentstatus/rest.go, pkg/registry/core/serviceaccount/storage/token.go.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import cache
+
+from kchaos.models.api.errors import ApiError, bad_request, not_found
+from kchaos.models.api.resources import Resource
+from kchaos.models.api.tree import Obj
+from kchaos.models.fields.manager import FieldManager
+from kchaos.models.openapi.kind import Kind
+from kchaos.models.rest.call import Call, new_uid
+from kchaos.models.rest.decoding import decoded_body
+from kchaos.models.rest.selection import selection_of
+from kchaos.models.rest.writing import managed, wiped
+from kchaos.models.security.tokens import default_token_request, token_request
+
+CONNECTIONS = ("exec", "attach", "portforward", "proxy")
+COMPONENTS = ("controller-manager", "scheduler", "etcd-0")
+
+
+def review(call: Call) -> Obj:
+    """Answer a review of access or of a token."""
+    body = managed(call, wiped(decoded_body(call)), None)
+    answer = call.machinery.security.review(replace(call.request, body=body), call.now_s)
+    call.answer_with(201)
+    return answer
+
+
+@cache
+def _token_fields() -> FieldManager:
+    resource = Resource("authentication.k8s.io", "v1", "TokenRequest", "serviceaccounts")
+    return FieldManager(Kind(resource, "", ("create",), "serviceaccounts"), "token", ())
+
+
+def issue_token(call: Call) -> Obj:
+    """Answer a TokenRequest."""
+    request, machinery = call.request, call.machinery
+    body = default_token_request(decoded_body(call))
+    body = call.mutate(_token_fields().update(None, body, call.options.manager, call.now), None)
+    signer, tables = machinery.security.authenticator.signer, call.store.table
+    answer = token_request(signer, tables, request.namespace, request.name, body, call.now_s, new_uid(machinery.rt))
+    call.validate(body, None, "CREATE")
+    call.answer_with(201)
+    return answer
+
+
+def connect(call: Call) -> Obj:
+    """Return the pod that a client may connect to."""
+    if "dryRun" in (call.request.options.get("query") or ()):
+        raise bad_request("dryRun is not supported")
+    call.validate(None, call.store.get(call.kind.table, call.key), "CONNECT")
+    found = call.stored()
+    if call.request.subresource == "proxy":
+        why = f"kchaos cannot proxy to {call.kind.resource.plural}: they are simulated, and no program listens in them"
+        raise ApiError("ServiceUnavailable", why)
+    return found
+
+
+def component_statuses(call: Call) -> Obj:
+    """Answer a get or a list. Like the real server's by now, the answer says little: all are healthy."""
+    healthy = [{"type": "Healthy", "status": "True", "message": "ok"}]
+    found = {
+        name: {"kind": "ComponentStatus", "apiVersion": "v1", "metadata": {"name": name}, "conditions": healthy}
+        for name in COMPONENTS
+    }
+    if call.request.verb == "list":
+        items = list(filter(selection_of(call.request, call.strategy).selects, found.values()))
+        return {"kind": "ComponentStatusList", "apiVersion": "v1", "metadata": {}, "items": items}
+    if call.request.name not in found:
+        raise not_found("", "componentstatus", call.request.name)
+    return found[call.request.name]
