@@ -107,7 +107,12 @@ _SCHEMA = _message(
     },
     extensions=31,
 )
-_OUTSIDE_BODY = {"required": (1, _whole), "in": (2, _text), "description": (3, _text), "name": (4, _text)}
+_OUTSIDE_BODY: dict[str, tuple[int, Writer]] = {
+    "required": (1, _whole),
+    "in": (2, _text),
+    "description": (3, _text),
+    "name": (4, _text),
+}
 _PARAMETERS = {
     "body": _inside(
         1,

@@ -54,10 +54,11 @@ def parse_time(text: str, micro: bool) -> tuple[int, int]:
                 raise refuse(f"{name} out of range")
             numbers.append(int(digits))
     fraction = take(".000000", "[.,][0-9]{6}" if micro else "([.,][0-9]+)?")[0]
-    zone = take("Z07:00", "Z|([-+])([0-9]{2}):([0-9]{2})")
-    hours, minutes = int(zone[2] or 0), int(zone[3] or 0)
+    offset = re.match("[^Z]([0-9]{2}):([0-9]{2})", rest)  # Go checks the range before the sign
+    hours, minutes = (int(offset[1]), int(offset[2])) if offset else (0, 0)
     if minutes > 60 or hours > 24:
         raise refuse(f"time zone offset {'minute' if minutes > 60 else 'hour'} out of range")
+    zone = take("Z07:00", "Z|([-+])[0-9]{2}:[0-9]{2}")
     if rest:
         raise refuse(f"extra text: {_quote(rest)}")
     year, month, day, hour, minute, second = numbers

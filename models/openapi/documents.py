@@ -131,7 +131,7 @@ def _v2_paths(name: str, members: tuple[Kind, ...]) -> dict[str, Obj]:
         return parameter if key is None else {"$ref": f"#/parameters/{key}"}
 
     def shortened(holder: Obj) -> Obj:
-        out = {key: shortened(value) if key in METHODS else value for key, value in holder.items()}
+        out: Obj = {key: shortened(value) if key in METHODS else value for key, value in holder.items()}
         return out | ({"parameters": [short(one) for one in out["parameters"]]} if "parameters" in out else {})
 
     return {path: shortened(item) for path, item in _paths(name, members).items()}
