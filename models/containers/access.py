@@ -1,19 +1,71 @@
-"""What the API server can ask of kubelets."""
+"""What the API server asks of kubelets: the logs, commands, ports and usage of containers.
+
+Sources: pkg/registry/core/pod/strategy.go (LogLocation, streamLocation), pkg/kubelet/kubelet_pods.go.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any
+from dataclasses import dataclass
 
-from kchaos.models.apiserver.store import Event
+from kchaos.models.api.errors import bad_request, internal_error, no_such_resource, not_found, plain_error
+from kchaos.models.api.times import parse, stamp
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.apiserver.store import Event, key_of
+from kchaos.models.containers.logs import Life, Log, LogOptions, Query, log_options
+from kchaos.models.containers.metrics import MetricsServer
+from kchaos.models.containers.ports import Page, listens
+from kchaos.models.containers.program import Course, command_of, course
+from kchaos.models.containers.shell import Process, Shell
+from kchaos.models.containers.surroundings import Surroundings
 from kchaos.models.metrics import Metrics
 from kchaos.models.node.kubelet import Kubelet
+from kchaos.models.node.pod_state import Container, PodState
 from kchaos.models.security.jwt import Signer
 from kchaos.models.security.rbac import Tables
+from kchaos.models.security.tokens import DEFAULT_LIFE_S, account_token, bound_claims
+
+_GROUPS = ("initContainers", "containers", "ephemeralContainers")
+_WAITING = {"ImagePullBackOff": "trying and failing to pull image", "Pulling": "ContainerCreating"}
+_STATUSES = ("containerStatuses", "initContainerStatuses")
+
+
+def _at_once(callback: Callable[..., object], *args: object) -> None:
+    callback(*args)
+
+
+def container_name(pod: Obj, query: Query) -> str:
+    """Return the container that a request means. Raises 400."""
+    name, title = query.get("container", [""])[0], pod["metadata"]["name"]
+    names = [one["name"] for group in _GROUPS for one in pod["spec"].get(group) or ()]
+    if name and name not in names:
+        raise bad_request(f"container {name} is not valid for pod {title}")
+    if not name and len(pod["spec"]["containers"]) > 1:
+        raise bad_request(f"a container name must be specified for pod {title}, choose one of: [{' '.join(names)}]")
+    return name or pod["spec"]["containers"][0]["name"]
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """One run of a container, as its kubelet had it when a client came."""
+
+    kubelet: Kubelet
+    state: PodState
+    container: Container
+    restarts: int
+
+    @property
+    def spec(self) -> Obj:
+        """Return the container's specification."""
+        return self.state.spec_of(self.container)
 
 
 class Containers:
-    """The logs, commands, ports and usage of a cluster's containers."""
+    """The containers of a cluster. It must be told of what the runtimes do, and of the store's writes.
+
+    ``kubelet`` returns None for a node that cannot be reached. ``wall_s`` is the cluster's wall clock, and
+    ``real_time`` converts from it. ``soon`` calls back from within the simulated world.
+    """
 
     def __init__(
         self,
@@ -23,11 +75,224 @@ class Containers:
         wall_s: Callable[[], float],
         signer: Signer | None = None,
         ca_pem: str = "",
+        real_time: Callable[[float], float] = float,
+        soon: Callable[..., None] = _at_once,
     ) -> None:
-        self.has_metrics = False
+        self._tables = tables
+        self._kubelet = kubelet
+        self._metrics = metrics
+        self.wall_s = wall_s
+        self._signer = signer
+        self._ca_pem = ca_pem
+        self._real_time = real_time
+        self._soon = soon
+        self._lives: dict[str, dict[str, list[Life]]] = {}
+        """The last two runs of each container, by the pod's uid and the container's name."""
 
-    def marked(self, what: str, data: Mapping[str, Any]) -> None:
-        """Take note of a mark."""
+    # -- following the cluster -----------------------------------------------------------------------------------------
+
+    def observed(self, state: PodState, container: Container, what: str) -> None:
+        """Take note of what a container runtime did."""
+        now_s = self.wall_s()
+        if what == "started":
+            if get(self._tables("pods").get(state.key), "metadata", "uid") != state.uid:
+                return  # nothing would ever remove its entry
+            lives = self._lives.setdefault(state.uid, {}).setdefault(container.name, [])
+            if lives and lives[-1].ended_s is None:  # it was lost with its node
+                lives[-1].ended_s = now_s
+            serves = container.sidecar or (not container.init and state.policy == "Always")
+            lives[:] = [
+                *lives[-1:],
+                Life(now_s, now_s + container.serves_from_s - container.begun_s if serves else None),
+            ]
+        elif lives := self._lives.get(state.uid, {}).get(container.name, []):
+            if what == "exited":
+                reason = " (out of memory)" if container.reason == "OOMKilled" else ""
+                lives[-1].note(now_s, f"exited with code {container.exit_code}{reason}")
+                lives[-1].ended_s = now_s
+            elif what.startswith("unhealthy:"):
+                lives[-1].note(now_s, f"the {what.partition(':')[2]} probe failed")
+            elif what == "killing" and lives[-1].ended_s is None:
+                lives[-1].note(now_s, "told to stop")
 
     def committed(self, event: Event) -> None:
-        """Take note of a write."""
+        """Take note of a write: readiness goes into the log, and a pod's logs go with the pod."""
+        if event.resource != "pods" or (known := self._lives.get(event.obj["metadata"]["uid"])) is None:
+            return
+        if event.type == "DELETED":
+            for lives in self._lives.pop(event.obj["metadata"]["uid"]).values():
+                lives[-1].ended_s = lives[-1].ended_s or self.wall_s()
+            return
+        for status in get(event.obj, "status", "containerStatuses", default=()):
+            for life in known.get(status.get("name"), [])[-1:]:
+                if life.ended_s is None and life.ready != bool(status.get("ready")):
+                    life.ready = not life.ready
+                    life.note(self.wall_s(), "ready" if life.ready else "not ready")
+
+    # -- finding a container -------------------------------------------------------------------------------------------
+
+    def _reach(self, pod: Obj, path: str = "") -> Kubelet:
+        """Return the kubelet of a pod. ``path`` is that of a plain request, which has another error than a stream."""
+        name = pod["spec"].get("nodeName")
+        if not name:
+            raise bad_request(f"pod {pod['metadata']['name']} does not have a host assigned")
+        node = self._tables("nodes").get(name)
+        if node is None:
+            raise not_found("", "pods", name)  # the real server names the request's resource, too
+        kubelet = self._kubelet(name)
+        if kubelet is None:
+            addresses = get(node, "status", "addresses", default=())
+            host = next((one.get("address") for one in addresses if one.get("type") == "InternalIP"), name)
+            why = f"dial tcp {host}:10250: connect: no route to host"
+            raise plain_error(f'Get "https://{host}:10250{path}": {why}' if path else f"error dialing backend: {why}")
+        return kubelet
+
+    def check_reachable(self, pod: Obj) -> None:
+        """Raise ApiError unless the pod's kubelet answers."""
+        self._reach(pod)
+
+    def reachable(self, pod: Obj) -> bool:
+        """Return whether the pod's kubelet still answers."""
+        return self._kubelet(pod["spec"].get("nodeName", "")) is not None
+
+    def running(self, pod: Obj, query: Query) -> Target:
+        """Return the container that a request for exec or attach means. Raises ApiError unless it runs."""
+        name = container_name(pod, query)
+        kubelet = self._reach(pod)
+        state = kubelet.pod_states.get(pod["metadata"]["uid"])
+        container = next((one for one in state.containers if one.name == name), None) if state is not None else None
+        if state is None or container is None or container.state != "running":
+            ephemeral = any(one["name"] == name for one in pod["spec"].get("ephemeralContainers") or ())
+            more = ": kchaos does not start ephemeral containers" if ephemeral else ""
+            raise internal_error(f'unable to upgrade connection: container not found ("{name}"){more}')
+        return Target(kubelet, state, container, container.restarts)
+
+    def runs(self, target: Target) -> bool:
+        """Return whether that run of the container goes on, and can be reached."""
+        kubelet, container = self._kubelet(target.kubelet.node), target.container
+        kept = kubelet is not None and kubelet.pod_states.get(target.state.uid) is target.state
+        return kept and container.state == "running" and container.restarts == target.restarts
+
+    def _surroundings(self, pod: Obj, spec: Obj) -> Surroundings:
+        def token(projection: Obj) -> str:
+            meta = pod["metadata"]
+            account = self._tables("serviceaccounts").get(
+                f"{meta['namespace']}/{pod['spec'].get('serviceAccountName')}"
+            )
+            if self._signer is None or account is None:
+                return ""
+            audience = projection.get("audience")
+            asked = {
+                "audiences": audience and [audience],
+                "expirationSeconds": projection.get("expirationSeconds", DEFAULT_LIFE_S),
+            }
+            return account_token(
+                self._signer, account, bound_claims(self._tables, pod), asked, self.wall_s(), meta["uid"]
+            )
+
+        return Surroundings(self._tables, pod, spec, token, self._ca_pem)
+
+    def _stored(self, pod: Obj) -> Obj:
+        """Return a pod as it is stored, with the times of the cluster's clock."""
+        found = self._tables("pods").get(key_of(pod))
+        if found is None or found["metadata"]["uid"] != pod["metadata"]["uid"]:
+            raise not_found("", "pods", pod["metadata"]["name"])
+        return found
+
+    # -- logs ----------------------------------------------------------------------------------------------------------
+
+    def _life(self, pod: Obj, name: str, previous: bool) -> Life:
+        """Return the run whose log a client gets. One that began before this process did is taken from the status."""
+        statuses = (one for group in _STATUSES for one in get(pod, "status", group, default=()))
+        status = next((one for one in statuses if one.get("name") == name), {})
+        current = get(status, "state", "running") or get(status, "state", "terminated")
+        last = get(status, "lastState", "terminated")
+        what = f'container "{name}" in pod "{pod["metadata"]["name"]}"'
+        lives = self._lives.get(pod["metadata"]["uid"], {}).get(name, [])
+        if previous and last is None:
+            raise bad_request(f"previous terminated {what} not found")
+        if not lives and current is None and last is None:
+            if not any(one["name"] == name for group in _GROUPS[:2] for one in pod["spec"].get(group) or ()):
+                raise bad_request(f"{what} is not available: kchaos does not start ephemeral containers")
+            usual = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
+            reason = get(status, "state", "waiting", "reason", default="ContainerCreating")
+            reason = _WAITING.get(reason, reason)
+            raise bad_request(f"{what} is waiting to start: {usual if reason == 'ContainerCreating' else reason}")
+        back = 2 if previous and current is not None else 1
+        if len(lives) >= back:
+            return lives[-back]
+        shown = (last if previous else current or last) or {}
+        started_s = parse(shown.get("startedAt") or pod["metadata"]["creationTimestamp"])
+        life = Life(started_s, ready=bool(status.get("ready")))
+        if "exitCode" in shown:
+            life.ended_s = parse(shown["finishedAt"]) if shown.get("finishedAt") else started_s
+            life.note(life.ended_s, f"exited with code {shown['exitCode']}")
+        else:
+            self._lives.setdefault(pod["metadata"]["uid"], {})[name] = [life]
+        return life
+
+    def _course(self, pod: Obj, spec: Obj, started_s: float) -> Course:
+        return course(spec, self._surroundings(pod, spec), lambda after_s: self._real_time(started_s + after_s))
+
+    def _log(self, pod: Obj, name: str, options: LogOptions) -> Log:
+        life = self._life(pod, name, options.previous)
+        spec = next(one for group in _GROUPS for one in pod["spec"].get(group) or () if one["name"] == name)
+        return Log(life, self._course(pod, spec, life.started_s), spec.get("image", ""), options, self._real_time)
+
+    def log(self, pod: Obj, query: Query) -> Log | None:
+        """Return the log that a request asks for, or None if the pod has no node yet. Raises ApiError."""
+        pod = self._stored(pod)
+        options = log_options(query, pod["metadata"]["name"], self._real_time(self.wall_s()))
+        name = container_name(pod, query)
+        if not pod["spec"].get("nodeName"):
+            return None
+        self._reach(pod, f"/containerLogs/{key_of(pod)}/{name}")
+        return self._log(pod, name, options)
+
+    # -- commands ------------------------------------------------------------------------------------------------------
+
+    def execute(self, target: Target, argv: list[str], tty: bool) -> Process:
+        """Start a command in a container."""
+        around = self._surroundings(self._tables("pods").get(target.state.key) or target.state.pod, target.spec)
+        return Shell(around, lambda: self._real_time(self.wall_s()), tty).run(argv)
+
+    def attach(self, target: Target, stdin: bool, tty: bool) -> Process | Log:
+        """Return the container's own command if it waits for this client's input, else its log from now on."""
+        pod = self._stored(target.state.pod)
+        if stdin and self._course(pod, target.spec, self.wall_s()).reads:
+            return self.execute(target, command_of(target.spec, self._surroundings(pod, target.spec)), tty)
+        return self._log(pod, target.container.name, LogOptions(follow=True, tail_lines=0))
+
+    def end(self, target: Target, code: int) -> None:
+        """End a container whose own command has exited."""
+        if self.runs(target):
+            reason = "Error" if code else "Completed"
+            self._soon(target.kubelet.runtime.kill, target.state, target.container.name, code, reason)
+
+    # -- ports and usage -----------------------------------------------------------------------------------------------
+
+    def connect(self, pod: Obj, port: int) -> Page:
+        """Open a connection to a port of a pod. Raises ConnectionRefusedError with the kubelet's message."""
+        uid, kubelet = pod["metadata"]["uid"], self._kubelet(pod["spec"]["nodeName"])
+        state = kubelet.pod_states.get(uid) if kubelet is not None else None
+        failed = f"error forwarding port {port} to pod {pod['metadata']['name']}, uid {uid}"
+        if kubelet is None or state is None or not state.running:
+            raise ConnectionRefusedError(f"{failed}: network namespace for sandbox is closed")
+        if not state.serving(kubelet.rt.now(), [("tcp", port)]) or not listens(self._tables, state.pod, port):
+            why = f"dial tcp4 127.0.0.1:{port}: connect: connection refused"
+            raise ConnectionRefusedError(
+                f"{failed}: failed to connect to localhost:{port} inside namespace, IPv4: {why}"
+            )
+        return Page(pod, port)
+
+    @property
+    def has_metrics(self) -> bool:
+        """Return whether metrics.k8s.io is served."""
+        return self._metrics is not None
+
+    def metrics(self, plural: str, namespace: str, name: str, query: Mapping[str, list[str]]) -> Obj:
+        """Answer a get or a list of metrics.k8s.io. Raises ApiError."""
+        if self._metrics is None:
+            raise no_such_resource()
+        now = stamp(self._real_time(self.wall_s()))
+        return MetricsServer(self._tables, self._kubelet, self._metrics, now).answer(plural, namespace, name, query)

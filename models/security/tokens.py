@@ -20,8 +20,10 @@ from kchaos.models.security.jwt import Signer, unpadded_bytes
 from kchaos.models.security.rbac import SERVICE_ACCOUNT, Tables
 
 __all__ = [
+    "DEFAULT_LIFE_S",
     "Signer",
     "account_token",
+    "bound_claims",
     "credential_of",
     "default_token_request",
     "openid_document",
@@ -118,8 +120,16 @@ def account_token(signer: Signer, account: Obj, bound: Obj, spec: Obj, now_s: fl
     return signer.sign(claims)
 
 
+def bound_claims(tables: Tables, obj: Obj) -> Obj:
+    """Return the claims that tie a token to a Pod, Secret or Node. Those of a pod also name its node."""
+    claims = {obj["kind"].lower(): _reference(obj)}
+    if node := get(obj, "spec", "nodeName"):
+        claims["node"] = {"name": node, "uid": get(tables("nodes").get(node), "metadata", "uid", default="")}
+    return claims
+
+
 def _bound(tables: Tables, account: Obj, ref: Obj) -> Obj:
-    """Return the claims that tie a token to an object. Raises 400, 404 or 409."""
+    """Return the claims for the object that a request names. Raises 400, 404 or 409."""
     group, _, version = ref.get("apiVersion", "").rpartition("/")
     kind, name = ref.get("kind", ""), ref.get("name", "")
     plural = "" if group else _BINDABLE.get(kind, "")
@@ -130,21 +140,18 @@ def _bound(tables: Tables, account: Obj, ref: Obj) -> Obj:
     found = tables(plural).get(name if kind == "Node" else f"{account['metadata']['namespace']}/{name}")
     if found is None:
         raise not_found("", plural, name)
-    claims = {kind.lower(): _reference(found)}
     if kind == "Pod":
         own, other = account["metadata"]["name"], found["spec"].get("serviceAccountName", "")
         if own != other:
             why = f'cannot bind token for serviceaccount "{own}" to pod running with different serviceaccount name.'
             raise ApiError("BadRequest", why)
-        if node := found["spec"].get("nodeName"):
-            claims["node"] = {"name": node, "uid": get(tables("nodes").get(node), "metadata", "uid", default="")}
     if ref.get("uid") and ref["uid"] != found["metadata"].get("uid"):
         why = (
             f"the UID in the bound object reference ({ref['uid']}) does not match the UID in record. "
             "The object might have been deleted and then recreated"
         )
         raise conflict("", kind, name, why)
-    return claims
+    return bound_claims(tables, found)
 
 
 def _errors(life_s: int) -> Errors:

@@ -1,0 +1,164 @@
+"""Container logs: the output of built-in commands, and for any other program the events of its simulated life.
+
+Sources: pkg/registry/core/pod/rest/log.go, pkg/apis/core/validation (ValidatePodLogOptions),
+staging/src/k8s.io/cri-client/pkg/logs.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from kchaos.models.api.errors import ApiError, bad_request
+from kchaos.models.api.gotext import quote
+from kchaos.models.api.resources import Resource
+from kchaos.models.api.times import micro, parse
+from kchaos.models.api.validation.field import forbidden, invalid, status_error
+from kchaos.models.containers.program import Course
+
+Query = Mapping[str, list[str]]
+Line = tuple[float, bytes]
+"""A time on the cluster's wall clock, and text."""
+MAX_EVENTS = 200
+_OPTIONS = Resource("", "v1", "PodLogOptions", "")
+
+
+@dataclass(slots=True)
+class Life:
+    """One run of a container. Times are on the cluster's wall clock."""
+
+    started_s: float
+    serves_s: float | None = None
+    ended_s: float | None = None
+    ready: bool = False
+    events: list[tuple[float, str]] = field(default_factory=list)
+
+    def note(self, at_s: float, text: str) -> None:
+        """Add an event, unless there are too many."""
+        if len(self.events) < MAX_EVENTS:
+            self.events.append((at_s, text))
+
+
+class LogOptions(NamedTuple):
+    """What a client asks of a log. ``since_s`` is real time."""
+
+    follow: bool = False
+    previous: bool = False
+    timestamps: bool = False
+    since_s: float = 0.0
+    tail_lines: int | None = None
+    limit_bytes: int | None = None
+
+
+def flag(query: Query, name: str) -> bool:
+    """Return a boolean parameter, which anything but ``0`` and ``false`` makes true."""
+    return query.get(name, ["0"])[0].lower() not in ("0", "false")
+
+
+def _number(query: Query, name: str) -> int | None:
+    if name not in query:
+        return None
+    text = query[name][0]
+    if not re.fullmatch(r"[+-]?[0-9]+", text):
+        raise bad_request(f"strconv.ParseInt: parsing {quote(text)}: invalid syntax")
+    if len(text) > 20 or abs(int(text)) >= 2**63:
+        raise bad_request(f"strconv.ParseInt: parsing {quote(text)}: value out of range")
+    return int(text)
+
+
+def _instant(text: str) -> float:
+    try:
+        if re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)", text):
+            return parse(text)
+    except ValueError as error:
+        raise bad_request(f"parsing time {quote(text)}: {error}") from error
+    raise bad_request(
+        f'parsing time {quote(text)} as "2006-01-02T15:04:05Z07:00": cannot parse {quote(text)} as "2006"'
+    )
+
+
+def log_options(query: Query, pod_name: str, real_now_s: float) -> LogOptions:
+    """Return the options of a request. Raises 400 or 422."""
+    tail, limit, seconds = (_number(query, name) for name in ("tailLines", "limitBytes", "sinceSeconds"))
+    since = query.get("sinceTime", [""])[0]
+    since_s = _instant(since) if since else real_now_s - seconds if seconds is not None else 0.0
+    errors = []
+    if tail is not None and tail < 0:
+        errors.append(invalid("tailLines", tail, "must be greater than or equal to 0"))
+    if limit is not None and limit < 1:
+        errors.append(invalid("limitBytes", limit, "must be greater than 0"))
+    if seconds is not None and since:
+        errors.append(forbidden("[]", "at most one of `sinceTime` or `sinceSeconds` may be specified"))
+    elif seconds is not None and seconds < 1:
+        errors.append(invalid("sinceSeconds", seconds, "must be greater than 0"))
+    if errors:
+        raise ApiError.from_status(status_error(_OPTIONS, pod_name, errors))
+    follow, previous, timestamps = (flag(query, name) for name in ("follow", "previous", "timestamps"))
+    return LogOptions(follow, previous, timestamps, since_s, tail, limit)
+
+
+def _printed(life: Life, course: Course, image: str) -> list[Line]:
+    """Return the lines that are known at a container's start."""
+    lines: list[Line] = []
+    for after_s, data in course.output:
+        for part in data.splitlines(keepends=True):
+            if lines and not lines[-1][1].endswith(b"\n"):
+                lines[-1] = (life.started_s + after_s, lines[-1][1] + part)
+            else:
+                lines.append((life.started_s + after_s, part))
+    if not course.known:
+        begun_s = life.started_s + course.seconds
+        text = f"kchaos: started; the image {image} is not run, so this log tells of the container's simulated life\n"
+        lines.append((begun_s, text.encode(errors="replace")))
+        if life.serves_s is not None:
+            lines.append((max(begun_s, life.serves_s), b"kchaos: accepting connections\n"))
+    return lines
+
+
+class Log:
+    """Reads one run's log. ``real_time`` converts from the cluster's wall clock."""
+
+    def __init__(
+        self, life: Life, course: Course, image: str, options: LogOptions, real_time: Callable[[float], float]
+    ) -> None:
+        self._life = life
+        self._options = options
+        self._real_time = real_time
+        self._waiting = deque(_printed(life, course, image))
+        self._tells_life = not course.known
+        self._ends_s = life.started_s + course.seconds if course.code is not None else None
+        self._told = 0
+        self._tail = options.tail_lines
+        self._room = options.limit_bytes
+        self.done = False
+        """Whether nothing more will come."""
+
+    def read(self, now_s: float) -> bytes:
+        """Return what was written up to now and not yet read."""
+        life, options = self._life, self._options
+        until_s = now_s if life.ended_s is None else life.ended_s
+        if life.ended_s is not None and self._ends_s is not None and life.ended_s + 1 >= self._ends_s:
+            until_s = self._ends_s  # it ran to its end, which the API shows in whole seconds
+        lines = []
+        while self._waiting and self._waiting[0][0] <= until_s:
+            lines.append(self._waiting.popleft())
+        if self._tells_life:
+            lines += [(at_s, f"kchaos: {text}\n".encode()) for at_s, text in life.events[self._told :]]
+            self._told = len(life.events)
+        lines.sort(key=lambda line: line[0])
+        if self._tail is not None:
+            lines, self._tail = lines[max(0, len(lines) - self._tail) :], None
+        stamped = [(self._real_time(at_s), text) for at_s, text in lines]
+        data = b"".join(
+            f"{micro(at_s)[:-1]}000Z ".encode() + text if options.timestamps else text
+            for at_s, text in stamped
+            if at_s >= options.since_s
+        )
+        if self._room is not None:
+            data = data[: self._room]
+            self._room -= len(data)
+        self.done = not options.follow or life.ended_s is not None or self._room == 0
+        return data
