@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, get_type_hints
 import msgspec
 
 from kchaos.hints import closest
-from kchaos.properties.user.celtree import Node, read
+from kchaos.models.cel.tree import Node, read
 from kchaos.properties.user.state import MAPS, ROWS
 
 

@@ -1,12 +1,13 @@
 """The syntax tree of a checked CEL expression, read from its serialized form.
 
-The library compiles and evaluates; to know which fields an expression reads, we look at the tree itself. Its form is
+The library compiles; the tree shows which fields an expression reads, and the API server evaluates it. Its form is
 ``cel.expr.CheckedExpr`` in an ``Any`` (github.com/google/cel-spec: proto/cel/expr/syntax.proto, checked.proto), in
 protobuf's wire format (https://protobuf.dev/programming-guides/encoding/). Only what is needed is read.
 """
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -18,9 +19,14 @@ POSITIONS = 4
 """Field number in ``SourceInfo`` of the map from a node's id to its offset in code points."""
 KINDS = {3: "const", 4: "name", 5: "select", 6: "call", 7: "list", 8: "map", 9: "fold"}
 """Alternatives of ``Expr``, by field number."""
-TEXT, NUMBERS = 6, (3, 4, 5)
-"""Field numbers in ``Constant``: string_value; int64, uint64 and double."""
-BOOL = 2
+BOOL, INT, UINT, DOUBLE, TEXT, BYTES = 2, 3, 4, 5, 6, 7
+"""Field numbers in ``Constant``."""
+
+
+class Uint(int):
+    """CEL's unsigned integer."""
+
+    __slots__ = ()
 
 
 class Node(NamedTuple):
@@ -43,6 +49,12 @@ class Node(NamedTuple):
     """A call of the form ``x.f(y)``."""
     accumulator: str = ""
     """The name of a fold's accumulator variable."""
+    second: str = ""
+    """A fold's second loop variable, as in ``all(key, value, ...)``."""
+    value: object = None
+    """A constant's value."""
+    optional: tuple[int, ...] = ()
+    """The positions of a list's elements, or a map's entries, that are marked with ``?``."""
 
 
 class Tree(NamedTuple):
@@ -111,16 +123,7 @@ def _node(data: bytes) -> Node:
     fields = list(_fields(body))
     known = dict(fields)
     if kind == "const":
-        const_type = (
-            "text"
-            if TEXT in known
-            else "number"
-            if any(one in known for one in NUMBERS)
-            else "bool"
-            if BOOL in known
-            else ""
-        )
-        return Node(kind, _text(known.get(TEXT, b"")), id=ident, type=const_type)
+        return _constant(known, ident)
     if kind == "name":
         return Node(kind, _text(known.get(1, b"")), id=ident)
     if kind == "select":
@@ -131,16 +134,35 @@ def _node(data: bytes) -> Node:
         )
         return Node(kind, _text(known.get(2, b"")), children, ident, has_target=1 in known)
     if kind == "list":
-        return Node(
-            kind, "", tuple(_node(value) for found, value in fields if found == 1 and isinstance(value, bytes)), ident
-        )
+        elements = tuple(_node(value) for found, value in fields if found == 1 and isinstance(value, bytes))
+        return Node(kind, "", elements, ident, optional=tuple(_packed(_bytes_field(body, 2))))
     if kind == "fold":
         parts = tuple(_node(_bytes_field(body, number)) for number in (2, 4, 5, 6, 7))
-        return Node(kind, _text(known.get(1, b"")), parts, ident, accumulator=_text(known.get(3, b"")))
-    entries = [
-        _node(_bytes_field(value, number))
-        for found, value in fields
-        if found == 2 and isinstance(value, bytes)
-        for number in (3, 4)
-    ]
-    return Node(kind, "", tuple(entries), ident)
+        first, accumulator, second = (_text(known.get(number, b"")) for number in (1, 3, 8))
+        return Node(kind, first, parts, ident, accumulator=accumulator, second=second)
+    entries = [value for found, value in fields if found == 2 and isinstance(value, bytes)]
+    pairs = tuple(_node(_bytes_field(entry, number)) for entry in entries for number in (3, 4))
+    optional = tuple(index for index, entry in enumerate(entries) if dict(_fields(entry)).get(5))
+    return Node(kind, "", pairs, ident, optional=optional)
+
+
+def _packed(data: bytes) -> Iterator[int]:
+    at = 0
+    while at < len(data):
+        value, at = _varint(data, at)
+        yield value
+
+
+def _constant(known: dict[int, int | bytes], ident: int) -> Node:
+    number, raw = next(iter(known.items()), (0, 0))
+    if number == TEXT:
+        return Node("const", _text(raw), id=ident, type="text", value=_text(raw))
+    if number == BOOL:
+        return Node("const", "", id=ident, type="bool", value=bool(raw))
+    if number not in (INT, UINT, DOUBLE):
+        return Node("const", "", id=ident, value=raw if number == BYTES else None)
+    if isinstance(raw, bytes):
+        value = struct.unpack("<d", raw)[0]
+    else:
+        value = Uint(raw) if number == UINT else raw - 2**64 * (raw >> 63)
+    return Node("const", "", id=ident, type="number", value=value)

@@ -1,0 +1,55 @@
+"""Refuses admission policies and webhook configurations whose expressions do not compile.
+
+Source: pkg/apis/admissionregistration/validation/validation.go.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from copy import copy
+from typing import TYPE_CHECKING
+
+from kchaos.models.api.tree import Obj
+from kchaos.models.api.validation.field import Errors, invalid
+from kchaos.models.openapi.kind import Kind
+from kchaos.models.strategies.base import Strategy
+
+if TYPE_CHECKING:
+    from kchaos.models.admission.policy_scope import Expression
+
+_KINDS = ("validatingadmissionpolicies", "validatingwebhookconfigurations", "mutatingwebhookconfigurations")
+
+
+def with_expression_checks(kind: Kind, strategy: Strategy) -> Strategy:
+    """Return a strategy that also compiles the kind's expressions, if it has any."""
+    if kind.table not in _KINDS:
+        return strategy
+    more = {
+        "validate_create": lambda obj: strategy.validate_create(obj) + _errors(obj),
+        "validate_update": lambda new, old, sub: (
+            strategy.validate_update(new, old, sub) + ([] if sub else _errors(new))
+        ),
+        "warnings": lambda new, old: strategy.warnings(new, old) + _unchecked(new),
+    }
+    checking = copy(strategy)
+    vars(checking).update(more)
+    return checking
+
+
+def _expressions(obj: Obj) -> Iterator[tuple[str, Expression]]:
+    holders = [(f"webhooks[{at}]", one) for at, one in enumerate(obj.get("webhooks") or ()) if "matchConditions" in one]
+    for path, holder in [("spec", obj["spec"])] if "spec" in obj else holders:
+        from kchaos.models.admission.policy_scope import Expressions  # CEL is slow to import
+
+        for where, one in Expressions(holder).all():
+            if one.source.strip():
+                yield f"{path}.{where}", one
+
+
+def _errors(obj: Obj) -> Errors:
+    return [invalid(path, one.source, one.problem) for path, one in _expressions(obj) if one.problem]
+
+
+def _unchecked(obj: Obj) -> list[str]:
+    found = ((path, one.program.unchecked) for path, one in _expressions(obj))
+    return [f"{path} will not be checked: {why}" for path, why in found if why]
