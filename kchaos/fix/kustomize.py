@@ -29,7 +29,7 @@ def strategic_patch(old: Obj, new: Obj) -> Obj:
     """Return the strategic merge patch between two objects, without kind and name. Raises EditRefused if none works."""
     struct = struct_of(old["apiVersion"], old["kind"])
     patch: Obj = _diff(old, new, struct) if struct is not None else {}
-    if struct is None or strategic_merge_patch(old, patch) != new:
+    if struct is None or strategic_merge_patch(old, patch, keep_order=True) != new:
         raise EditRefused(f"no strategic merge patch makes the change in {old['kind']} {old['metadata'].get('name')}")
     return patch
 

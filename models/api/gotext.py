@@ -1,8 +1,9 @@
-"""JSON values as Go prints them in messages. Source: Go's packages fmt, strconv and encoding/json."""
+"""JSON values as Go prints and compares them. Source: Go's packages fmt, strconv and encoding/json."""
 
 from __future__ import annotations
 
 import json
+import re
 from decimal import Decimal
 from typing import Any
 
@@ -18,6 +19,8 @@ _TYPES: dict[type, str] = {
 }
 _JSON_TYPES: dict[type, str] = {dict: "object", list: "array", str: "string", bool: "bool", type(None): "null"}
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), sort_keys=True).encode
+_has_odd_float = re.compile(r"\.0\b|e[-+]\d").search
+_STRING_OR_FLOAT = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|\d+[.e][\d.e+-]+')
 
 
 def quote(text: str) -> str:
@@ -80,4 +83,29 @@ def json_type(value: Any) -> str:
 
 def marshal(value: Any) -> str:
     """Return what json.Marshal writes: compact, with sorted keys, and safe in HTML."""
-    return _encode(value).translate(_HTML)
+    text = _encode(value)
+    if _has_odd_float(text):
+        text = _STRING_OR_FLOAT.sub(_json_float, text)
+    return text.translate(_HTML)
+
+
+def _json_float(found: re.Match[str]) -> str:
+    if found[0][0] == '"':
+        return found[0]
+    digits = Decimal(found[0]).normalize()
+    return f"{digits:f}" if -6 <= digits.adjusted() < 21 else f"{digits:e}"
+
+
+def same_json(left: Any, right: Any) -> bool:
+    """Return whether two values are equal as JSON, where true is not 1."""
+    return left is right or (left == right and _same_booleans(left, right))
+
+
+def _same_booleans(left: Any, right: Any) -> bool:
+    if left is right:
+        return True
+    if type(left) is dict:
+        return all(_same_booleans(one, right[name]) for name, one in left.items())
+    if type(left) is list:
+        return all(map(_same_booleans, left, right))
+    return type(left) is not bool and type(right) is not bool

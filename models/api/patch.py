@@ -1,110 +1,87 @@
 """The three patch types of the API: JSON patch (RFC 6902), JSON merge patch (RFC 7386), strategic merge patch.
 
-Strategic merge rules: k8s.io/apimachinery/pkg/util/strategicpatch/patch.go; list merge keys come from the Go struct
-tags.
+Sources: k8s.io/apiserver/pkg/endpoints/handlers/patch.go, and gopkg.in/evanphx/json-patch.v4 with its departures from
+the RFCs: indices may be negative, and ``replace`` may add a member. Patches may be any tree, and so may the results.
 """
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
-from kchaos.models.api.errors import ApiError
-from kchaos.models.api.gotypes import Field, members, struct_of
-from kchaos.models.api.tree import Obj, merge
+from kchaos.models.api.errors import ApiError, bad_request
+from kchaos.models.api.gotext import json_type, marshal, quote, same_json
+from kchaos.models.api.gotypes import struct_of
+from kchaos.models.api.patch_strategic import REJECTED, StrategicMerge, without_nulls
+from kchaos.models.api.tree import Obj
+
+MAX_OPERATIONS = 10_000
+MAX_COPIED_BYTES = 3 * 1024 * 1024
+_MAP = "map[string]interface {}"
+_is_index = re.compile(r"[+-]?[0-9]{1,18}").fullmatch
 
 
-def merge_patch(obj: Obj, patch: Any) -> Obj:
-    """Return ``obj`` with a JSON merge patch applied."""
-    out: Obj = merge(obj, patch)
-    return out
+class PatchError(ApiError):
+    """A JSON patch that does not apply. Clients are not told why; ``why`` is what a failed webhook is told."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__("Invalid", REJECTED, {})
+        self.why = why
 
 
-def json_patch(obj: Any, operations: list[Obj]) -> Any:
-    """Return ``obj`` with JSON patch operations applied. Raises 422 for one that does not apply."""
-    for operation in operations:
-        try:
-            obj = _operate(obj, operation)
-        except (KeyError, IndexError, ValueError, TypeError) as error:
-            text = (
-                f"the server rejected our request due to an error in our request: "
-                f"{operation.get('op')} {operation.get('path')}"
-            )
-            raise ApiError("Invalid", text) from error
-    return obj
+def _wrong_type(value: Any, wanted: str, prefix: str = "") -> ApiError:
+    return bad_request(f"{prefix}json: cannot unmarshal {json_type(value)} into Go {wanted}")
 
 
-def _pointer(path: str) -> list[str]:
-    if path == "":
+def check_patch(patch_type: str, patch: Any) -> list[str]:
+    """Return what field validation has to say about a patch itself. Raises 400 for one of the wrong form."""
+    prefix = "error decoding patch: "
+    if patch_type == "merge" and not isinstance(patch, dict | None):
+        raise _wrong_type(patch, f"value of type {_MAP}", prefix)
+    if patch_type != "json" or patch is None:
         return []
-    if not path.startswith("/"):
-        raise ValueError(path)
-    return [part.replace("~1", "/").replace("~0", "~") for part in path[1:].split("/")]
+    if not isinstance(patch, list):
+        raise _wrong_type(patch, "value of type []handlers.jsonPatchOp", prefix)
+    unknown = []
+    for index, operation in enumerate(patch):
+        if not isinstance(operation, dict | None):
+            raise _wrong_type(operation, "value of type handlers.jsonPatchOp", prefix)
+        for name, value in (operation or {}).items():
+            if name not in ("op", "path", "from", "value"):
+                unknown.append(f"json patch unknown field {quote(f'[{index}].{name}')}")
+            elif name != "value" and not isinstance(value, str | None):
+                raise _wrong_type(value, f"struct field jsonPatchOp.{name} of type string", prefix)
+    return unknown[:100]
 
 
-def _lookup(tree: Any, path: list[str]) -> Any:
-    for part in path:
-        tree = tree[int(part)] if isinstance(tree, list) else tree[part]
-    return tree
+def merge_patch(obj: Obj, patch: Any) -> Any:
+    """Return ``obj`` with a JSON merge patch applied. Raises 400."""
+    if not isinstance(patch, dict | list):
+        raise bad_request("Invalid JSON Patch")
+    return _merge(obj, patch) if isinstance(patch, dict) else without_nulls(patch)
 
 
-def _change(tree: Any, path: list[str], action: str, value: Any) -> Any:
-    if not path:
-        if action == "remove":
-            raise ValueError("cannot remove the whole document")
-        return value
-    head, rest = path[0], path[1:]
-    if isinstance(tree, list):
-        out: Any = list(tree)
-        if not rest and action == "add":
-            index = len(out) if head == "-" else int(head)
-            if not 0 <= index <= len(out):
-                raise IndexError(head)
-            out.insert(index, value)
-            return out
-        index = int(head)
-        if rest:
-            out[index] = _change(out[index], rest, action, value)
-        elif action == "remove":
-            del out[index]
-        else:
-            out[index] = value
-        return out
+def _merge(tree: Any, patch: Any) -> Any:
+    if not isinstance(tree, dict):
+        return without_nulls(patch)
+    if not isinstance(patch, dict):
+        return patch
     out = dict(tree)
-    if rest:
-        out[head] = _change(out[head], rest, action, value)
-    elif action == "remove":
-        del out[head]
-    elif action == "replace" and head not in out:
-        raise KeyError(head)
-    else:
-        out[head] = value
+    for key, value in patch.items():
+        if value is None:
+            out.pop(key, None)
+        else:
+            out[key] = _merge(out.get(key), value)
     return out
 
 
-def _operate(obj: Any, operation: Obj) -> Any:
-    kind, path = operation["op"], _pointer(operation["path"])
-    if kind in ("add", "replace"):
-        return _change(obj, path, kind, operation["value"])
-    if kind == "remove":
-        return _change(obj, path, kind, None)
-    if kind == "test":
-        if _lookup(obj, path) != operation.get("value"):
-            raise ValueError("testing value failed")
-        return obj
-    source = _pointer(operation["from"])
-    value = _lookup(obj, source)
-    if kind == "move":
-        obj = _change(obj, source, "remove", None)
-    elif kind != "copy":
-        raise ValueError(kind)
-    return _change(obj, path, "add", value)
+def strategic_merge_patch(obj: Obj, patch: Any, *, keep_order: bool = False) -> Obj:
+    """Return ``obj`` with a strategic merge patch applied. Raises 415 for a custom resource, 400, 422 or 500.
 
-
-# -- strategic merge ---------------------------------------------------------------------------------------------------
-
-
-def strategic_merge_patch(obj: Obj, patch: Obj) -> Obj:
-    """Return ``obj`` with a strategic merge patch applied. Raises 415 for a custom resource."""
+    The real server puts new list items first unless the patch has ``$setElementOrder``, which kubectl and the real
+    controllers always send. ``keep_order`` is for patches that are written without it: old items stay where they are,
+    and new ones come last.
+    """
     struct = struct_of(obj.get("apiVersion", ""), obj.get("kind", ""))
     if struct is None:
         raise ApiError(
@@ -113,92 +90,141 @@ def strategic_merge_patch(obj: Obj, patch: Obj) -> Obj:
             " application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml",
             code=415,
         )
-    out: Obj = _merge_struct(obj, patch, struct)
-    return out
+    if not isinstance(patch, dict | None):
+        raise _wrong_type(patch, f"value of type {_MAP}")
+    return StrategicMerge(keep_order).maps(obj, patch or {}, f"{struct}{{}}")
 
 
-_DIRECTIVES = ("$patch", "$retainKeys", "$setElementOrder/", "$deleteFromPrimitiveList/")
+def json_patch(obj: Any, operations: Any) -> Any:
+    """Return ``obj`` with JSON patch operations applied. Raises 400, 413, or PatchError."""
+    if not isinstance(operations, list | None):
+        raise _wrong_type(operations, "value of type jsonpatch.Patch")
+    operations = operations or []
+    for operation in operations:
+        if not isinstance(operation, dict | None):
+            raise _wrong_type(operation, "value of type jsonpatch.Operation")
+    if len(operations) > MAX_OPERATIONS:
+        why = f"The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {len(operations)}"
+        raise ApiError("RequestEntityTooLarge", f"Request entity too large: {why}", code=413)
+    document = _Document(obj)
+    for operation in operations:
+        document.operate(operation or {})
+    return document.root
 
 
-def _merge_struct(old: Any, patch: Any, struct: str) -> Any:
-    if not isinstance(patch, dict):
-        return patch
-    if patch.get("$patch") == "replace":
-        return {k: v for k, v in patch.items() if not k.startswith(_DIRECTIVES)}
-    if patch.get("$patch") == "delete":
-        return {}
-    table = members(struct)
-    out: Obj = dict(old) if isinstance(old, dict) else {}
-    if "$retainKeys" in patch:
-        out = {k: v for k, v in out.items() if k in patch["$retainKeys"]}
-    for key, value in patch.items():
-        if key.startswith("$deleteFromPrimitiveList/"):
-            name = key.partition("/")[2]
-            out[name] = [one for one in out.get(name) or () if one not in value]
-        if key.startswith(_DIRECTIVES):
-            continue
-        if value is None:
-            out.pop(key, None)
-            continue
-        out[key] = _merge_member(out.get(key), value, table.get(key), patch.get(f"$setElementOrder/{key}"))
-    for key, order in patch.items():
-        if key.startswith("$setElementOrder/") and key.partition("/")[2] not in patch:
-            name = key.partition("/")[2]
-            if name in out:
-                out[name] = _ordered(out[name], order, table.get(name))
-    return out
+class _Document:
+    """A tree under a JSON patch. Each container is copied once, when it is first changed."""
 
+    def __init__(self, root: Any) -> None:
+        self.root = root
+        self._copies: dict[int, Any] = {}
+        self._copied_bytes = 0
 
-def _merge_member(old: Any, value: Any, field: Field | None, order: list[Any] | None) -> Any:
-    if field is None:
-        return merge(old, value) if isinstance(value, dict) else value
-    go_type = field.type.lstrip("*")
-    if go_type.startswith("[]"):
-        if "merge" not in field.strategy.split(","):
-            return [_clean(one) for one in value]
-        merged = _merge_list(list(old or ()), value, go_type[2:].lstrip("*"), field.merge_key)
-        return _ordered(merged, order, field) if order else merged
-    if go_type.endswith("{}") and "=map[" not in go_type and not go_type.startswith("map["):
-        if "replace" in field.strategy.split(","):
-            return _clean(value)
-        if "retainKeys" in field.strategy.split(",") and isinstance(value, dict) and "$retainKeys" not in value:
-            return _merge_struct(old, value, go_type[:-2])
-        return _merge_struct(old, value, go_type[:-2]) if isinstance(value, dict) else value
-    return merge(old, value) if isinstance(value, dict) else value
-
-
-def _clean(value: Any) -> Any:
-    return {k: v for k, v in value.items() if not k.startswith("$")} if isinstance(value, dict) else value
-
-
-def _merge_list(old: list[Any], patch: list[Any], element: str, merge_key: str) -> list[Any]:
-    if not merge_key:  # a list of scalars is a set
-        return old + [one for one in patch if one not in old]
-    if any(isinstance(one, dict) and one.get("$patch") == "replace" for one in patch):
-        return [_clean(one) for one in patch if set(one) != {"$patch"}]
-    out = list(old)
-    struct = element.removesuffix("{}")
-    for one in patch:
-        if merge_key not in one:
-            raise ApiError("Invalid", f"map: {one} does not contain declared merge key: {merge_key}")
-        found = next((i for i, have in enumerate(out) if have.get(merge_key) == one[merge_key]), None)
-        if one.get("$patch") == "delete":
-            if found is not None:
-                del out[found]
-        elif found is None:
-            out.append(_clean(one))
+    def operate(self, operation: Obj) -> None:
+        """Carry out one operation. Raises PatchError."""
+        op, path, value = operation.get("op"), operation.get("path"), operation.get("value")
+        if op not in ("add", "remove", "replace", "move", "copy", "test"):
+            raise PatchError(f"Unexpected kind: {op if isinstance(op, str) else 'unknown'}")
+        if not isinstance(path, str):
+            raise PatchError(f"{op} operation failed to decode path: missing value")
+        if op == "test":
+            self._test(path, value)
+        elif op == "replace":
+            self._replace(path, value)
+        elif op == "remove":
+            _remove(*self._find(path, op, f"doc is missing path: {quote(path)}"), f"error in remove for path: '{path}'")
+        elif op == "add":
+            _add(
+                *self._find(path, op, f"doc is missing path: {quote(path)}"), value, f"error in add for path: '{path}'"
+            )
         else:
-            out[found] = _merge_struct(out[found], one, struct)
-    return out
+            self._transfer(op, operation.get("from"), path)
+
+    def _test(self, path: str, value: Any) -> None:
+        found = self.root
+        if path:
+            found = _get(*self._find(path, "test", f"is missing path: {path}"), f"error in test for path: '{path}'")
+        if not same_json(found, value):
+            raise PatchError(f"testing value {path} failed: test failed")
+
+    def _replace(self, path: str, value: Any) -> None:
+        if not path:
+            if isinstance(value, dict | list):  # anything else is ignored
+                self.root = value
+            return
+        parent, key = self._find(path, "replace", f"doc is missing path: {path}")
+        place = key if isinstance(parent, dict) else _position(key, len(parent))
+        if place is None:
+            raise PatchError(f"replace operation does not apply: doc is missing key: {path}: missing value")
+        parent[place] = value
+
+    def _transfer(self, op: str, source: Any, path: str) -> None:
+        if not isinstance(source, str):
+            raise PatchError(f"{op} operation failed to decode from: operation, missing from field: missing value")
+        parent, key = self._find(source, op, f"doc is missing from path: {source}")
+        value = _get(parent, key, f"error in {op} for from: '{source}'")
+        if op == "move":
+            _remove(parent, key, f"error in move for path: '{key}'")
+        else:
+            self._copied_bytes += 0 if value is None else len(marshal(value))
+            if self._copied_bytes > MAX_COPIED_BYTES:
+                raise PatchError(
+                    f"Unable to complete the copy, the accumulated size increase of copy is {self._copied_bytes},"
+                    f" exceeding the limit {MAX_COPIED_BYTES}"
+                )
+            self._copies.clear()  # the value will be in two places, so it must not be changed where it is
+        parent, key = self._find(path, op, f"doc is missing destination path: {path}")
+        _add(parent, key, value, f"error in {op} for path: '{path}'")
+
+    def _find(self, path: str, op: str, missing: str) -> tuple[Any, str]:
+        """Return the container that holds the end of a path, ready to be changed, and the last key."""
+        keys = [key.replace("~1", "/").replace("~0", "~") for key in path.split("/")[1:]]
+        parent = self.root = self._own(self.root)
+        for key in keys[:-1]:
+            place = key if isinstance(parent, dict) else _position(key, len(parent))
+            child = None if place is None else parent.get(key) if isinstance(parent, dict) else parent[place]
+            if not isinstance(child, dict | list):
+                break
+            parent[place] = child = self._own(child)
+            parent = child
+        else:
+            if keys:
+                return parent, keys[-1]
+        raise PatchError(f"{op} operation does not apply: {missing}: missing value")
+
+    def _own(self, container: Any) -> Any:
+        if id(container) not in self._copies:
+            container = container.copy()
+            self._copies[id(container)] = container
+        return container
 
 
-def _ordered(items: list[Any], order: list[Any], field: Field | None) -> list[Any]:
-    key = field.merge_key if field is not None else ""
-    wanted = [one.get(key) if isinstance(one, dict) else one for one in order]
+def _position(key: str, length: int) -> int | None:
+    return int(key) % length if _is_index(key) and -length <= int(key) < length else None
 
-    def place(item: Any) -> Any:
-        return item.get(key) if isinstance(item, dict) else item
 
-    named = [item for item in items if place(item) in wanted]
-    others = [item for item in items if place(item) not in wanted]
-    return sorted(named, key=lambda item: wanted.index(place(item))) + others
+def _index(key: str, length: int, context: str) -> int:
+    found = _position(key, length)
+    if found is None:
+        raise PatchError(f"{context}: Unable to access invalid index: {key}: invalid index referenced")
+    return found
+
+
+def _get(parent: Any, key: str, context: str) -> Any:
+    return parent.get(key) if isinstance(parent, dict) else parent[_index(key, len(parent), context)]
+
+
+def _add(parent: Any, key: str, value: Any, context: str) -> None:
+    if isinstance(parent, dict):
+        parent[key] = value
+    else:
+        parent.insert(len(parent) if key == "-" else _index(key, len(parent) + 1, context), value)
+
+
+def _remove(parent: Any, key: str, context: str) -> None:
+    if isinstance(parent, list):
+        del parent[_index(key, len(parent), context)]
+    elif key in parent:
+        del parent[key]
+    else:
+        raise PatchError(f"{context}: Unable to remove nonexistent key: {key}: missing value")

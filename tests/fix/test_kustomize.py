@@ -49,7 +49,7 @@ def test_a_patch_does_what_its_edit_does(edit: Edit) -> None:
     draft = rendered(SITUATION)
     old, new = draft.objects[WEB].obj, draft.with_edits([edit]).objects[WEB].obj
     patch = strategic_patch(old, new)
-    assert strategic_merge_patch(old, patch) == new != old
+    assert strategic_merge_patch(old, patch, keep_order=True) == new != old
     assert set(patch) == {"spec"} and len(json.dumps(patch)) < 420
 
 
