@@ -128,18 +128,3 @@ def by_key(shape: Shape, items: list[Any]) -> dict[str, list[Any]]:
     for item in items:
         out.setdefault(shape.key(item), []).append(item)
     return out
-
-
-def same_json(left: Any, right: Any) -> bool:
-    """Return whether two values are equal as JSON, where true is not 1."""
-    return left is right or (left == right and _same_booleans(left, right))
-
-
-def _same_booleans(left: Any, right: Any) -> bool:
-    if left is right:
-        return True
-    if type(left) is dict:
-        return all(_same_booleans(one, right[name]) for name, one in left.items())
-    if type(left) is list:
-        return all(map(_same_booleans, left, right))
-    return type(left) is not bool and type(right) is not bool

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import Any
 
-from kchaos.models.api.errors import ApiError
-from kchaos.models.api.gotext import type_name
+from kchaos.models.api.errors import ApiError, bad_request, plain_error
+from kchaos.models.api.gotext import json_type, same_json
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.wire import normalise
 from kchaos.models.fields import lastapplied, shapes
-from kchaos.models.fields.compare import Change, Comparer, same_json
+from kchaos.models.fields.compare import Change, Comparer
 from kchaos.models.fields.entries import (
     APPLY,
     MAX_UPDATERS,
@@ -105,11 +105,11 @@ class FieldManager:
         try:
             shapes.validate(self._shape, live, duplicates=True)
         except SchemaError as error:
-            raise _failure(f"failed to create typed live object ({_describe(live)}): {error}") from error
+            raise plain_error(f"failed to create typed live object ({_describe(live)}): {error}") from error
         try:
             merged = self._applied(live, patch, manager or "unknown", force, now)
         except SchemaError as error:
-            raise _failure(f"failed to convert between the versions of {_describe(live)}: {error}") from error
+            raise plain_error(f"failed to convert between the versions of {_describe(live)}: {error}") from error
         return lastapplied.kept_current(merged, patch) if manager == lastapplied.KUBECTL else merged
 
     # -- updates -------------------------------------------------------------------------------------------------------
@@ -190,17 +190,20 @@ class FieldManager:
 
     def _checked(self, patch: Any) -> Obj:
         if patch is not None and not isinstance(patch, dict):
-            raise ApiError("BadRequest", f"error decoding YAML: expected an object, got {type_name(patch)}")
+            raise bad_request(
+                "error decoding YAML: error unmarshaling JSON: while decoding JSON:"
+                f" json: cannot unmarshal {json_type(patch)} into Go value of type map[string]interface {{}}",
+            )
         config: Obj = patch or {}
         if _type_of(config) != _type_of(self._empty):
-            raise ApiError("BadRequest", f"invalid object type: {_type_of(config)}")
+            raise bad_request(f"invalid object type: {_type_of(config)}")
         sent = get(config, "metadata", "managedFields")
         if isinstance(sent, list) and all(isinstance(one, dict) for one in sent):
-            raise ApiError("BadRequest", "metadata.managedFields must be nil")
+            raise bad_request("metadata.managedFields must be nil")
         try:
             shapes.validate(self._shape, config)
         except SchemaError as error:
-            raise _failure(f"failed to create typed patch object ({_describe(config)}): {error}") from error
+            raise plain_error(f"failed to create typed patch object ({_describe(config)}): {error}") from error
         return config
 
     def _applied(self, live: Obj, config: Obj, manager: str, force: bool, now: str) -> Obj:
@@ -313,13 +316,9 @@ def _describe(obj: Obj) -> str:
     return f"{'/'.join(name if isinstance(name, str) else '' for name in names)}; {_type_of(obj)}"
 
 
-def _failure(message: str) -> ApiError:
-    return ApiError("", message, code=500)
-
-
 def undecodable(patch: Obj, why: str) -> ApiError:
     """Return the error for an apply whose result fits the schema but not the Go types, such as 1.5 replicas."""
-    return _failure(
+    return plain_error(
         f"failed to convert new object ({_describe(patch)}) to proper version:"
         f" unable to convert unstructured object to {_type_of(patch)}: {why}"
     )
