@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import sys
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -14,60 +13,12 @@ from kchaos import __version__
 from kchaos.engine.support.output import discard_stdout
 from kchaos.engine.support.signals import INTERRUPTED, TERMINATED, Terminated, handling_signals, ignore_signals
 from kchaos.errors import ExitCode, InvalidScenario, KchaosError
+from kchaos.options.application import application_options
+from kchaos.options.conform import conform
 from kchaos.options.etcd import etcd
 from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
+from kchaos.options.up import inject, up
 from kchaos.reports.formats import FORMATS
-
-APPLICATION = (
-    click.option(
-        "--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: enough for the requests."
-    ),
-    click.option("--zones", type=click.IntRange(1, 100), help="Number of zones they are spread over. Default: 3."),
-    click.option("--node-size", metavar="CPU/MEMORY", help="Size of each node, such as 4/16Gi. Default: from 8/32Gi."),
-    click.option("--autoscale", metavar="MIN..MAX", help="Add nodes for pods without room, and remove idle ones."),
-    click.option("--node-delay", metavar="TIME", help="With --autoscale: how long a new node takes. Default: 90s."),
-    click.option(
-        "--topology",
-        type=PATH,
-        help="Nodes: a topology file, or the output of kubectl get nodes,sc,pc,pv,quota -o yaml.",
-    ),
-    click.option(
-        "--context",
-        "beside",
-        multiple=True,
-        metavar="PATH",
-        help="Objects that exist but are not under test. Repeatable.",
-    ),
-    click.option(
-        "--config",
-        type=PATH,
-        help="Assumptions, expectations, properties. Default: kchaos.yaml here or beside the input.",
-    ),
-    click.option(
-        "--properties",
-        "python",
-        multiple=True,
-        type=PATH,
-        metavar="FILE.py",
-        help="Your own properties, in Python. Repeatable.",
-    ),
-    click.option(
-        "--kubernetes",
-        "version",
-        default=None,
-        metavar="1.28..1.34",
-        help="Kubernetes version to model. Default: 1.34.",
-    ),
-    click.option(
-        "-n", "--namespace", default="default", show_default=True, help="Namespace of objects that do not set one."
-    ),
-    click.option(
-        "-f", "--values", "values", multiple=True, metavar="FILE", help="Values file for a Helm chart. Repeatable."
-    ),
-    click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="Value for a Helm chart. Repeatable."),
-    click.option("--release-name", default="release", show_default=True, help="Release name for a Helm chart."),
-)
-"""Options for an application's files, nodes and assumptions, shared by all commands that read them."""
 
 _formats = click.option(
     "-o",
@@ -80,12 +31,6 @@ _formats = click.option(
 )
 
 
-def _application(command: Callable[..., Any]) -> Callable[..., Any]:
-    for option in reversed(APPLICATION):
-        command = option(command)
-    return command
-
-
 @click.group(context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.version_option(__version__, prog_name="kchaos")
 def cli() -> None:
@@ -93,6 +38,7 @@ def cli() -> None:
 
     \b
       kchaos run DIR            run an application through every single fault
+      kchaos up                 serve a simulated cluster to kubectl, helm and any other client
       kchaos etcd               run a real etcd cluster under faults
       kchaos replay FILE        reproduce a failure
       kchaos shrink FILE        reduce it to the smallest scenario
@@ -100,12 +46,15 @@ def cli() -> None:
     """
 
 
+cli.add_command(conform)
 cli.add_command(etcd)
+cli.add_command(inject)
+cli.add_command(up)
 
 
 @cli.command()
 @click.argument("paths", nargs=-1, required=True, metavar="PATH...")
-@_application
+@application_options
 @click.option(
     "--faults",
     metavar="LIST",
@@ -190,7 +139,7 @@ def run(paths: tuple[str, ...], **options: Any) -> int:
     metavar="PATH",
     help="Run it on the current version of these files: a file, folder, chart or glob. Repeatable.",
 )
-@_application
+@application_options
 @click.option("--backend", type=BACKENDS, help="For a scenario on etcd: how to run the members. Default: as saved.")
 @binary_option
 @image_option
@@ -279,18 +228,6 @@ def report(files: tuple[Path, ...], formats: str, out: Path | None, baseline: Pa
     from kchaos.commands.report import report as do
 
     return do(files, formats, out, baseline, before)
-
-
-@cli.command()
-@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
-@click.option("--json", "as_json", is_flag=True, help='Print {"stories", "facts": {"held", "of"}, "groups"}.')
-@click.option("-v", "--verbose", is_flag=True, help="Print every fact that does not hold.")
-@click.option("--log", metavar="DIR", help="Write each story's log to DIR/STORY.jsonl, for the recordings' own judge.")
-def conform(paths: tuple[str, ...], as_json: bool, verbose: bool, log: str | None) -> int:
-    """Compare the models with recordings of real controllers and node networks, and count the facts that hold."""
-    from kchaos.commands.conform import conform as do
-
-    return do(paths, as_json, verbose, log)
 
 
 @cli.command()

@@ -74,6 +74,7 @@ class Cluster:
         control: ControlPlaneFactory | None = None,
     ) -> None:
         self.addons: list[Addon] = []
+        self.on_event: list[EventSink] = []
         self.jobs: Mapping[str, Obj] = jobs or {}
         """The original manifests of Jobs and CronJobs, by target; used to run them again."""
         self.constants = constants or Constants()
@@ -99,7 +100,8 @@ class Cluster:
         self.control.hooks.on_slow_audit.append(self._audited)
         if image is None:
             for one in SYSTEM_NAMESPACES:
-                self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": one}})
+                if store.get("namespaces", one) is None:  # a served API server makes them itself
+                    self.control.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": one}})
         self.user: Session = self.control.client("user", USER)
         self.holds = Holds()
         """State shared by overlapping faults on the same target."""
@@ -131,7 +133,7 @@ class Cluster:
             self.user.client._rt.spawn,
         )
         self.network = NodeNetwork(
-            store, self._agent_works, self._later, self._invalidate_traffic, self.recorder.mark, self.world.network.cuts
+            store, self.agent_works, self._later, self._invalidate_traffic, self.recorder.mark, self.world.network.cuts
         )
         self.control.security.webhooks.said = webhooks or {}
         self.control.security.webhooks.backends = PodBackends(store, self._from_masters)
@@ -188,6 +190,8 @@ class Cluster:
 
     def record_event(self, controller: str, regarding: Obj, kind: str, reason: str, message: str) -> None:
         """Record a Kubernetes Event. ``kind`` is Normal or Warning."""
+        for sink in self.on_event:
+            sink(controller, regarding, kind, reason, message)
         meta = regarding["metadata"]
         self.recorder.mark(
             "event",
@@ -318,7 +322,8 @@ class Cluster:
             for what, data in audit(self.network, self.control.store, tables):
                 self.recorder.mark(what, **data)
 
-    def _agent_works(self, node: str) -> bool:
+    def agent_works(self, node: str) -> bool:
+        """Return whether a node runs and reaches a master."""
         host = self.world.hosts.get(node)
         if host is None or not host.up or host.paused:
             return False

@@ -20,7 +20,6 @@ from kchaos.models.node.assumptions import Assumptions
 from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.node.pod_state import PodState
 from kchaos.models.topology import NodeSpec, Topology, capacity
-from kchaos.sim.world import EPOCH_S
 
 KUBELET, PROXY, CALLS = "kubelet", "kube-proxy", "pods"
 MAX_WITH_PROXIES = 50
@@ -56,6 +55,20 @@ class Machines:
         self.zones_down: list[str] = []
         """Zones in which no machine can be added, once for each fault."""
         self.on_added: list[Callable[[str], None]] = []
+        self.complete_node: Callable[[Obj], Obj] | None = None
+        """Adds to a Node what only real clients read."""
+        self._on_kubelet: list[Callable[[Kubelet], None]] = []
+
+    def each_kubelet(self, callback: Callable[[Kubelet], None]) -> None:
+        """Call back for every kubelet: now for those that exist, and for later ones before they start."""
+        self._on_kubelet.append(callback)
+        for kubelet in self.kubelets.values():
+            callback(kubelet)
+
+    def crash(self, name: str, for_s: float) -> None:
+        """End all processes of a machine, and boot it again after a time."""
+        self._world.power_off(name)
+        self._world.loop.schedule(self._world.loop.time() + for_s, self._world.power_on, (name,), None)
 
     def start(self, image: Image | None) -> None:
         """Start the nodes of the topology, or those of an image with their running containers."""
@@ -87,12 +100,13 @@ class Machines:
 
     def node_object(self, spec: NodeSpec) -> Obj:
         """Return the Node that a machine registers. One that joins later starts cordoned."""
-        node = node_object(spec, capacity(spec), stamp(EPOCH_S + self._world.loop.time()))
+        node = node_object(spec, capacity(spec), stamp(self._world.epoch_s + self._world.loop.time()))
         if isinstance(spec.annotations, dict):
             node = put(node, spec.annotations, "metadata", "annotations")
         if spec.name in self.in_transit:
             node = put(node, True, "spec", "unschedulable")
-        return leased(node, new_lease(spec.name, self.numbers[spec.name]))
+        node = leased(node, new_lease(spec.name, self.numbers[spec.name]))
+        return node if self.complete_node is None else self.complete_node(node)
 
     def _set_nodes(self, *nodes: NodeSpec) -> None:
         self.topology = msgspec.structs.replace(self.topology, nodes=nodes)
@@ -133,6 +147,8 @@ class Machines:
             kubelet.runtime.inherit(self.kubelets[spec.name].runtime)
             kubelet.static.inherit(self.kubelets[spec.name].static)
         self.kubelets[spec.name] = kubelet
+        for callback in self._on_kubelet:
+            callback(kubelet)
         self._world.loop.soon(kubelet.start, (adopted,), self._world.processes[rt.address].owner)
         if self._with_proxies:
             proxy_rt = self._world.start(spec.name, PROXY)

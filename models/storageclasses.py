@@ -28,6 +28,16 @@ class Row(NamedTuple):
     source: str
 
 
+DEFAULT_CLASS_MARK = "storageclass.kubernetes.io/is-default-class"
+DEFAULT_CLASS: Obj = {
+    "apiVersion": "storage.k8s.io/v1",
+    "kind": "StorageClass",
+    "metadata": {"name": "standard", "annotations": {DEFAULT_CLASS_MARK: "true"}},
+    "provisioner": "zonal-disk.kchaos.io",
+    "reclaimPolicy": "Delete",
+    "volumeBindingMode": "WaitForFirstConsumer",
+}
+"""The class for claims that name none: a zonal disk in the zone of its first pod. Listed among the assumptions."""
 ASSUMED_DOMAIN = "kchaos.io"
 """The domain of the provisioners of assumed classes. There is one per volume type, such as ``shared.kchaos.io``."""
 K8S, GITHUB = "https://kubernetes.io/docs/concepts/storage/", "https://github.com/"

@@ -9,7 +9,7 @@ from rich.text import Text
 
 from kchaos.engine.campaign.examples import NO_FAULT
 from kchaos.engine.results.suggested_change import ChangeResult, CommandResult
-from kchaos.models.manifests.load import replace_controls
+from kchaos.models.manifests.controls import replace_controls
 from kchaos.reports.headline import first_few, plural
 from kchaos.reports.workload_table import seconds
 

@@ -12,7 +12,7 @@ from kchaos.check.verdict import Finding
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result
 from kchaos.engine.results.suggested_change import ChangeResult
-from kchaos.models.manifests.load import replace_controls
+from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change, load
 from kchaos.reports.etcd import cluster_summary

@@ -20,7 +20,7 @@ from kchaos.check.property import Property, Severity
 from kchaos.check.verdict import Finding
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import PropertyResult, Result
-from kchaos.models.manifests.load import replace_controls
+from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.notes import BY_ID, Rule
 from kchaos.properties.catalog import CATALOG
 from kchaos.reports.etcd.cluster_summary import LISTED, SCOPE

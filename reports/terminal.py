@@ -15,7 +15,7 @@ from rich.text import Text
 
 from kchaos.engine.results.replay_command import replay_command
 from kchaos.engine.results.result import Result, WorkloadResult
-from kchaos.models.manifests.load import replace_controls
+from kchaos.models.manifests.controls import replace_controls
 from kchaos.properties.model_checks import PLEASE_REPORT
 from kchaos.reports import change, load
 from kchaos.reports import headline as summary

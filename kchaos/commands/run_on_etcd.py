@@ -17,7 +17,7 @@ from kchaos.commands.extras import require_extra
 from kchaos.commands.printing import print_result, warn
 from kchaos.engine.etcd.run_folder import RUN
 from kchaos.engine.on_etcd.files import CLUSTER_RUN, SCENARIO, history_files
-from kchaos.engine.on_etcd.options import EtcdOptions
+from kchaos.engine.on_etcd.options import chosen_options
 from kchaos.engine.request import RunRequest
 from kchaos.engine.results.result import Result
 from kchaos.engine.support.folder_lock import claimed
@@ -34,8 +34,7 @@ def run_on_etcd(request: RunRequest, options: dict[str, Any], formats: tuple[str
     require_extra("etcd", LIBRARIES)
     from kchaos.engine.on_etcd.pipeline import execute
 
-    given = {name: options[name] for name in EtcdOptions.__struct_fields__ if options[name] is not None}
-    etcd = EtcdOptions(**{**given, "members": int(given.get("members", 3))})
+    etcd = chosen_options(options)
     errors, began = Console(stderr=True), time.monotonic()
     with claimed(out):
         with ExitStack() as stack:

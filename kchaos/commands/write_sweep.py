@@ -20,7 +20,7 @@ from kchaos.engine.request import RunRequest
 from kchaos.errors import ExitCode
 from kchaos.models.api.tree import Obj
 from kchaos.models.faults.catalog import catalog
-from kchaos.models.manifests.load import replace_controls
+from kchaos.models.manifests.controls import replace_controls
 
 SHOWN = 5
 

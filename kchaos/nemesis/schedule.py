@@ -161,14 +161,22 @@ class Nemesis(Generic[C]):
         if fired.targets:
             self._mark("fault", step=fired.index, name=fired.step.do, action="healed")
 
-    def heal(self) -> None:
-        """Disarm the pending steps, then undo the active faults in reverse order."""
+    def unhealed(self) -> list[int]:
+        """Return the steps that have injected something and are not healed."""
+        return [fired.index for fired in self._fired if fired.actives and not fired.healed]
+
+    def disarm(self) -> None:
+        """Keep the pending steps from firing."""
         for index in self._timed:
             self._mark("fault", step=index, name=self._steps[index].do, action="disarmed")
         for index in self._waiting:
             self._mark("fault", step=index, name=self._steps[index].do, action="disarmed")
         self._timed.clear()
         self._waiting.clear()
+
+    def heal(self) -> None:
+        """Disarm the pending steps, then undo the active faults in reverse order."""
+        self.disarm()
         for fired in reversed(self._fired):
             self._heal(fired)
 

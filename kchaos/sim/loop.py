@@ -12,6 +12,7 @@ import asyncio
 import contextvars
 import gc
 import heapq
+import math
 from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any, NoReturn
@@ -103,6 +104,8 @@ class SimLoop(asyncio.AbstractEventLoop):
         self._closed = False
         self.deliveries = 0
         self.failure: BaseException | None = None
+        self.last_owner: Owner | None = None
+        """After :meth:`run` has raised, the owner of the callback that failed."""
 
     # -- what tasks and futures ask of their loop --
 
@@ -208,6 +211,26 @@ class SimLoop(asyncio.AbstractEventLoop):
             for when, _, handle in self._heap
         )
 
+    def next_due(self) -> float:
+        """Return when the next callback is due, cancelled or not; infinity if there is none."""
+        if self._ready:
+            return self._now
+        return self._heap[0][0] if self._heap else math.inf
+
+    def skip_to(self, when: float) -> None:
+        """Set the time forward, if nothing is due until then. Cheaper than :meth:`run`."""
+        if self._now < when < self.next_due():
+            self._now = when
+
+    def drop_dead_timers(self) -> None:
+        """Release the timers that are cancelled or belong to a crashed owner. Linear in the number of timers."""
+        self._heap[:] = [
+            entry
+            for entry in self._heap
+            if entry[2].callback is not None and not (entry[2].owner is not None and entry[2].owner.crashed)
+        ]
+        heapq.heapify(self._heap)
+
     def resume(self, owner: Owner) -> None:
         """Run what was held while ``owner`` was paused, in the order it came due."""
         owner.paused = False
@@ -262,7 +285,7 @@ class SimLoop(asyncio.AbstractEventLoop):
             self._now = max(self._now, until)
         finally:
             self.deliveries += count
-            self._owner = None
+            self.last_owner, self._owner = self._owner, None
             if collecting:
                 gc.enable()
             asyncio._set_running_loop(before)

@@ -72,6 +72,11 @@ class SimNetwork:
         self._last: dict[tuple[str, str, int], float] = {}
         self._random: random.Random | None = None
         self.sent = 0
+        self._near = ""
+
+    def attach(self, host: str) -> None:
+        """Let a host stand for real clients, which have their own latency: its messages take none, and noise ends."""
+        self._near, self._picker = host, None
 
     def link(self, source: str, target: str) -> Link:
         """Return the (possibly new) link from host ``source`` to host ``target``."""
@@ -88,7 +93,8 @@ class SimNetwork:
         target = address.partition("/")[0]
         at = self._loop._now
         if host != target:
-            at += LATENCY_S
+            if host != self._near != target:
+                at += LATENCY_S
             link = self._links.get((host, target))
             if link is not None:
                 late = self._through(link, at, source.address, address, payload)

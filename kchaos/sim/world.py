@@ -90,7 +90,7 @@ class SimRuntime:
 
     def wall(self) -> float:
         """Return epoch seconds on this host's clock."""
-        return EPOCH_S + self.now() + self._host_state.skew_s
+        return self._world.epoch_s + self.now() + self._host_state.skew_s
 
     def call_later(self, delay_s: float, callback: Callable[..., None], *args: Any, background: bool = False) -> Handle:
         """Call back after ``delay_s`` of this host's clock."""
@@ -175,6 +175,8 @@ class World:
         self, seed: int = 0, noise: Noise | None = None, start_s: float = 0.0, loop: SimLoop | None = None
     ) -> None:
         self.seed = seed
+        self.epoch_s = EPOCH_S
+        """The wall clock at virtual time 0. Only a world that follows real time changes it."""
         self._start_s = start_s  # keys the random streams, so that names do not repeat after an image
         self.loop = loop or SimLoop(start_s)  # type: ignore[abstract]  # the rest is fenced off at import
         self.hosts: dict[str, Host] = {}
@@ -265,15 +267,25 @@ class World:
         """Advance virtual time to ``until_s``."""
         self.loop.run(until_s)
 
+    def forget_replaced(self) -> None:
+        """Release the crashed processes that have been replaced, for a world that runs for days."""
+        for process in self._graveyard:
+            _release(process)
+        self._graveyard.clear()
+
     def close(self) -> None:
         """End the run and release all coroutines without running them further."""
         self.loop.close()
-        for process in [*self.processes.values(), *self._graveyard]:
-            process.owner.crashed = True
-            for task in list(process.owner.tasks):
-                task._log_destroy_pending = False  # type: ignore[attr-defined]  # asyncio's own switch for exactly this
-                coroutine = task.get_coro()
-                if inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
-                    coroutine.close()  # it never began
+        for process in self.processes.values():
+            _release(process)
         self.processes.clear()
-        self._graveyard.clear()
+        self.forget_replaced()
+
+
+def _release(process: Process) -> None:
+    process.owner.crashed = True
+    for task in list(process.owner.tasks):
+        task._log_destroy_pending = False  # type: ignore[attr-defined]  # asyncio's own switch for exactly this
+        coroutine = task.get_coro()
+        if inspect.iscoroutine(coroutine) and inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+            coroutine.close()  # it never began

@@ -205,6 +205,19 @@ class Informers:
             found = self._by_resource[resource] = Informer(self._rt, self._client, resource, self._identity)
         return found
 
+    def follow(self, resource: str) -> Informer:
+        """Like :meth:`of`, after :meth:`start`: a new informer starts at once."""
+        if resource not in self._by_resource:
+            self.of(resource).start()
+        return self._by_resource[resource]
+
+    def drop(self, resource: str) -> None:
+        """Stop the informer of a kind that is no longer served. Its handlers see all objects deleted."""
+        informer = self._by_resource.pop(resource)
+        informer.stop()
+        for key in list(informer.items):
+            informer._set(key, None)
+
     def behind(self, revisions: Mapping[str, int]) -> bool:
         """Return whether an informer that has synced is before the given revision of its resource."""
         return any(one.synced and one._rv < revisions.get(name, 0) for name, one in self._by_resource.items())
@@ -221,6 +234,8 @@ class Informers:
 
             return synced
 
+        if not missing:
+            ready()
         for name in list(missing):
             self._by_resource[name].on_synced.append(callback_for(name))
             self._by_resource[name].start()

@@ -12,6 +12,8 @@ The scheduler records through events.k8s.io, where Events that differ only in th
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 MAX_TEXTS = 10
 INTERVAL_S = 600.0
 BURST = 25.0
@@ -20,6 +22,15 @@ SERIES_S = 360.0
 COMBINED = "(combined from similar events): "
 NEW_API = ("default-scheduler", "kube-scheduler")
 """Reporters that record through events.k8s.io/v1."""
+
+
+class Correlated(NamedTuple):
+    """One occurrence. Those with the same ``key`` are counted in one Event; one that is not allowed is not written."""
+
+    key: tuple[str, ...]
+    message: str
+    new: bool
+    allowed: bool
 
 
 class Correlator:
@@ -31,13 +42,17 @@ class Correlator:
         self._tokens: dict[tuple[str, str], tuple[float, float]] = {}
 
     def record(self, source: str, about: str, kind: str, reason: str, message: str, now_s: float) -> str | None:
-        """Return the message of the Event to create, or None if it is a duplicate or dropped.
+        """Return the message of the Event to create, or None if it is a duplicate or dropped."""
+        found = self.correlate(source, about, kind, reason, message, now_s)
+        return found.message if found.new and found.allowed else None
 
-        ``about`` is the object's uid.
-        """
-        if source in NEW_API:
-            return self._series((source, about, kind, reason), message, now_s)
+    def correlate(self, source: str, about: str, kind: str, reason: str, message: str, now_s: float) -> Correlated:
+        """Return which Event this is an occurrence of. ``about`` is the object's uid."""
         group = (source, about, kind, reason)
+        if source in NEW_API:
+            last = self._seen.get(group)
+            self._seen[group] = now_s
+            return Correlated(group, message, last is None or now_s - last > SERIES_S, True)
         texts, last = self._texts.get(group, ({}, now_s))
         if now_s - last > INTERVAL_S:
             texts = {}
@@ -50,12 +65,13 @@ class Correlator:
         self._texts[group] = (texts, now_s)
         known = key in self._seen
         self._seen[key] = now_s
-        return message if self._allowed(source, about, now_s) and not known else None
+        return Correlated(key, message, not known, self._allowed(source, about, now_s))
 
-    def _series(self, key: tuple[str, ...], message: str, now_s: float) -> str | None:
-        last = self._seen.get(key)
-        self._seen[key] = now_s
-        return message if last is None or now_s - last > SERIES_S else None
+    def forget(self, before_s: float) -> None:
+        """Forget what has not occurred since a time."""
+        self._texts = {key: one for key, one in self._texts.items() if one[1] >= before_s}
+        self._seen = {key: at_s for key, at_s in self._seen.items() if at_s >= before_s}
+        self._tokens = {key: one for key, one in self._tokens.items() if one[1] >= before_s}
 
     def _allowed(self, source: str, about: str, now_s: float) -> bool:
         left, at = self._tokens.get((source, about), (BURST, now_s))

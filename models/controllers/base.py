@@ -7,6 +7,7 @@ sends the requests through its session. The pure functions are tested on their o
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from typing import TypeVar
 
 from kchaos.models.api.pods import controller_uid
 from kchaos.models.api.request import service_account
@@ -19,10 +20,11 @@ from kchaos.models.client.workqueue import WorkQueue
 from kchaos.models.metrics import Metrics
 from kchaos.runtime import Runtime
 
+C = TypeVar("C", bound="Controller")
 EventSink = Callable[[str, Obj, str, str, str], None]
 """Receives (reporting controller, regarding object, Normal|Warning, reason, message).
 
-Events are recorded in the Run. They are not stored as API objects.
+Events are recorded in the Run. Only a served cluster and one on etcd also store them as API objects.
 """
 
 
@@ -44,6 +46,12 @@ class Context:
         self.constants = constants
         self.metrics = metrics
         self._events = events
+        self.controllers: list[Controller] = []
+        """Those that run in this process."""
+
+    def running(self, kind: type[C]) -> C:
+        """Return this process's controller of a type."""
+        return next(one for one in self.controllers if isinstance(one, kind))
 
     def now(self) -> str:
         """Return this host's current time as an API timestamp."""

@@ -45,6 +45,12 @@ def endpoint_of(pod: Obj, service: Obj, zone: str | None) -> Obj:
     return out
 
 
+def endpoint_facts(pod: Obj) -> tuple[object, ...]:
+    """Return all that can change in a pod and matters for its endpoints."""
+    address = get(pod, "status", "podIP")
+    return labels(pod), ready(pod), terminating(pod), ended(pod), address, pod["spec"].get("nodeName")
+
+
 def ports_of(pod: Obj, service: Obj) -> list[Obj]:
     """Return the Service ports that a pod serves. Named target ports are looked up in its containers."""
     out: list[Obj] = []
@@ -146,23 +152,12 @@ class EndpointSliceController(Controller):
     def _pod_changed(self, old: Obj | None, new: Obj | None) -> None:
         pod = new if new is not None else old
         assert pod is not None
-        if old is not None and new is not None and self._facts(old) == self._facts(new):
+        if old is not None and new is not None and endpoint_facts(old) == endpoint_facts(new):
             return
         for service in self._services.by("namespace", namespace(pod)):
             fits = from_map(service["spec"].get("selector") or {})
             if any(fits(labels(one)) for one in (old, new) if one is not None):
                 self._queue.add(key_of(service))
-
-    @staticmethod
-    def _facts(pod: Obj) -> tuple[object, ...]:
-        return (
-            labels(pod),
-            ready(pod),
-            terminating(pod),
-            ended(pod),
-            get(pod, "status", "podIP"),
-            pod["spec"].get("nodeName"),
-        )
 
     def _seen_own_writes(self, key: str) -> bool:
         """Return whether the cache has caught up with what we wrote (endpointslice tracker, StaleSlices)."""

@@ -4,16 +4,18 @@ Depending on the propagation policy, a deleted owner may also wait for its depen
 pkg/controller/garbagecollector/garbagecollector.go (attemptToDeleteItem, processDeletingDependentsItem,
 attemptToOrphan).
 
-Owners of kinds that are not served are assumed to exist. Not modelled: owners that are custom resources.
+Owners of kinds that are not served are assumed to exist. Only a served cluster has custom resources.
 """
 
 from __future__ import annotations
+
+from functools import partial
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import name, namespace, terminating, uid
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.deletion import FOREGROUND, ORPHAN
-from kchaos.models.client.informer import Handler
+from kchaos.models.client.informer import Informer
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.garbagecollector_graph import (
     MISPLACED,
@@ -21,7 +23,6 @@ from kchaos.models.controllers.garbagecollector_graph import (
     Place,
     Work,
     held_by_finalizer,
-    place_of_owner,
     refs_of,
 )
 
@@ -79,28 +80,21 @@ class GarbageCollector(Controller):
 
     def start(self) -> None:
         """Watch all kinds. The graph is filled before work starts, so known owners need no API request."""
-        pending: list[Work] = []
-        started = False
-
-        def follow(kind: str) -> Handler:
-            def changed(old: Obj | None, new: Obj | None) -> None:
-                if old is not None and new is not None and not self._affects_graph(old, new):
-                    return
-                work = self._graph.changed(kind, old, new)
-                if started:
-                    self._enqueue(work)
-                else:
-                    pending.append(work)
-
-            return changed
-
         for kind, informer in self._informers.items():
-            informer.add_handler(follow(kind))
-        started = True
-        for work in pending:
-            self._enqueue(work)
+            informer.add_handler(partial(self._changed, kind))
         self._deletions.start()
         self._orphans.start()
+
+    def follow(self, group: str, kind: str, namespaced: bool, informer: Informer) -> None:
+        """Cover one more kind, after the start."""
+        self._graph.more_kinds[group, kind] = (informer.resource, namespaced)
+        if self._informers.get(informer.resource) is not informer:
+            self._informers[informer.resource] = informer
+            informer.add_handler(partial(self._changed, informer.resource))
+
+    def _changed(self, kind: str, old: Obj | None, new: Obj | None) -> None:
+        if old is None or new is None or self._affects_graph(old, new):
+            self._enqueue(self._graph.changed(kind, old, new))
 
     @staticmethod
     def _affects_graph(old: Obj, new: Obj) -> bool:
@@ -189,7 +183,7 @@ class GarbageCollector(Controller):
         dangling: dict[str, None] = {}
         waiting: dict[str, None] = {}
         for owner, ref in refs_of(item).items():
-            wanted = place_of_owner(ref, namespace(item))
+            wanted = self._graph.place_of_owner(ref, namespace(item))
             if wanted == MISPLACED:
                 self._report_invalid_owner(item, ref)
                 return None

@@ -30,16 +30,6 @@ def refs_of(obj: Obj | None) -> dict[str, Obj]:
     return {ref["uid"]: ref for ref in obj["metadata"].get("ownerReferences") or ()} if obj is not None else {}
 
 
-def place_of_owner(ref: Obj, space: str) -> Place | None:
-    """Return where the owner of an object in namespace ``space`` must be; None for a kind that is not served."""
-    kind = by_kind(ref["apiVersion"], ref["kind"])
-    if kind is None:
-        return None
-    if not kind.namespaced:
-        return Place(kind.plural, ref["name"])
-    return Place(kind.plural, f"{space}/{ref['name']}") if space else Place(*MISPLACED)
-
-
 def held_by_finalizer(obj: Obj | None, finalizer: str) -> bool:
     """Return whether ``obj`` is under deletion and held by ``finalizer`` (deletionStartsWithFinalizer)."""
     return obj is not None and terminating(obj) and finalizer in (obj["metadata"].get("finalizers") or ())
@@ -59,6 +49,20 @@ class OwnerGraph:
         self.places: dict[str, Place] = {}
         self._dependents: dict[str, dict[str, bool]] = {}
         self.absent: dict[str, Place | None] = {}
+        self.more_kinds: dict[tuple[str, str], tuple[str, bool]] = {}
+        """The resource of each (group, kind) that only served clusters have, and whether it is namespaced."""
+
+    def place_of_owner(self, ref: Obj, space: str) -> Place | None:
+        """Return where the owner of an object in namespace ``space`` must be; None for a kind that is not served."""
+        if (kind := by_kind(ref["apiVersion"], ref["kind"])) is not None:
+            resource, namespaced = kind.plural, kind.namespaced
+        elif (found := self.more_kinds.get((ref["apiVersion"].rpartition("/")[0], ref["kind"]))) is not None:
+            resource, namespaced = found
+        else:
+            return None
+        if not namespaced:
+            return Place(resource, ref["name"])
+        return Place(resource, f"{space}/{ref['name']}") if space else Place(*MISPLACED)
 
     def dependents(self, owner: str) -> dict[str, bool]:
         """Return dependent uid -> whether it blocks the owner's foreground deletion."""
@@ -78,7 +82,7 @@ class OwnerGraph:
             for owner, ref in after.items():
                 blocking = bool(ref.get("blockOwnerDeletion"))
                 self._dependents.setdefault(owner, {})[key] = blocking
-                if owner not in before and self.places.get(owner) != place_of_owner(ref, namespace(new)):
+                if owner not in before and self.places.get(owner) != self.place_of_owner(ref, namespace(new)):
                     attempt[key] = None
             for owner, ref in before.items():
                 if owner not in after:

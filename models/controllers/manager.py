@@ -26,7 +26,7 @@ class ControllerManager:
         servers: tuple[str, ...],
         first_server: int,
         constants: Constants,
-        controllers: Sequence[type[Controller]],
+        controllers: Sequence[Callable[[Context], Controller]],
         events: EventSink,
         elect: bool,
         died: Callable[[], None],
@@ -38,10 +38,10 @@ class ControllerManager:
         informers = Informers(rt, self.client, identity)
         self.context = Context(rt, self.client, informers, constants, events, metrics)
         self._elect = elect
-        self._synced = False
+        self._syncing = False
         self.leading = not elect
         self._kinds = controllers
-        self.controllers: list[Controller] = []
+        self.controllers = self.context.controllers
         self._elector = LeaderElector(rt, self.client, identity, "kube-controller-manager", self._lead, died)
 
     def start(self) -> None:
@@ -53,10 +53,18 @@ class ControllerManager:
 
     def _lead(self) -> None:
         self.leading = True
-        self.controllers = [kind(self.context) for kind in self._kinds]
-        self.context.informers.start(self._ready)
+        self.start_added()
 
-    def _ready(self) -> None:
-        self._synced = True
-        for controller in self.controllers:
+    def start_added(self) -> None:
+        """Start the controllers that have been appended to the list, if it leads."""
+        if self.leading and not self._syncing and len(self.controllers) < len(self._kinds):
+            added = [kind(self.context) for kind in self._kinds[len(self.controllers) :]]
+            self.controllers += added
+            self._syncing = True
+            self.context.informers.start(lambda: self._ready(added))
+
+    def _ready(self, added: list[Controller]) -> None:
+        self._syncing = False
+        for controller in added:
             controller.start()
+        self.start_added()

@@ -1,7 +1,7 @@
 """The namespace controller, which deletes a namespace's pods, then its other objects, then the namespace.
 
 Source: pkg/controller/namespace/namespace_controller.go, deletion/namespaced_resources_deleter.go (ordered deletion,
-enabled since 1.33). Not modelled: discovery failures and namespaces that contain custom resources.
+enabled since 1.33). Not modelled: discovery failures.
 """
 
 from __future__ import annotations
@@ -72,6 +72,8 @@ class NamespaceController(Controller):
         super().__init__(ctx)
         self._namespaces = ctx.informer("namespaces")
         self._queue = ctx.queue(self.name, self._sync, workers=10)
+        self.kinds = {kind: f"{kind}." for kind in KINDS}
+        """What is deleted after the pods, each with its name in messages. A served cluster has more."""
 
     def start(self) -> None:
         """Watch namespaces. A terminating namespace is synced five seconds after each change."""
@@ -101,7 +103,7 @@ class NamespaceController(Controller):
             estimate = await self._delete_all("pods", key, {}, {})
             left = await self._remaining("pods", key)
             if not left:
-                for kind in KINDS:
+                for kind in list(self.kinds):
                     estimate = max(estimate, await self._delete_all(kind, key, remaining, finalizers))
         except ApiError as error:
             failure = error
@@ -129,7 +131,7 @@ class NamespaceController(Controller):
         left = await self._remaining(kind, space)
         if not left:
             return 0
-        remaining[f"{kind}."] = len(left)
+        remaining[self.kinds.get(kind, f"{kind}.")] = len(left)
         for one in left:
             for finalizer in one["metadata"].get("finalizers") or ():
                 finalizers[finalizer] = finalizers.get(finalizer, 0) + 1

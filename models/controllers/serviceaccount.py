@@ -86,6 +86,13 @@ class RootCaPublisher(_PerNamespace):
     name = "root-ca-cert-publisher"
     resource = "configmaps"
     wanted = ROOT_CA
+    _data = _DATA
+
+    def publish(self, ca_pem: str) -> None:
+        """Publish a real certificate from now on."""
+        self._data = {"ca.crt": ca_pem}
+        for key in self._namespaces.items:
+            self._queue.add(key)
 
     async def _sync(self, key: str) -> None:
         if self._namespaces.get(key) is None:
@@ -93,7 +100,7 @@ class RootCaPublisher(_PerNamespace):
         found = self._objects.get(f"{key}/{self.wanted}")
         if found is None:
             meta = {"name": self.wanted, "namespace": key, "annotations": dict(_ANNOTATIONS)}
-            await self._create(key, {"kind": "ConfigMap", "metadata": meta, "data": dict(_DATA)})
-        elif found.get("data") != _DATA or not annotations_of(found).get("kubernetes.io/description"):
+            await self._create(key, {"kind": "ConfigMap", "metadata": meta, "data": dict(self._data)})
+        elif found.get("data") != self._data or not annotations_of(found).get("kubernetes.io/description"):
             meta = {**found["metadata"], "annotations": {**annotations_of(found), **_ANNOTATIONS}}
-            await self.api.update(self.resource, {**found, "metadata": meta, "data": dict(_DATA)})
+            await self.api.update(self.resource, {**found, "metadata": meta, "data": dict(self._data)})

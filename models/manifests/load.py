@@ -5,7 +5,6 @@ The caller reads the files. Unusable input is skipped with a note that says wher
 
 from __future__ import annotations
 
-import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
@@ -18,6 +17,7 @@ from kchaos.models.api.ids import object_id
 from kchaos.models.api.resources import REMOVED, RESOURCES, by_kind
 from kchaos.models.api.schema import schema_errors
 from kchaos.models.api.tree import Obj, drop, get, put
+from kchaos.models.manifests.controls import replace_controls
 from kchaos.models.manifests.custom_resources import (
     folders,
     folders_were_read,
@@ -38,7 +38,6 @@ from kchaos.models.manifests.text import decode, unwrap
 from kchaos.models.manifests.yamltree import Document, line_of, parse, text_of
 
 INSTALL_HOOKS = ("pre-install", "post-install", "crd-install")
-_CONTROL = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029]")
 _LIST_KINDS = frozenset(one.kind + "List" for one in RESOURCES) | {"List"}
 
 
@@ -99,13 +98,15 @@ def load(
     namespace: str = "default",
     kubernetes: str = "1.34",
     customs: Mapping[str, bool] = MappingProxyType({}),
+    redacted: bool = True,
 ) -> Loaded:
     """Read all objects of the inputs, in order. Bad input becomes notes and never raises.
 
     ``customs`` is ``custom_resources`` from kchaos.yaml: ``group/Kind`` -> whether an operator creates pods.
+    Only a served cluster, whose clients read the objects back, turns ``redacted`` off.
     """
     texts = list(texts)
-    loader = _Loader(namespace, kubernetes, customs, post_builds((text.name, text.data) for text in texts))
+    loader = _Loader(namespace, kubernetes, customs, post_builds((text.name, text.data) for text in texts), redacted)
     for text in texts:
         loader.read(text)
     return loader.result()
@@ -113,8 +114,9 @@ def load(
 
 class _Loader:
     def __init__(
-        self, namespace: str, kubernetes: str, customs: Mapping[str, bool], builds: Sequence[PostBuild]
+        self, namespace: str, kubernetes: str, customs: Mapping[str, bool], builds: Sequence[PostBuild], redacted: bool
     ) -> None:
+        self._redacted = redacted
         self._builds = builds
         self._namespace = namespace
         self._kubernetes = kubernetes
@@ -352,7 +354,7 @@ class _Loader:
         self._images(file, obj, node)
         if not text.isascii():
             self._odd_values(file, obj, node, label)
-        self._add(Manifest(redact(obj), file, line, node, hook))
+        self._add(Manifest(redact(obj) if self._redacted else obj, file, line, node, hook))
 
     def _no_metadata(self, file: str, line: int, obj: Obj, node: Any) -> None:
         summary = (
@@ -409,7 +411,7 @@ class _Loader:
             obj = with_namespace(obj, self._space) if self._space else obj
             if simulated_as(obj) and kind != "GatewayClass" and not obj["metadata"].get("namespace"):
                 obj = with_namespace(obj, self._home)
-            self._custom.append(Manifest(redact(obj), file, line, node))
+            self._custom.append(Manifest(redact(obj) if self._redacted else obj, file, line, node))
             return
         known = by_kind(None, kind)
         if known is not None:
@@ -481,11 +483,6 @@ class _Loader:
                 manifest.id,
             )
         self._found[manifest.id] = manifest
-
-
-def replace_controls(text: str) -> str:
-    """Replace control characters, so that text from files is safe to print."""
-    return _CONTROL.sub("\ufffd", text)
 
 
 def _shape(value: Any) -> str:

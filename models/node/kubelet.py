@@ -17,7 +17,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.client.client import Client
-from kchaos.models.client.informer import Informer
+from kchaos.models.client.informer import Handler, Informer
 from kchaos.models.controllers.volumes_decide import attachment_name, claims_of, needs_attachment
 from kchaos.models.node.api_callers import PodCalls
 from kchaos.models.node.assumptions import Assumptions
@@ -70,6 +70,8 @@ class Kubelet:
         self._writing: dict[str, None] = {}
         self._addresses = 0
         self._containers_changed = containers_changed
+        self.complete_status: Callable[[PodState, Obj, Obj], Obj] | None = None
+        """Receives a pod's state, its object and its new status, and adds what only real clients read."""
 
     # -- life ----------------------------------------------------------------------------------------------------------
 
@@ -88,6 +90,28 @@ class Kubelet:
         self._pods.add_handler(self._pod_changed)
         self._pods.start()
         self.eviction.look()  # the disk may already be full
+
+    def register_as(self, node: Obj) -> None:
+        """Replace the Node that it creates if there is none."""
+        self._node_status.register_as(node)
+
+    def on_pod(self, handler: Handler) -> None:
+        """Call ``handler`` for each change of a pod that is bound to the node."""
+        self._pods.add_handler(handler)
+
+    def resume(self) -> None:
+        """Go on probing adopted containers that were not ready yet."""
+        for state in self.pod_states.values():
+            self.runtime.resume(state)
+
+    def report(self, state: PodState) -> None:
+        """Write the status of a pod if it is out of date."""
+        self._changed(state)
+
+    def report_all(self) -> None:
+        """Write the status of every pod whose status is out of date."""
+        for state in self.pod_states.values():
+            self._changed(state)
 
     def _renew(self) -> None:
         self.rt.call_later(self._constants.node_lease_renew_s, self._renew, background=True)
@@ -338,7 +362,8 @@ class Kubelet:
         now = stamp(self.rt.wall())
         for one in ours["conditions"]:
             conditions = set_condition(conditions, {"lastProbeTime": None, **one}, now)
-        return {**old, **ours, "conditions": conditions}
+        status = {**old, **ours, "conditions": conditions}
+        return status if self.complete_status is None else self.complete_status(state, current, status)
 
     def _unreported_status(self, state: PodState) -> Obj | None:
         """Return the status to write, or None if the pod's is up to date."""

@@ -8,7 +8,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import condition, name, set_condition
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.times import micro, stamp
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.versions import Constants
 from kchaos.models.client.client import Client
 from kchaos.runtime import Runtime
@@ -42,6 +42,10 @@ class NodeStatus:
             "get", "nodes", "", self.node, options={"resource_version": "0"}, identity=self.identity
         )
         self._renewed_s = rt.now()
+
+    def register_as(self, node: Obj) -> None:
+        """Replace the Node to create, except for its conditions."""
+        self._object = put(node, self._object["status"]["conditions"], "status", "conditions")
 
     async def register(self) -> None:
         """Create the Node, or update its status if it already exists."""

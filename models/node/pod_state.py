@@ -155,6 +155,15 @@ class PodState:
         """Return whether any process of the pod runs."""
         return any(c.state == "running" for c in self.containers)
 
+    @property
+    def steady(self) -> bool:
+        """Return whether every container runs, or has done its work as an init container, and none is being stopped."""
+        return not self.stopping and all(
+            (c.state == "running" and not c.probe_failed)
+            or (c.init and not c.sidecar and c.state == "terminated" and not c.exit_code)
+            for c in self.containers
+        )
+
     def serving(self, now_s: float, ports: Collection[tuple[str, int]] = ()) -> bool:
         """Return whether the pod is not blocked and its containers for ``ports`` are up and accept requests."""
         containers = self.containers_for(ports)

@@ -25,6 +25,11 @@ SIGTERMED = 143
 """The exit code of a process that does not handle SIGTERM: 128 + 15."""
 Mark = Callable[..., None]
 Matches = Callable[[Obj], bool]
+Observer = Callable[[PodState, Container, str], None]
+"""Told what happens to a container: pulling, pulled, present, pull-failed, started, unhealthy:PROBE, killing, exited or
+backoff."""
+Ending = Callable[[PodState, Container], tuple[float, int] | None]
+"""Returns after how many seconds a container exits (``NEVER`` if it runs on) and with which code; None if not known."""
 
 
 class ContainerRuntime:
@@ -53,9 +58,12 @@ class ContainerRuntime:
         self.slow_starts: list[tuple[Matches, float]] = []
         self.bad_images: list[Matches] = []
         self.epoch_s = rt.wall() - rt.now()
+        """The wall clock at time 0, from which the times in a pod's status are computed."""
         self.evidence: dict[str, int] = {}
         self.unattended = False
         """No operator is present to do manual starts."""
+        self.observers: list[Observer] = []
+        self.ending: Ending | None = None
 
     def inherit(self, before: ContainerRuntime) -> None:
         """Carry over the active faults and their evidence from the runtime before a reboot."""
@@ -71,6 +79,10 @@ class ContainerRuntime:
 
     def _count(self, what: str) -> None:
         self.evidence[what] = self.evidence.get(what, 0) + 1
+
+    def _tell(self, state: PodState, c: Container, what: str) -> None:
+        for observer in self.observers:
+            observer(state, c, what)
 
     def add_image(self, image: str) -> None:
         """Mark an image as already pulled."""
@@ -88,6 +100,19 @@ class ContainerRuntime:
                 self._schedule_exit(state, c)
         if self._calls is not None and state.assumptions.calls and any(c.state == "running" for c in state.app):
             self._calls.begin(state, self._set_held, adopted=True)
+
+    def resume(self, state: PodState) -> None:
+        """Probe the containers of an adopted pod that were not ready yet."""
+        for c in state.containers:
+            if c.state == "running" and not c.ready and (c.sidecar or not c.init):
+                self._arm_probes(state, c)
+
+    def replace_image(self, state: PodState, c: Container, image: str) -> None:
+        """Give a container another image. One that runs is stopped, and restarts if the pod's policy says so."""
+        c.image = image
+        if c.state == "running" and not state.stopping and not c.probe_failed:
+            c.probe_failed, c.backoff_s = True, 0.0
+            self._stop_one(state, c, self._rt.now(), float(state.pod["spec"].get("terminationGracePeriodSeconds", 30)))
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
@@ -117,6 +142,7 @@ class ContainerRuntime:
             c.image not in self._images and not self._rt.disk.free_share()
         ):
             self._count("failed_pulls")
+            self._tell(state, c, "pull-failed")
             wait = min(self._constants.crash_backoff_max_s, max(10.0, c.pull_backoff_s * 2))
             c.pull_backoff_s = wait
             c.reason = "ImagePullBackOff"
@@ -124,8 +150,10 @@ class ContainerRuntime:
             self._rt.call_later(wait, self._pull_again, state, c, c.epoch, background=True)
             return
         if c.image in self._images:
+            self._tell(state, c, "present")
             self._start(state, c)
             return
+        self._tell(state, c, "pulling")
         c.reason = "Pulling"
         self._rt.call_later(state.assumptions.image_pull_s, self._pulled, state, c, c.epoch)
 
@@ -137,6 +165,7 @@ class ContainerRuntime:
         self._images[c.image] = None
         if c.epoch == epoch and c.state == "waiting" and not state.stopping:
             c.reason = "ContainerCreating"
+            self._tell(state, c, "pulled")
             self._start(state, c)
 
     def _start(self, state: PodState, c: Container) -> None:
@@ -151,6 +180,7 @@ class ContainerRuntime:
             self._count("slow_starts")
         c.serves_from_s = now + state.assumptions.start_s + extra
         self._mark("container", pod=state.key, uid=state.uid, node=self._node, container=c.name, event="started")
+        self._tell(state, c, "started")
         if self.unattended and state.assumptions.manual_start and not c.init:
             state.awaits_manual_start = True
             self._set_held(state, True)
@@ -172,11 +202,13 @@ class ContainerRuntime:
 
     def _schedule_exit(self, state: PodState, c: Container) -> None:
         """Schedule the exit of a container that runs to completion."""
-        if c.sidecar or (not c.init and state.policy == "Always"):
+        known = self.ending(state, c) if self.ending is not None else None
+        if known is None and (c.sidecar or (not c.init and state.policy == "Always")):
             return
-        run_s = state.assumptions.run_s / (5 if c.init else 1)
-        left = max(0.0, c.begun_s + run_s - self._rt.now())
-        self._rt.call_later(left, self._exited, state, c, c.epoch, 0, background=run_s > LONG_S)
+        run_s, code = known or (state.assumptions.run_s / (5 if c.init else 1), 0)
+        if run_s != NEVER:
+            left = max(0.0, c.begun_s + run_s - self._rt.now())
+            self._rt.call_later(left, self._exited, state, c, c.epoch, code, background=run_s > LONG_S)
 
     def _out_of_memory(self, state: PodState, c: Container, epoch: int) -> None:
         if c.epoch == epoch and c.state == "running":
@@ -267,6 +299,8 @@ class ContainerRuntime:
         ):
             return
         c.ready = ready
+        if not ready:
+            self._tell(state, c, "unhealthy:readiness")
         self._changed(state)
 
     def _probe_killed(self, state: PodState, c: Container, epoch: int, probe: str) -> None:
@@ -274,6 +308,7 @@ class ContainerRuntime:
         if c.epoch == epoch and c.state == "running" and not state.stopping and not c.probe_failed:
             self._mark("probe", pod=state.key, container=c.name, probe=probe, node=self._node)
             c.probe_failed = True
+            self._tell(state, c, f"unhealthy:{probe}")
             probe_grace = state.spec_of(c)[f"{probe}Probe"].get("terminationGracePeriodSeconds")
             grace = (
                 probe_grace if probe_grace is not None else state.pod["spec"].get("terminationGracePeriodSeconds", 30)
@@ -330,6 +365,7 @@ class ContainerRuntime:
         self._mark(
             "container", pod=state.key, uid=state.uid, node=self._node, container=c.name, event="exited", code=code
         )
+        self._tell(state, c, "exited")
         self._changed(state)
         self._containers_changed(state.key)
         if self._calls is not None:
@@ -366,6 +402,7 @@ class ContainerRuntime:
         if c.epoch == epoch and c.state == "terminated" and not state.stopping:
             c.last = ended_state(c, self.epoch_s)
             c.state, c.reason = "waiting", "CrashLoopBackOff"
+            self._tell(state, c, "backoff")
             self._changed(state)
 
     def _restart(self, state: PodState, c: Container, epoch: int) -> None:
@@ -395,6 +432,7 @@ class ContainerRuntime:
             self._stop_one(state, c, last, grace)
 
     def _stop_one(self, state: PodState, c: Container, begin: float, grace: float) -> float:
+        self._tell(state, c, "killing")
         hook = prestop_s(state.spec_of(c), state.assumptions) if begin == self._rt.now() else 0.0
         left = max(0.0, grace - (begin - self._rt.now()))
         if hook and grace > 0:

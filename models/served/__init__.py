@@ -1,1 +1,1 @@
-"""What a cluster needs beyond a simulation when real clients use it."""
+"""What a cluster has only when it is served to real clients: Events, complete statuses, more controllers, real time."""

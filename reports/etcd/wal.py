@@ -5,7 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Iterable, Iterator
 
-from kchaos.models.manifests.load import replace_controls
+from kchaos.models.manifests.controls import replace_controls
 from kchaos.wal.result import Diagnosis, Finding
 
 SHOWN, WIDTH = 10, 118

@@ -20,18 +20,8 @@ from kchaos.engine.environment.volume_claims import (
 )
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.admission import SYSTEM_PRIORITIES, newest_default_class
-from kchaos.models.storageclasses import assumed_class
+from kchaos.models.storageclasses import DEFAULT_CLASS, assumed_class
 
-DEFAULT_CLASS_MARK = "storageclass.kubernetes.io/is-default-class"
-DEFAULT_CLASS: Obj = {
-    "apiVersion": "storage.k8s.io/v1",
-    "kind": "StorageClass",
-    "metadata": {"name": "standard", "annotations": {DEFAULT_CLASS_MARK: "true"}},
-    "provisioner": "zonal-disk.kchaos.io",
-    "reclaimPolicy": "Delete",
-    "volumeBindingMode": "WaitForFirstConsumer",
-}
-"""The class for claims that name none: a zonal disk in the zone of its first pod. Listed among the assumptions."""
 ASSUMED = "taken to exist"
 """The description of an assumed PriorityClass. It is stored in the object, so rewording it changes digests."""
 

@@ -36,6 +36,15 @@ class Bridge:
         """For each call, the cluster's time minus the real time when it began."""
         self._failure: BaseException | None = None
         self._waiting = False
+        self._deliver: Callable[..., None] | None = None
+        self._failed: Callable[[BaseException], None] | None = None
+
+    def hand_over(self, deliver: Callable[..., None], failed: Callable[[BaseException], None]) -> None:
+        """End the taking of turns: from now on the caller runs asyncio, and gets what is posted and what fails."""
+        self._deliver, self._failed = deliver, failed
+        arrived, self._arrived = self._arrived, []
+        for callback in arrived:
+            deliver(callback)
 
     def now(self) -> float:
         """Return real seconds since the start."""
@@ -75,6 +84,9 @@ class Bridge:
 
     def post(self, callback: Callable[..., None], *args: Any) -> None:
         """Have the cluster's loop call back, in the order of posting."""
+        if self._deliver is not None:
+            self._deliver(callback, *args)
+            return
         self._arrived.append(partial(callback, *args))
         if self._waiting:
             self.loop.stop()
@@ -89,8 +101,11 @@ class Bridge:
     def _ended(self, task: asyncio.Task[Any]) -> None:
         self._tasks.discard(task)
         self._in_flight.pop(task, None)
-        if not task.cancelled() and not isinstance(task.exception(), Unavailable):
-            self._failure = self._failure or task.exception()
+        error = None if task.cancelled() else task.exception()
+        if error is not None and not isinstance(error, Unavailable):
+            self._failure = self._failure or error
+            if self._failed is not None:
+                self._failed(error)
 
     def hold_clock(self, task: asyncio.Task[Any]) -> None:
         """Let the cluster's clock run at real speed until a task of :meth:`spawn` ends."""

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 import msgspec
 
 from kchaos.errors import InvalidScenario
@@ -46,6 +49,12 @@ class EtcdOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
             f"master-{index}": tuple(names[(index * size // MASTERS + step) % size] for step in range(size // 2 + 1))
             for index in range(MASTERS)
         }
+
+
+def chosen_options(options: Mapping[str, Any]) -> EtcdOptions:
+    """Return the options of a command line, where None means the default. Raises InvalidScenario."""
+    given = {name: options[name] for name in EtcdOptions.__struct_fields__ if options[name] is not None}
+    return EtcdOptions(**{**given, "members": int(given.get("members", 3))})
 
 
 def on_etcd(scenario: Scenario, options: EtcdOptions) -> Scenario:

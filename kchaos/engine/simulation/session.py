@@ -182,6 +182,11 @@ class Session:
             self._listen()
 
     @property
+    def nemesis(self) -> Nemesis[Cluster]:
+        """Return the nemesis, for a caller that takes the cluster over."""
+        return self._nemesis
+
+    @property
     def violations(self) -> list[tuple[Property, Violation]]:
         """Return what has been violated so far, in the order found."""
         return self._monitors.violations

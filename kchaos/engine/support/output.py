@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from kchaos.models.manifests.load import replace_controls
+from kchaos.models.manifests.controls import replace_controls
 
 FOLDER = ".kchaos"
 PATCH = "fix.patch"

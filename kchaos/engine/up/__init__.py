@@ -1,1 +1,1 @@
-"""Runs a cluster in real time behind the HTTP layer."""
+"""`kchaos up`: builds a cluster, lets it follow real time, and puts it behind the HTTP server."""

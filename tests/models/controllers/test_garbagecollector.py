@@ -6,7 +6,7 @@ from typing import Any
 
 from kchaos.models.api.request import USER, Request
 from kchaos.models.cluster import Cluster
-from kchaos.models.controllers.garbagecollector_graph import MISPLACED, OwnerGraph, place_of_owner
+from kchaos.models.controllers.garbagecollector_graph import MISPLACED, OwnerGraph
 from kchaos.models.topology import spread_over_zones
 
 
@@ -67,5 +67,5 @@ def test_graph_looks_up_only_unknown_owners() -> None:
     other = {**child, "metadata": {**child["metadata"], "name": "other", "uid": "u2"}}
     assert graph.changed("configmaps", None, other).attempt == []
     assert graph.changed("configmaps", owner, None).attempt == ["u1", "u2"]
-    assert place_of_owner({"apiVersion": "v1", "kind": "ConfigMap", "name": "x"}, "") == MISPLACED
-    assert place_of_owner({"apiVersion": "example.com/v1", "kind": "Thing", "name": "x"}, "") is None
+    assert OwnerGraph().place_of_owner({"apiVersion": "v1", "kind": "ConfigMap", "name": "x"}, "") == MISPLACED
+    assert OwnerGraph().place_of_owner({"apiVersion": "example.com/v1", "kind": "Thing", "name": "x"}, "") is None

@@ -1,0 +1,103 @@
+"""`kchaos inject`: sends a fault to the cluster of `kchaos up`, lists the active ones, or undoes them."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kchaos.engine.support.output import terminal_safe
+from kchaos.engine.up.remote import connect
+from kchaos.errors import ExitCode, InvalidScenario
+
+_UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
+_PART = r"([0-9]{1,6}(?:\.[0-9]+)?)(ms|s|m|h)"
+_EXAMPLE = "write for example `kchaos inject node-power-loss node-2`; `kchaos faults` lists all"
+
+
+def inject(
+    words: Sequence[str], duration: str | None, listing: bool, undo: str | None, kubeconfig: Path | None, as_json: bool
+) -> int:
+    """Do what the arguments ask, and return the exit code. Raises KchaosError."""
+    if bool(words) + listing + (undo is not None) != 1:
+        raise InvalidScenario("give either a fault and its target, or --list, or --undo", hint=_EXAMPLE)
+    if duration is not None and not words:
+        raise InvalidScenario("--for belongs to a fault that is injected", hint="leave it out")
+    if undo is not None and not re.fullmatch("all|[0-9]{1,9}", undo):
+        raise InvalidScenario(f"--undo {undo}: not a number", hint="write one from `kchaos inject --list`, or all")
+    order = _order(words, duration) if words else None
+    cluster = connect(kubeconfig)
+    if undo is not None:
+        faults = cluster.faults("DELETE", "" if undo == "all" else f"/{undo}")
+    else:
+        faults = cluster.faults("GET" if listing else "POST", order=order)
+    if as_json:
+        click.echo(json.dumps({"faults": faults}))
+    else:
+        line = _injected if words else _active if listing else _undone
+        click.echo(terminal_safe("\n".join(map(line, faults)) or "no fault is active"))
+    return int(ExitCode.UNKNOWN if words and not faults[0]["targets"] else ExitCode.PASS)
+
+
+def _order(words: Sequence[str], duration: str | None) -> dict[str, Any]:
+    fault, *rest = words
+    args: dict[str, Any] = {"target": rest.pop(0)} if rest and "=" not in rest[0] else {}
+    for word in rest:
+        name, equals, text = word.partition("=")
+        if not name or not equals:
+            raise InvalidScenario(f"{word} is not an argument", hint="write KEY=VALUE; a fault has only one target")
+        if name in args:
+            raise InvalidScenario(f"{name} is given twice", hint="leave one out")
+        args[name] = _value(name, text)
+    return {"fault": fault, "args": args, "for_s": None if duration is None else _seconds(duration)}
+
+
+def _value(name: str, text: str) -> Any:
+    """Return a number or a JSON object if the text is one, or else the text."""
+    if not re.fullmatch(r"-?(0|[1-9][0-9]{0,17})(\.[0-9]+)?|\{.*", text, re.DOTALL):
+        return text
+    try:
+        return json.loads(text)
+    except (ValueError, RecursionError) as error:
+        hint = f"""write for example '{name}={{"spec": {{"replicas": 2}}}}'"""
+        raise InvalidScenario(f"the value of {name} is not JSON: {error}", hint=hint) from None
+
+
+def _seconds(text: str) -> float:
+    if re.fullmatch(f"(?:{_PART})+", spelled := text + "s" * text[-1:].isdecimal()):
+        return sum(float(number) * _UNITS[unit] for number, unit in re.findall(_PART, spelled))
+    raise InvalidScenario(f"--for {text}: not a time", hint="write for example 30s, 2m or 1h30m")
+
+
+def _named(fault: dict[str, Any]) -> str:
+    args = [
+        f"{name}={value}" for name, value in fault["args"].items() if name != "target" and not isinstance(value, dict)
+    ]
+    return " ".join([fault["fault"], ", ".join(fault["targets"]) or fault["args"]["target"], *args])
+
+
+def _evidence(fault: dict[str, Any]) -> str:
+    return ", ".join(f"{name.replace('_', ' ')}: {value}" for name, value in fault["evidence"].items())
+
+
+def _injected(fault: dict[str, Any]) -> str:
+    if not fault["targets"]:
+        return f"{_named(fault)} had no effect: {fault['why']}"
+    first = f"{_named(fault)}: {fault['summary']}"
+    if not fault["active"]:
+        return first
+    ends = f"It ends in {fault['left_s']:g} s, or with" if fault["left_s"] is not None else "It lasts until"
+    return f"{first}\n{ends} `kchaos inject --undo {fault['number']}`."
+
+
+def _active(fault: dict[str, Any]) -> str:
+    left = f", {fault['left_s']:.0f} s left" if fault["left_s"] is not None else ""
+    return f"{fault['number']:>3}  {_named(fault)}  for {fault['age_s']:.0f} s{left}  {_evidence(fault)}".rstrip()
+
+
+def _undone(fault: dict[str, Any]) -> str:
+    return f"undone: {_named(fault)} after {fault['age_s']:.0f} s  {_evidence(fault)}".rstrip()

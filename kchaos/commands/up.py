@@ -1,0 +1,134 @@
+"""`kchaos up`: checks the options, and prints how to reach the cluster."""
+
+from __future__ import annotations
+
+import json
+import logging
+import shlex
+import sys
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NoReturn
+
+import click
+
+from kchaos.engine.on_etcd.options import MAX_SPEED, EtcdOptions, chosen_options
+from kchaos.engine.results.replay_command import FLAGS, given_options
+from kchaos.engine.support.output import terminal_safe
+from kchaos.engine.support.workers import gc_paused
+from kchaos.errors import InvalidScenario
+
+if TYPE_CHECKING:
+    from kchaos.engine.up.options import Ready
+
+LAYOUT = ("nodes", "zones", "node_size", "autoscale", "node_delay", "topology")
+OF_ETCD = ("backend", "members", "binary", "image")
+SETTINGS = "kchaos.yaml"
+
+
+def up(paths: Sequence[str], options: Mapping[str, Any]) -> NoReturn:
+    """Serve until a signal comes, and raise its KeyboardInterrupt. Raises KchaosError."""
+    _check(paths, options)
+    with gc_paused():  # imports create many objects, and no garbage
+        from kchaos.engine.up import serving
+        from kchaos.engine.up.application import NODES, Application
+        from kchaos.engine.up.options import Listener, UpOptions
+        from kchaos.engine.up.tokens import read_tokens
+        from kchaos.models.topology import spread_over_zones
+
+    has_inputs = bool(paths or options["config"] or Path(SETTINGS).is_file())
+    if options["api_only"] or options["replay"]:
+        application = None
+    elif has_inputs or set(given_options(options)) - {"nodes"}:
+        from kchaos.commands.up_inputs import read_application
+
+        application = read_application(paths, options, _warn)
+    else:
+        count = options["nodes"] or NODES
+        application = Application(spread_over_zones(count, min(count, NODES)))
+    chosen = UpOptions(
+        application,
+        has_inputs,
+        {FLAGS[name]: str(options[name]) for name in LAYOUT if options[name] is not None},
+        options["namespace"],
+        options["speed"],
+        options["state"],
+        options["replay"],
+        _etcd(options),
+        options["address"],
+        options["port"],
+        options["kubeconfig"],
+        read_tokens(options["token_file"]) if options["token_file"] else {},
+    )
+    logging.basicConfig(format="%(message)s", stream=sys.stderr)
+    serving.up(chosen, Listener(partial(_print_json if options["as_json"] else _print, options), _warn))
+
+
+def _check(paths: Sequence[str], options: Mapping[str, Any]) -> None:
+    if not 1 <= options["speed"] <= MAX_SPEED:
+        raise InvalidScenario(f"a speed of {options['speed']:g} is not supported", hint=f"write 1 to {MAX_SPEED:g}")
+    on_etcd = ["--store etcd"] * (options["store"] == "etcd")
+    for name in OF_ETCD:
+        if options[name] is not None and not on_etcd:
+            raise InvalidScenario(f"--{name} is for a real etcd", hint="add --store etcd, or leave it out")
+    of_application = [*paths, *(FLAGS[name] for name in given_options(options))]
+    if options["api_only"] and (extra := [*of_application, *on_etcd, *["--replay"] * bool(options["replay"])]):
+        raise InvalidScenario(
+            f"--api-only is an empty API server in memory, so {extra[0]} does not fit", hint="leave one out"
+        )
+    if options["replay"] and (extra := [*of_application, *on_etcd, *["--state"] * bool(options["state"])]):
+        text = f"--replay runs on the objects and nodes of its scenario, in memory, so {extra[0]} does not fit"
+        raise InvalidScenario(text, hint="leave one out")
+    if not paths and "namespace" in given_options(options):
+        raise InvalidScenario("--namespace is for the objects of files", hint="add a file, or leave it out")
+    if options["replay"]:
+        from kchaos.commands.up_inputs import check_replayable
+
+        check_replayable(options["replay"])
+
+
+def _etcd(options: Mapping[str, Any]) -> EtcdOptions | None:
+    if options["store"] != "etcd":
+        return None
+    from kchaos.commands.etcd import LIBRARIES
+    from kchaos.commands.extras import require_extra
+
+    require_extra("etcd", LIBRARIES)
+    return chosen_options(options)
+
+
+def _warn(text: str) -> None:
+    click.echo(terminal_safe(f"warning: {text}"), err=True)
+
+
+def _print_json(_options: Mapping[str, Any], ready: Ready) -> None:
+    moment = {"moment": ready.moment} if ready.moment else {}
+    click.echo(json.dumps({"url": ready.url, "kubeconfig": str(ready.kubeconfig), **moment}))
+
+
+def _print(options: Mapping[str, Any], ready: Ready) -> None:
+    facts = [
+        f"{len(ready.nodes)} node{'s' * (len(ready.nodes) != 1)}" if ready.nodes else "API server alone",
+        *([f"{ready.applied} object{'s' * (ready.applied != 1)} applied"] if ready.applied else []),
+        *(["on etcd"] if options["store"] == "etcd" else []),
+        *([f"{options['speed']:g} times as fast as real time"] if options["speed"] != 1 else []),
+        *([f"restored from {options['state']}"] if ready.restored else []),
+    ]
+    commands = ["kubectl api-resources"]
+    if ready.moment:
+        commands = ["kubectl get nodes,pods -A -o wide", "kchaos inject --list", "kchaos inject --undo all"]
+    elif ready.nodes:
+        start = [] if ready.applied or ready.restored else ["kubectl create deployment web --image nginx --replicas 3"]
+        commands = [*start, "kubectl get pods -A -o wide", f"kchaos inject node-power-loss {ready.nodes[:2][-1]}"]
+    lines = [
+        f"Ready at {ready.url}: {', '.join(facts)}.",
+        *([f"The moment: {ready.moment}"] if ready.moment else []),
+        f"The kubeconfig is {ready.kubeconfig}. In another terminal:",
+        "",
+        f"  export KUBECONFIG={shlex.quote(str(ready.kubeconfig))}",
+        *(f"  {command}" for command in commands),
+        "",
+        f"Ctrl-C ends it, and {f'keeps it in {folder}' if (folder := options['state']) else 'leaves nothing behind'}.",
+    ]
+    click.echo(terminal_safe("\n".join(lines)))

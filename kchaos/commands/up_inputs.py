@@ -1,0 +1,55 @@
+"""Reads the files, nodes and settings of `kchaos up`. A start without any does not import this."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from kchaos.commands.application import application
+from kchaos.commands.file_types import SCENARIO_FILE, STEPS_ON_ETCD, require_type
+from kchaos.engine.inputs.files import reject_special_file
+from kchaos.engine.inputs.size_limit import refuse_too_many
+from kchaos.engine.simulation.system import build, inputs_of
+from kchaos.engine.up.application import NODES, Application
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.versions import DEFAULT
+from kchaos.models.autoscalers import keda_autoscalers
+from kchaos.models.manifests.load import load
+
+
+def read_application(paths: Sequence[str], options: Mapping[str, Any], warn: Callable[[str], None]) -> Application:
+    """Read what the options describe, and warn of what is wrong in the files. Raises InvalidScenario."""
+    fixed = options["topology"] is None and options["autoscale"] is None
+    nodes = options["nodes"] or (max(NODES, options["zones"] or 0) if fixed else None)
+    question, _ = application(paths, {**options, "nodes": nodes, "beside": (), "python": (), "version": None})
+    if question.kubernetes != DEFAULT:
+        warn(f"kchaos.yaml asks for Kubernetes {question.kubernetes}: the timings are its own, the API is {DEFAULT}")
+    loaded = load(question.texts, question.namespace, question.kubernetes, redacted=False)
+    for note in loaded.notes:
+        if note.level != "info":
+            warn(f"{Location(note.file, note.line)}: {note.message}" + (f" ({note.hint})" if note.hint else ""))
+    if paths and not loaded.manifests and not loaded.custom:
+        hint = "give YAML or JSON manifests, a chart or a kustomization, or no file for an empty cluster"
+        raise InvalidScenario(f"no Kubernetes object in {', '.join(paths)}", hint=hint)
+    objects, custom = [one.obj for one in loaded.manifests], [one.obj for one in loaded.custom]
+    found = question.cluster_nodes(objects)
+    refuse_too_many(loaded.manifests, found.topology.nodes)
+    names = {one.id for one in loaded.manifests}
+    around = [one for one in (*found.objects, *keda_autoscalers(custom)) if object_id(one) not in names]
+    inputs = inputs_of(objects, around, question.settings, question.kubernetes, (), custom)
+    return Application.of(build(msgspec.to_builtins(found.topology), inputs), (*loaded.manifests, *loaded.custom))
+
+
+def check_replayable(file: Path) -> None:
+    """Raise InvalidScenario unless a file may be a scenario of the simulation."""
+    reject_special_file(file)
+    if require_type(file, SCENARIO_FILE, STEPS_ON_ETCD) == STEPS_ON_ETCD:
+        raise InvalidScenario(
+            "a run on a real etcd does not repeat, so the moment of its finding cannot be found again",
+            location=Location(str(file)),
+            hint=f"start `kchaos up --store etcd`, and inject the steps that `kchaos explain {file}` lists",
+        )

@@ -1,0 +1,139 @@
+"""Applies the files of `kchaos up` as kubectl would, in helm's order, and reports what the API server refuses."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Callable, Sequence
+
+from kchaos.engine.simulation.addons import start_addons
+from kchaos.engine.simulation.boot import BACKENDS_S, install_order, install_stages, ready_counts, webhook_backends
+from kchaos.engine.up.application import Application
+from kchaos.engine.up.live import Live
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.ids import object_id
+from kchaos.models.api.pods import annotations_of, is_true
+from kchaos.models.api.request import Request
+from kchaos.models.api.tree import Obj, drop, get, put
+from kchaos.models.load.addon import UnderLoad
+from kchaos.models.manifests.redact import LAST_APPLIED
+from kchaos.models.openapi.kind import Kind
+from kchaos.models.rest.catalog import DEFINITIONS
+
+POLL_S = 0.005
+ESTABLISHED_S = 10.0
+MAX_ANNOTATION = 200_000
+"""All annotations together may have 256 KiB."""
+
+
+class Applier:
+    """Objects without a namespace go into ``namespace``."""
+
+    def __init__(self, live: Live, namespace: str, warn: Callable[[str], None]) -> None:
+        self._live = live
+        self._store = live.control.store
+        self._namespace = namespace
+        self._warn = warn
+        self._places: dict[int, str] = {}
+        self._applied = 0
+
+    async def install(self, application: Application, around: bool) -> int:
+        """Apply the manifests, and start the add-ons. Return how many manifests were accepted.
+
+        With ``around``, what the manifests assume to exist is created first, unless it does exist.
+        """
+        system, cluster = application.system, self._live.cluster
+        assert system is not None
+        assert cluster is not None
+        self._places = {id(one.obj): f"{one.file}:{one.line}" for one in application.manifests}
+        objects = [one.obj for one in application.manifests]
+        first, webhooks, rest = install_stages(install_order(objects))
+        await self._apply_all([one for one in first if one["kind"] == "Namespace"])
+        await self._apply_all(install_order(system.context) if around else (), only_new=True)
+        await self._apply_all([one for one in first if one["kind"] != "Namespace"])
+        if webhooks:  # they would refuse their own pods
+            backends = [object_id(one) for one in webhook_backends(webhooks, objects)]
+            await self._until(lambda: all(map(ready_counts(self._store).get, backends)), BACKENDS_S / 5)
+            await self._apply_all([*webhooks, *rest])
+
+        def start() -> None:
+            start_addons(cluster, system.inputs, system.load)
+            if (load := cluster.addon(UnderLoad)) is not None:
+                load.begin()
+
+        self._live.pump.do(start)
+        return self._applied
+
+    async def _until(self, condition: Callable[[], object], within_s: float) -> None:
+        loop = self._live.control.world.loop
+        until_s = loop.time() + within_s
+        while not condition() and loop.time() < until_s:
+            await asyncio.sleep(POLL_S)
+
+    async def _apply_all(self, objects: Sequence[Obj], only_new: bool = False) -> None:
+        for obj in objects:
+            try:
+                await self._apply(obj, only_new)
+                self._applied += id(obj) in self._places
+            except ApiError as error:
+                self._tell(obj, f"is refused: {error.message}")
+
+    def _tell(self, obj: Obj, text: str) -> None:
+        place = f"{self._places[id(obj)]}: " if id(obj) in self._places else ""
+        self._warn(f"{place}{obj['kind']} {get(obj, 'metadata', 'name') or '(no name)'} {text}")
+
+    async def _apply(self, obj: Obj, only_new: bool) -> None:
+        kind = await self._kind_of(obj)
+        name, space = str(obj["metadata"].get("name") or ""), str(obj["metadata"].get("namespace") or self._namespace)
+        if kind.resource.namespaced:
+            await self._make_namespace(space)
+            body = put(obj, space, "metadata", "namespace")
+        else:
+            space, body = "", drop(obj, "metadata", "namespace")
+        if only_new and self._store.get(kind.table, f"{space}/{name}".lstrip("/")) is not None:
+            return
+        for field in ("resourceVersion", "uid", "managedFields", "creationTimestamp"):  # from `kubectl get -o yaml`
+            body = drop(body, "metadata", field)
+        warnings: list[str] = []
+        query = {"fieldManager": ["kubectl"]}
+        options: Obj = {"api_version": kind.api_version, "query": query, "warnings": warnings, "reply": {}}
+        if name:
+            query["force"], options["patch_type"] = ["true"], "apply"
+            body = _noted(body)
+        await self._live.backend.request(
+            Request("patch" if name else "create", kind.table, space, name, "", body, options)
+        )
+        for warning in warnings:
+            self._tell(obj, f"gets a warning: {warning}")
+
+    async def _kind_of(self, obj: Obj) -> Kind:
+        def find() -> Kind | None:
+            kinds = self._live.backend.catalog.kinds()
+            return next(
+                (k for k in kinds if k.resource.kind == obj["kind"] and k.api_version == obj["apiVersion"]), None
+            )
+
+        def established() -> bool:
+            definitions = self._store.table(DEFINITIONS).values()
+            return all(
+                is_true(one, "Established") for one in definitions if one["spec"]["names"]["kind"] == obj["kind"]
+            )
+
+        await self._until(established, ESTABLISHED_S)
+        if (kind := find()) is None:
+            text = f"no kind {obj['kind']} is served in {obj['apiVersion']} (add its CustomResourceDefinition)"
+            raise ApiError("NotFound", text)
+        return kind
+
+    async def _make_namespace(self, name: str) -> None:
+        if self._store.get("namespaces", name) is None:
+            await self._apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, only_new=True)
+
+
+def _noted(obj: Obj) -> Obj:
+    """Return an object with the note from which a later `kubectl apply` works out what to remove."""
+    if not isinstance(obj["metadata"].get("annotations") or {}, dict):
+        return obj
+    text = json.dumps(drop(obj, "metadata", "annotations", LAST_APPLIED), sort_keys=True, separators=(",", ":"))
+    notes = {**annotations_of(obj), LAST_APPLIED: text + "\n"}
+    return put(obj, notes, "metadata", "annotations") if len(text) < MAX_ANNOTATION else obj

@@ -1,0 +1,201 @@
+"""The endpoint behind `kchaos inject`. It does not go through the API servers, so it works while they are down.
+
+- ``GET /kchaos/faults`` lists the active faults.
+- ``POST /kchaos/faults`` with ``{"fault", "args": {"target", …}, "for_s"}`` injects one.
+- ``DELETE /kchaos/faults`` undoes all, and ``DELETE /kchaos/faults/NUMBER`` one.
+
+Each answers ``{"faults": […]}`` with those that it concerned.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from dataclasses import dataclass
+from functools import partial
+from typing import Annotated, Any
+
+import msgspec
+
+from kchaos.engine.simulation.boot import System
+from kchaos.engine.simulation.scenario_checks import KindOf, check_now, kind_in_memory
+from kchaos.engine.up.boot import Booted
+from kchaos.engine.up.live import Live
+from kchaos.engine.up.remote import PATH
+from kchaos.errors import InvalidScenario
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.tree import Obj
+from kchaos.models.cluster import Cluster
+from kchaos.models.faults.catalog import catalog
+from kchaos.models.faults.jobs import rerunnable_jobs
+from kchaos.models.load.plan import Plan
+from kchaos.models.security.escalation import MASTERS
+from kchaos.nemesis.fault import Catalog, Once, Trait
+from kchaos.nemesis.schedule import Nemesis
+from kchaos.scenario import Step, wrong
+
+_GENERATED = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name")
+
+
+class _Order(msgspec.Struct, forbid_unknown_fields=True):
+    fault: str
+    args: dict[str, Any] = {}
+    for_s: Annotated[float, msgspec.Meta(ge=0, le=1e9)] | None = None
+
+
+@dataclass(slots=True)
+class _Injected:
+    nemesis: Nemesis[Cluster]
+    index: int
+    since_s: float
+    until_s: float | None = None
+
+
+class Faults:
+    """The faults of a running cluster, numbered in the order of their injection."""
+
+    def __init__(self, live: Live, booted: Booted) -> None:
+        self._live = live
+        self._booted = booted
+        self._loop = live.control.world.loop
+        self._catalog: Catalog[Cluster] = catalog()
+        self._kind_of: KindOf = kind_in_memory
+        if booted.members:
+            from kchaos.models.faults.etcd import etcd_catalog
+
+            self._catalog = etcd_catalog()
+            self._kind_of = self._kind_on_etcd
+        self._numbers = itertools.count(1)
+        self._active: dict[int, _Injected] = {}
+        if booted.nemesis is not None:
+            for index in booted.nemesis.unhealed():
+                found = _Injected(booted.nemesis, index, booted.fired_s[index])
+                if self._lasts(found):
+                    self._active[next(self._numbers)] = found
+
+    def _kind_on_etcd(self, name: str) -> Any:
+        if name in catalog() and name not in self._catalog:
+            raise InvalidScenario(
+                f"{name} writes past the API servers, which etcd rules out", hint="use --store memory"
+            )
+        return self._catalog.get(name)
+
+    def answer(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
+        """Answer an administrator's request. Raises ApiError."""
+        live = self._live
+        identity = live.control.security.authenticator.authenticate(credential, live.wall_s())
+        if MASTERS not in identity.groups:
+            raise ApiError("Forbidden", f'User "{identity.user}" cannot inject faults: that takes the group {MASTERS}')
+        found = re.fullmatch(rf"{PATH}(?:/([0-9]{{1,9}}))?", path)
+        if found is None:
+            raise ApiError("NotFound", "the server could not find the requested resource")
+        if method not in (("DELETE",) if found[1] else ("GET", "POST", "DELETE")):
+            raise ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource")
+        try:
+            return {"faults": live.pump.call(partial(self._act, method, found[1], body))}
+        except InvalidScenario as error:
+            raise ApiError("BadRequest", _reworded(error.message), {"hint": _reworded(error.hint)}) from error
+
+    def _act(self, method: str, number: str | None, body: bytes) -> list[Obj]:
+        if method == "POST":
+            return [self._inject(_order(body))]
+        if method == "GET":
+            return [self._described(*one) for one in self._active.items()]
+        if number and int(number) not in self._active:
+            raise InvalidScenario(f"no fault {number} is active", hint="`kchaos inject --list` shows the numbers")
+        numbers = [int(number)] if number else list(reversed(self._active))
+        return [described for one in numbers if (described := self._undo(one))]
+
+    def _inject(self, order: _Order) -> Obj:
+        cluster = self._live.cluster
+        if cluster is None:
+            raise InvalidScenario("an API server alone takes no faults", hint="start it without --api-only")
+        kind = self._kind_of(order.fault)
+        args = {"target": "cluster", **order.args} if kind.target == "cluster" else order.args
+        step = Step(do=order.fault, args=args)
+        check_now(step, self._system(cluster), cluster.control.store, self._kind_of, self._booted.members)
+        if order.for_s is not None and kind.traits & Trait.AT_ONCE:
+            raise InvalidScenario(f"{kind.name} is over at once", hint="leave out --for")
+        cluster.jobs = _jobs(cluster)
+        nemesis = Nemesis(cluster, self._catalog, (step,), self._later, cluster.recorder.mark)
+        nemesis.fire(0)
+        number, found = next(self._numbers), _Injected(nemesis, 0, self._loop.time())
+        if self._lasts(found):
+            self._active[number] = found
+            if order.for_s is not None:
+                found.until_s = found.since_s + order.for_s
+                self._later(order.for_s, partial(self._undo, number))
+        return self._described(number, found)
+
+    def _later(self, delay_s: float, callback: Any) -> None:
+        self._loop.schedule(self._loop.time() + delay_s, callback, (), None)
+
+    def _system(self, cluster: Cluster) -> System:
+        """Return the system whose targets are valid: the nodes of now. The objects come from the store."""
+        load = self._booted.system.load if self._booted.system is not None else Plan()
+        return System((), cluster.topology, cluster.constants, cluster.assumptions, {}, load=load)
+
+    def _lasts(self, found: _Injected) -> bool:
+        kind = self._catalog.get(found.nemesis.steps[found.index].do)
+        injected = found.nemesis.injected(found.index)
+        return not kind.traits & Trait.AT_ONCE and not all(isinstance(one, Once) for one in injected)
+
+    def _undo(self, number: int) -> Obj | None:
+        found = self._active.pop(number, None)
+        if found is None:
+            return None
+        found.nemesis.undo(found.index)
+        if not self._active and self._live.cluster is not None:
+            self._live.cluster.set_operator_present(True)  # a replay has sent the operator away
+        return self._described(number, found)
+
+    def _described(self, number: int, found: _Injected) -> Obj:
+        step, now_s = found.nemesis.steps[found.index], self._loop.time()
+        line = found.nemesis.report()[found.index]
+        active = number in self._active
+        return {
+            "number": number,
+            "fault": step.do,
+            "args": step.args,
+            "summary": self._catalog.get(step.do).summary,
+            "targets": [] if "why" in line else line.get("targets", [step.args.get("target")]),
+            "why": line.get("why", ""),
+            "active": active,
+            "age_s": round(now_s - found.since_s, 3),
+            "left_s": round(found.until_s - now_s, 3) if active and found.until_s is not None else None,
+            "evidence": line["evidence"],
+        }
+
+
+def _order(body: bytes) -> _Order:
+    try:
+        return msgspec.json.decode(body, type=_Order)
+    except msgspec.ValidationError as error:
+        raise InvalidScenario(f"not a fault: {wrong(error)}") from error
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise InvalidScenario(f"not JSON: {error}") from error
+
+
+def _reworded(text: str) -> str:
+    """Turn a message about a scenario's step into one about a command line."""
+    text = (
+        text.replace("needs args.target", "needs a target")
+        .replace("args.", "")
+        .replace("this scenario", "this cluster")
+    )
+    return re.sub(r"(write for example \w+): ", r"\1=", text)
+
+
+def _jobs(cluster: Cluster) -> dict[str, Obj]:
+    """Return manifests from which the Jobs and CronJobs of now can be created again."""
+    store = cluster.control.store
+    manifests = list(store.table("cronjobs").values())
+    for job in store.table("jobs").values():
+        spec, meta = job["spec"], {key: job["metadata"][key] for key in ("name", "namespace")}
+        if not spec.get("manualSelector"):
+            pod_meta = spec["template"].get("metadata") or {}
+            labels = {key: value for key, value in (pod_meta.get("labels") or {}).items() if key not in _GENERATED}
+            template = {**spec["template"], "metadata": {**pod_meta, "labels": labels}}
+            spec = {**{key: value for key, value in spec.items() if key != "selector"}, "template": template}
+        manifests.append({"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": spec})
+    return {**cluster.jobs, **rerunnable_jobs(manifests)}

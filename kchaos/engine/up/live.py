@@ -1,0 +1,144 @@
+"""A control plane that follows real time for as long as the user likes: its backend, its failures and its memory."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from kchaos.engine.up.backend import ClusterBackend
+from kchaos.engine.up.pump import Pump
+from kchaos.models.api.request import Identity, Request
+from kchaos.models.cluster import Cluster
+from kchaos.models.containers.access import Containers
+from kchaos.models.controlplane import APISERVER, MANAGER, RESTART_S, SCHEDULER, ControlPlane
+from kchaos.models.node.kubelet import Kubelet
+from kchaos.models.security.jwt import Signer
+from kchaos.models.served import api_controllers
+from kchaos.models.served.clock import Clock
+from kchaos.sim.loop import Owner
+
+LOG = logging.getLogger("kchaos.up")
+TIDY_S = 1.0
+COMPACT_S = 300.0
+"""Real seconds between two compactions, each of which keeps this much of the log (--etcd-compaction-interval)."""
+
+
+class Trust(NamedTuple):
+    """What a cluster recognises its clients by, and what they recognise it by."""
+
+    tokens: Mapping[str, Identity]
+    signing_key: bytes
+    ca_pem: str = ""
+
+
+class Live:
+    """``cluster`` is None if there is only an API server. Nothing runs until :meth:`start`."""
+
+    def __init__(
+        self,
+        control: ControlPlane,
+        cluster: Cluster | None,
+        clock: Clock,
+        loop: asyncio.AbstractEventLoop,
+        trust: Trust,
+    ) -> None:
+        self.control = control
+        self.cluster = cluster
+        self.clock = clock
+        self.loop = loop
+        self.pump = Pump(control.world, clock, loop, self._failed)
+        self.chores: list[Callable[[], None]] = []
+        """Called every second, to release memory."""
+        self.signer = Signer(trust.signing_key, clock.real_s)
+        security = control.security
+        security.authenticator.signer = self.signer
+        security.authenticator.static.update(trust.tokens)
+        control.hooks.on_error.append(_log_request)
+        self.containers = Containers(
+            control.store.table,
+            self._kubelet,
+            control.metrics if cluster is not None else None,
+            self.wall_s,
+            self.signer,
+            trust.ca_pem,
+            clock.real_s,
+            soon=self.pump.soon,
+        )
+        if cluster is not None:
+            control.store.subscribe(self.containers.committed)
+            cluster.machines.each_kubelet(lambda kubelet: kubelet.runtime.observers.append(self.containers.observed))
+            self.chores.append(cluster.recorder.entries.clear)
+        self.backend = ClusterBackend(control, self.pump, clock, self.containers)
+        self._timer: asyncio.Handle | None = None
+        self._compacted_at = time.monotonic()
+        self._revision = 0
+
+    def start(self) -> None:
+        """Follow real time from now on."""
+        self.pump.turn()
+        self._tidy()
+
+    def close(self) -> None:
+        """Let the cluster stand still."""
+        self.pump.stop()
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def wall_s(self) -> float:
+        """Return what the cluster's clock shows now, also between two turns of its world."""
+        return self.clock.cluster_s(time.time())
+
+    def _kubelet(self, node: str) -> Kubelet | None:
+        return self.cluster.kubelets[node] if self.cluster is not None and self.cluster.agent_works(node) else None
+
+    # -- failures ------------------------------------------------------------------------------------------------------
+
+    def _failed(self, owner: Owner | None, error: Exception) -> None:
+        """Log a bug in a component, and treat it as that component's crash."""
+        address = owner.name if owner is not None else "the cluster"
+        then = f"it starts again in {RESTART_S:g} s" if owner is not None and self._crash(owner) else "it goes on"
+        LOG.error("%s failed, which is a bug in kchaos; %s. Please report this:", address, then, exc_info=error)
+
+    def _crash(self, owner: Owner) -> bool:
+        control, world = self.control, self.control.world
+        host, _, process = owner.name.partition("/")
+        if owner.crashed:
+            return False
+        if process in (APISERVER, MANAGER, SCHEDULER):
+            return control.exited(host, process)
+        if process == api_controllers.PROCESS:
+            world.crash(owner.name)
+            world.loop.schedule(world.loop.time() + RESTART_S, api_controllers.start_api_controllers, (control,), None)
+            return True
+        if self.cluster is not None and host in self.cluster.kubelets:
+            self.cluster.machines.crash(host, RESTART_S)
+            return True
+        return False
+
+    # -- memory --------------------------------------------------------------------------------------------------------
+
+    def _tidy(self) -> None:
+        self._timer = self.loop.call_later(TIDY_S, self._tidy)
+        for chore in self.chores:
+            chore()
+        if time.monotonic() - self._compacted_at >= COMPACT_S:
+            self.compact()
+
+    def compact(self) -> None:
+        """Forget dead timers and processes, and the part of the store's log that was there at the last call."""
+        world, store = self.control.world, self.control.store
+        self._compacted_at = time.monotonic()
+        world.loop.drop_dead_timers()
+        world.forget_replaced()
+        running = [
+            api for host, api in self.control.apis.items() if not world.processes[f"{host}/{APISERVER}"].owner.crashed
+        ]
+        store.compact(min([self._revision, *(api.cache.applied for api in running)]))
+        self._revision = store.revision
+
+
+def _log_request(request: Request, error: Exception) -> None:
+    LOG.error("%s failed, which is a bug in kchaos. Please report this:", request.describe(), exc_info=error)

@@ -1,0 +1,50 @@
+"""The options of `kchaos up`, and what it tells its caller."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from kchaos.engine.on_etcd.options import EtcdOptions
+from kchaos.engine.up.application import Application
+from kchaos.models.api.request import Identity
+
+
+class UpOptions(NamedTuple):
+    """Options that are known to fit together."""
+
+    application: Application | None
+    """None for an API server alone, and for a replay."""
+    has_inputs: bool = False
+    """Whether files or settings were given, which then replace those of a saved cluster."""
+    layout: Mapping[str, str] = {}
+    """The options that were given to choose the nodes, by flag."""
+    namespace: str = "default"
+    speed: float = 1.0
+    state: Path | None = None
+    replay: Path | None = None
+    etcd: EtcdOptions | None = None
+    address: str = "127.0.0.1"
+    port: int | None = None
+    kubeconfig: Path | None = None
+    tokens: Mapping[str, Identity] = {}
+
+
+class Ready(NamedTuple):
+    """A cluster that serves."""
+
+    url: str
+    kubeconfig: Path
+    nodes: tuple[str, ...]
+    restored: bool
+    applied: int
+    moment: str
+    """Where a replay has stopped, in words."""
+
+
+class Listener(NamedTuple):
+    """Gets the news of a start."""
+
+    ready: Callable[[Ready], None]
+    warn: Callable[[str], None]

@@ -1,0 +1,99 @@
+"""Finds a running `kchaos up` by its kubeconfig, and talks to its endpoint for faults.
+
+It uses only the cluster named ``kchaos``, whatever the current context is, and only with that cluster's own authority.
+So a real cluster in the same kubeconfig is never contacted.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import ssl
+import tempfile
+from http.client import HTTPException, HTTPSConnection
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from kchaos.engine.up.kubeconfig import NAME, entries, read, running
+from kchaos.errors import HarnessError, InvalidScenario, Location
+
+PATH = "/kchaos/faults"
+TIMEOUT_S = 60.0
+_WRITTEN = "give the file that `kchaos up` has written"
+
+
+class Remote:
+    """The cluster of one kubeconfig. Raises InvalidScenario if that lacks the entries of `kchaos up`."""
+
+    def __init__(self, file: Path, config: dict[str, Any]) -> None:
+        self._file = file
+        try:
+            cluster, user = entries(config, "cluster")[NAME], entries(config, "user")[NAME]
+            self._url = str(cluster["server"])
+            parts = urlsplit(self._url)
+            self._connection = HTTPSConnection(
+                parts.hostname or "", parts.port, timeout=TIMEOUT_S, context=_context(cluster, user)
+            )
+        except (KeyError, TypeError, ValueError, ssl.SSLError, HTTPException) as error:
+            text = f"it has no cluster and user named {NAME} with their address and certificates"
+            raise InvalidScenario(text, location=Location(str(file)), hint=_WRITTEN) from error
+
+    def faults(self, method: str, below: str = "", order: dict[str, Any] | None = None) -> list[dict[str, Any]]:
+        """Send a request, and return the faults in the answer. Raises InvalidScenario if it is refused."""
+        try:
+            body = json.dumps(order) if order is not None else None
+            self._connection.request(method, PATH + below, body, {"Content-Type": "application/json"})
+            response = self._connection.getresponse()
+            answer = json.loads(response.read())
+        except ssl.SSLError as error:
+            raise HarnessError(f"{self._url} is not the cluster of {self._file}: {_WRITTEN}") from error
+        except (OSError, HTTPException, ValueError) as error:
+            why = getattr(error, "strerror", None) or error
+            raise HarnessError(
+                f"can't reach {self._url} ({why}), as {self._file} names it: start `kchaos up`"
+            ) from error
+        finally:
+            self._connection.close()
+        answer = answer if isinstance(answer, dict) else {}
+        if response.status == 200 and isinstance(answer.get("faults"), list):
+            return list(answer["faults"])
+        if response.status == 400:
+            raise InvalidScenario(str(answer.get("message")), hint=answer.get("details", {}).get("hint", ""))
+        raise HarnessError(f"{self._url} takes no faults: {answer.get('message') or response.reason}")
+
+
+def _context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
+    with tempfile.TemporaryDirectory() as folder:  # ``ssl`` reads keys only from files
+        path = Path(folder, "client.pem")
+        path.write_bytes(base64.b64decode(user["client-certificate-data"]) + base64.b64decode(user["client-key-data"]))
+        context.load_cert_chain(path)
+    return context
+
+
+def connect(given: Path | None) -> Remote:
+    """Return the cluster of the given file, else of $KUBECONFIG, else the one that runs. Raises InvalidScenario."""
+    if given is not None:
+        return Remote(given, _read(given))
+    for file in map(Path, filter(None, os.environ.get("KUBECONFIG", "").split(os.pathsep))):
+        if file.is_file() and NAME in entries(config := _read(file), "cluster"):
+            return Remote(file, config)
+    found = running()
+    if not found:
+        hint = "start `kchaos up`, or name its kubeconfig with --kubeconfig or KUBECONFIG"
+        raise InvalidScenario("no cluster of kchaos was found", hint=hint)
+    if len(found) > 1:
+        hint = f"choose with --kubeconfig or KUBECONFIG: {', '.join(map(str, found))}"
+        raise InvalidScenario(f"{len(found)} clusters are running", hint=hint)
+    return Remote(found[0], _read(found[0]))
+
+
+def _read(file: Path) -> dict[str, Any]:
+    try:
+        return read(file)
+    except OSError as error:
+        text = f"can't read the kubeconfig: {error.strerror}"
+        raise InvalidScenario(text, location=Location(str(file)), hint=_WRITTEN) from error

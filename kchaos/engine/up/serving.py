@@ -1,0 +1,195 @@
+"""`kchaos up` from start to end: claims port, folder and kubeconfig, builds the cluster, serves it, and cleans up."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import secrets
+import socket
+from contextlib import ExitStack, closing, suppress
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from kchaos.engine.support.signals import cancel_on_signal, handling_signals
+from kchaos.engine.up import kubeconfig, state
+from kchaos.engine.up.application import Application
+from kchaos.engine.up.boot import Booted, boot_api_only, boot_in_memory
+from kchaos.engine.up.listener import listen, names_of
+from kchaos.engine.up.live import Live, Trust
+from kchaos.engine.up.options import Listener, Ready, UpOptions
+from kchaos.engine.up.saver import Saver
+from kchaos.errors import InvalidScenario, Location
+from kchaos.models.api.tree import Obj
+from kchaos.models.image import Image
+from kchaos.models.served.cluster import ServedCluster
+from kchaos.server import pki
+from kchaos.server.serve import new_loop, start
+
+if TYPE_CHECKING:
+    from kchaos.engine.up.faults import Faults
+
+READY_WITHIN_S = 30.0
+"""On the cluster's clock. A saved cluster may be unable to become ready, and is served all the same."""
+POLL_S = 0.002
+
+
+def up(options: UpOptions, listener: Listener) -> NoReturn:
+    """Serve a cluster until a signal comes, and raise that signal's KeyboardInterrupt. Raises KchaosError."""
+    with ExitStack() as outermost, ExitStack() as stack:
+        run = _Run(options, listener, stack)
+        outermost.enter_context(handling_signals([]))  # a second Ctrl-C must not cut the cleaning short
+        raise run.live.loop.run_until_complete(run.serve())
+
+
+class _Run:
+    """One start. What must be undone is on ``stack``."""
+
+    def __init__(self, options: UpOptions, listener: Listener, stack: ExitStack) -> None:
+        self._options, self._listener, self._stack = options, listener, stack
+        self._folder = stack.enter_context(state.opened(options.state)) if options.state is not None else None
+        self._saved = self._folder.saved if self._folder is not None else None
+        self._application, self._image = self._restored()
+        self._socket = stack.enter_context(self._listen())
+        self._port: int = self._socket.getsockname()[1]
+        self._url, names = names_of(self._socket)
+        self._kubeconfig = stack.enter_context(kubeconfig.claimed(options.kubeconfig))
+        self._pki = self._certificates(names)
+        self._key = self._saved.signing_key if self._saved is not None else secrets.token_bytes(32)
+        self._booted = booted = self._boot()
+        loop = booted.loop or stack.enter_context(closing(new_loop()))
+        self.live = Live(
+            booted.control, booted.cluster, booted.clock, loop, Trust(options.tokens, self._key, self._pki.ca_cert)
+        )
+        self._served = self._extend()
+        booted.attach(self.live)
+        self._faults: Faults | None = None
+
+    def _restored(self) -> tuple[Application | None, Image | None]:
+        given, saved, folder = self._options.application, self._saved, self._folder
+        if saved is None or folder is None:
+            return given, None
+        _check_fits(self._options, saved, Location(str(folder.path)))
+        if given is not None and saved.topology is not None:
+            if saved.inputs is not None and not self._options.has_inputs:
+                from kchaos.engine.simulation.system import build
+
+                try:
+                    given = Application.of(build({"nodes": []}, saved.inputs))
+                except InvalidScenario as error:
+                    raise folder.damaged(error.message) from error
+            given = given._replace(topology=saved.topology)
+        try:
+            return given, state.image_of(saved, given)
+        except ValueError as error:
+            raise folder.damaged(str(error)) from error
+
+    def _listen(self) -> socket.socket:
+        if self._options.port is None and self._saved is not None:
+            return listen(self._options.address, self._saved.port, kept=True)
+        return listen(self._options.address, self._options.port or 0, kept=False)
+
+    def _certificates(self, names: list[str]) -> pki.Pki:
+        if self._folder is None:
+            return pki.make_pki(names)
+        try:
+            return pki.stored_pki(self._folder.path, names)
+        except ValueError as error:
+            raise InvalidScenario(str(error)) from error
+        except OSError as error:
+            why, where = f"can't keep a cluster here: {error.strerror}", Location(str(self._folder.path))
+            raise InvalidScenario(why, location=where, hint="give --state a folder that you can write to") from error
+
+    def _boot(self) -> Booted:
+        options, application = self._options, self._application
+        if options.replay is not None:
+            from kchaos.engine.up.replay import boot_replay
+
+            return boot_replay(options.replay, self._port, options.speed, self._stack)
+        if application is None:
+            return boot_api_only(self._port, self._image, options.speed, self._stack)
+        if options.etcd is None:
+            return boot_in_memory(application, self._port, self._image, options.speed, self._stack)
+        from kchaos.engine.up.etcd import boot_on_etcd
+
+        return boot_on_etcd(application, self._port, self._image, options.etcd, self._stack)
+
+    def _extend(self) -> ServedCluster | None:
+        if self.live.cluster is None:
+            return None
+        # Where there are files, the classes that they need are among the objects to apply.
+        default_class = self._saved is None and (self._application is None or self._application.system is None)
+        return ServedCluster(self.live.cluster, self.live.signer, self._pki.ca_cert, self._port, default_class)
+
+    async def serve(self) -> KeyboardInterrupt:
+        """Serve until a signal comes, and return it."""
+        task = asyncio.current_task()
+        assert task is not None
+        with cancel_on_signal(task) as received, suppress(asyncio.CancelledError), closing(self.live):
+            self.live.start()
+            await self._until_ready()
+            applied = await self._apply()
+            saver = self._saver()
+            server = await start(self.live.backend, self._socket, self._pki, self._route)
+            try:
+                self._announce(applied)
+                gc.freeze()  # what exists by now stays, and need not be looked at again
+                await (saver.run() if saver is not None else asyncio.Event().wait())
+            finally:
+                await server.close()
+        return received[0]
+
+    async def _until_ready(self) -> None:
+        world = self.live.control.world
+        until_s = world.loop.time() + READY_WITHIN_S
+        while self._served is not None and not self._booted.moment and not self._served.ready:
+            if world.loop.time() > until_s:
+                self._listener.warn("not all nodes and controllers are ready; `kubectl get nodes,events` may say why")
+                return
+            await asyncio.sleep(POLL_S)
+
+    async def _apply(self) -> int:
+        if self._application is None or self._application.system is None:
+            return 0
+        from kchaos.engine.up.apply import Applier
+
+        applier = Applier(self.live, self._options.namespace, self._listener.warn)
+        return await applier.install(self._application, around=self._saved is None or self._options.has_inputs)
+
+    def _saver(self) -> Saver | None:
+        if self._folder is None:
+            return None
+        system = self._application.system if self._application is not None else None
+        base = state.Saved(
+            port=self._port,
+            signing_key=self._key,
+            layout=self._saved.layout if self._saved is not None else dict(self._options.layout),
+            topology=None,
+            inputs=dict(system.inputs) if system is not None else None,
+        )
+        saver = self._stack.enter_context(closing(Saver(self._folder, self.live, base)))
+        saver.save(final=False)
+        return saver
+
+    def _announce(self, applied: int) -> None:
+        found = self._kubeconfig
+        found.write(pki.kubeconfig(self._pki, self._url, kubeconfig.NAME))
+        found.keep = self._folder is not None and self._options.kubeconfig is not None
+        nodes = tuple(self.live.cluster.node_names()) if self.live.cluster is not None else ()
+        self._listener.ready(Ready(self._url, found.path, nodes, self._saved is not None, applied, self._booted.moment))
+
+    async def _route(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
+        if self._faults is None:
+            from kchaos.engine.up.faults import Faults  # the catalog takes long to import
+
+            self._faults = Faults(self.live, self._booted)
+        return self._faults.answer(method, path, credential, body)
+
+
+def _check_fits(options: UpOptions, saved: state.Saved, where: Location) -> None:
+    if (saved.topology is None) != (options.application is None):
+        what, hint = ("an API server alone", "add") if saved.topology is None else ("a cluster with nodes", "leave out")
+        raise InvalidScenario(f"this folder holds {what}", location=where, hint=f"{hint} --api-only, or use another")
+    for flag, value in options.layout.items():
+        if saved.layout.get(flag) != value:
+            was = f"with {flag} {saved.layout[flag]}" if flag in saved.layout else f"without {flag}"
+            hint = f"leave out {flag}, or give --state another folder"
+            raise InvalidScenario(f"the saved cluster keeps its nodes, and was made {was}", location=where, hint=hint)

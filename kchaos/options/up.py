@@ -1,0 +1,80 @@
+"""Declares `kchaos up` and `kchaos inject`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kchaos.options.application import CHART, LAYOUT, NAMESPACE, together
+from kchaos.options.shared import BACKENDS, MEMBERS, PATH, binary_option, image_option
+
+
+@click.command()
+@click.argument("paths", nargs=-1, metavar="[FILE...]")
+@click.option("--nodes", type=click.IntRange(1, 5000), help="Number of worker nodes. Default: 3.")
+@together(*LAYOUT)
+@click.option("--config", type=PATH, help="How containers behave. Default: kchaos.yaml here or beside the input.")
+@together(NAMESPACE, *CHART)
+@click.option("--speed", type=float, default=1.0, metavar="1..60", help="Shorten all waits by this. Default: 1.")
+@click.option("--state", type=PATH, metavar="DIR", help="Keep the cluster in this folder, and go on from there.")
+@click.option("--replay", type=PATH, metavar="FILE", help="Start in the moment of a saved scenario's finding.")
+@click.option(
+    "--store",
+    type=click.Choice(["memory", "etcd"]),
+    default="memory",
+    show_default=True,
+    help="etcd: three API servers on a real etcd.",
+)
+@click.option("--backend", type=BACKENDS, help="With --store etcd: how to run the members. Default: process.")
+@click.option("--members", type=MEMBERS, help="With --store etcd: members of the cluster. Default: 3.")
+@binary_option
+@image_option
+@click.option("--port", type=click.IntRange(0, 65535), help="Default: a free one, or the one that --state has kept.")
+@click.option("--address", default="127.0.0.1", show_default=True, metavar="IP", help="Where to listen.")
+@click.option("--kubeconfig", type=PATH, metavar="FILE", help="Where to write it. Default: in a temporary folder.")
+@click.option("--token-file", type=PATH, metavar="FILE", help='More users, a line each: token,user,uid,"group,group".')
+@click.option("--api-only", is_flag=True, help="An API server alone: no nodes, no scheduler, no controllers.")
+@click.option("--json", "as_json", is_flag=True, help='When ready, print one line: {"url", "kubeconfig"}.')
+def up(paths: tuple[str, ...], **options: Any) -> int:
+    """Serve a simulated cluster to kubectl, helm and any other client, until Ctrl-C.
+
+    FILE is applied at the start: a file, a folder, a chart, a kustomization, a glob, or - for standard input.
+
+    \b
+    Exit codes: 130 after Ctrl-C, 143 after SIGTERM, 2 wrong usage, 4 kchaos could not run.
+    """
+    from kchaos.commands.up import up as do
+
+    return do(paths, options)
+
+
+@click.command()
+@click.argument("words", nargs=-1, metavar="FAULT TARGET [KEY=VALUE]...")
+@click.option("--for", "duration", metavar="TIME", help="Undo it after this time on the cluster's clock, such as 30s.")
+@click.option("--list", "listing", is_flag=True, help="List the active faults.")
+@click.option("--undo", metavar="NUMBER|all", help="End one active fault, or all.")
+@click.option("--kubeconfig", type=PATH, metavar="FILE", help="Default: $KUBECONFIG, or where `kchaos up` writes it.")
+@click.option("--json", "as_json", is_flag=True, help='Print {"faults": [...]}.')
+def inject(
+    words: tuple[str, ...],
+    duration: str | None,
+    listing: bool,
+    undo: str | None,
+    kubeconfig: Path | None,
+    as_json: bool,
+) -> int:
+    """Inject a fault into the cluster of `kchaos up`. `kchaos faults` lists them.
+
+    \b
+      kchaos inject node-power-loss node-2
+      kchaos inject network-delay node-1 --for 2m
+      kchaos inject --undo all
+
+    \b
+    Exit codes: 0 done, 2 wrong usage, 3 the target matches nothing now, 4 the cluster can't be reached.
+    """
+    from kchaos.commands.inject import inject as do
+
+    return do(words, duration, listing, undo, kubeconfig, as_json)
