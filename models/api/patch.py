@@ -17,6 +17,8 @@ from kchaos.models.api.tree import Obj
 
 MAX_OPERATIONS = 10_000
 MAX_COPIED_BYTES = 3 * 1024 * 1024
+MAX_DEPTH = 128
+"""Of any object. Only a JSON patch can make one that is deeper than the bodies it came from."""
 _MAP = "map[string]interface {}"
 _is_index = re.compile(r"[+-]?[0-9]{1,18}").fullmatch
 
@@ -107,9 +109,25 @@ def json_patch(obj: Any, operations: Any) -> Any:
         why = f"The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {len(operations)}"
         raise ApiError("RequestEntityTooLarge", f"Request entity too large: {why}", code=413)
     document = _Document(obj)
-    for operation in operations:
-        document.operate(operation or {})
+    too_deep = f"the patched object is nested more than {MAX_DEPTH} levels deep"
+    try:
+        for operation in operations:
+            document.operate(operation or {})
+    except RecursionError as error:
+        raise bad_request(too_deep) from error
+    if _too_deep(document.root):
+        raise bad_request(too_deep)
     return document.root
+
+
+def _too_deep(tree: Any) -> bool:
+    level = [tree]
+    for _ in range(MAX_DEPTH):
+        inside = (one for parent in level for one in (parent.values() if isinstance(parent, dict) else parent))
+        level = [one for one in inside if isinstance(one, dict | list)]
+        if not level:
+            return False
+    return True
 
 
 class _Document:

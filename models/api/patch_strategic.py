@@ -41,7 +41,7 @@ class StrategicMerge:
                 raise _unknown_directive(patch)
             return {name: one for name, one in patch.items() if name != _PATCH} if patch[_PATCH] == "replace" else {}
         out = _retained(old, patch) if _RETAIN in patch else dict(old)
-        ordered = [self._set_order(out, patch, name, go_type) for name in patch if name.startswith(_ORDER)]
+        ordered = {self._set_order(out, patch, name, go_type) for name in patch if name.startswith(_ORDER)}
         for name, value in patch.items():
             if name in ordered or name == _RETAIN or name.startswith(_ORDER):
                 continue

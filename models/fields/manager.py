@@ -80,6 +80,8 @@ class FieldManager:
         self._convert = convert
         self._comparer = Comparer() if self._definition is None else Comparer(same_json)
         self._shapes: dict[str, Shape] = {}
+        self._latest: tuple[Fields, Fields, Fields] = (None, None, None)
+        """What the last update changed, could change, and came to own. Writes of one form come in long runs."""
 
     def update(self, old: Obj | None, new: Obj, manager: str, now: str) -> Obj:
         """Return ``new`` with ``manager`` as the owner of all that differs from ``old``.
@@ -128,12 +130,15 @@ class FieldManager:
             return stored
 
     def _updated(self, old: Obj, new: Obj, entries: list[Obj], manager: str, now: str) -> list[Obj]:
-        changed, removed = self._change(old, new, self._version)
+        differing, removed = self._comparer.compare(self._shape, old, new)
+        if differing is not self._latest[0]:
+            changed = self._writable(differing, self._version)
+            self._latest = (differing, changed, difference(changed, _NEVER_OWNED))
+        _, changed, taken = self._latest
         if entries:
             if self._definition is not None:
                 entries = self._reconciled(entries)
-            entries = self._released(entries, old, new, (changed, removed))[0]
-        taken = difference(changed, _NEVER_OWNED)
+            entries = self._released(entries, old, new, (changed, self._writable(removed, self._version)))[0]
         if taken is None:
             return capped(entries)
         me = (manager, UPDATE, self._version, self._subresource)
@@ -148,7 +153,7 @@ class FieldManager:
 
     def _change(self, old: Obj, new: Obj, version: str) -> Change:
         changed, removed = self._comparer.compare(self._shape_in(version), old, new)
-        return self._writable(changed, version), removed and self._writable(removed, version)
+        return self._writable(changed, version), self._writable(removed, version)
 
     def _writable(self, fields: Fields, version: str) -> Fields:
         if self._only is not None:
@@ -267,7 +272,7 @@ class FieldManager:
         head = {"apiVersion": self._version, "kind": self._kind}
         return normalise(head) if self._definition is None else head
 
-    @property
+    @cached_property
     def _shape(self) -> Shape:
         return self._shape_in(self._version)
 

@@ -30,7 +30,7 @@ def to_parent(parent: Obj, scale: Obj, kind: Kind) -> Obj:
         if one["apiVersion"] not in places:
             continue
         rest = difference(fields_of(one), places[one["apiVersion"]])
-        if rest is fields_of(one) or of_scale.pop(identity(one), None):
+        if rest is fields_of(one) or of_scale.pop(identity(one), None) is not None:
             out[identity(one)] = one
         elif rest is not None:
             out[identity(one)] = {**one, "fieldsV1": rest}

@@ -51,7 +51,7 @@ def _service(obj: Obj, now_s: float) -> Cells:
 
 
 def _endpoints(obj: Obj, now_s: float) -> Cells:
-    found = []
+    found: list[str] = []
     for subset in items(obj, "subsets"):
         ips = [one["ip"] for one in items(subset, "addresses")]
         hosts = [f"[{ip}]" if ":" in ip else ip for ip in ips]

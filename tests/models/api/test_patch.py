@@ -84,6 +84,16 @@ def test_operations_and_copies_are_limited():
     assert "exceeding the limit 3145728" in caught.value.why
 
 
+@pytest.mark.parametrize("last", ["move", "copy"])
+def test_a_patch_cannot_nest_an_object_without_end(last):
+    wrap = [
+        {"op": "add", "path": "/b", "value": {}},
+        {"op": "move", "from": "/a", "path": "/b/a"},
+        {"op": "move", "from": "/b", "path": "/a"},
+    ]
+    assert refusal(json_patch, DOC, [*wrap * 3000, {"op": last, "from": "/a", "path": "/c"}])[0] == 400
+
+
 def test_field_validation_looks_at_the_patch():
     assert check_patch("json", [{"op": "add", "foo": 1}]) == ['json patch unknown field "[0].foo"']
     assert refusal(check_patch, "json", [{"op": 1}]) == (

@@ -34,7 +34,7 @@ def test_a_create_owns_all_but_what_go_always_writes():
 def test_objects_of_one_form_share_their_fields():
     manager = FieldManager(builtin("Pod"))
     one, other = (manager.update(None, pod(name), "m", T0)["metadata"]["managedFields"][0] for name in "ab")
-    assert one["fieldsV1"]["f:spec"] is other["fieldsV1"]["f:spec"]
+    assert one["fieldsV1"] is other["fieldsV1"]
 
 
 def test_an_update_takes_what_it_changes_and_releases_what_it_removes():
