@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import zlib
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from itertools import chain
 from typing import Any
 
 import msgspec
@@ -115,10 +116,14 @@ async def send_object(exchange: Exchange, code: int, form: Form, obj: Obj) -> No
 
 
 async def send_list(exchange: Exchange, form: Form, shell: Obj, key: str, slices: Iterator[list[Obj]]) -> None:
-    """Answer with ``shell``, and under its ``key`` the items of all slices. Others are served between two slices."""
-    pretty = wants_pretty(exchange, form)
+    """Answer with ``shell``, and under its ``key`` the items of any slices. Others are served between two slices."""
+    first = next(slices, None)
+    if first is None:
+        await send_object(exchange, 200, form, shell)
+        return
+    slices = chain((first,), slices)
     if form.media_type == JSON:
-        await _send_pieces(exchange, 200, JSON, _json_pieces(shell, key, slices, pretty))
+        await _send_pieces(exchange, 200, JSON, _json_pieces(shell, key, slices, wants_pretty(exchange, form)))
         return
     items = [item async for items in _in_turns(slices) for item in items]
     whole = {**shell, key: items}
@@ -130,18 +135,18 @@ async def send_list(exchange: Exchange, form: Form, shell: Obj, key: str, slices
 
 
 def _json_pieces(shell: Obj, key: str, slices: Iterator[list[Obj]], pretty: bool) -> Iterator[bytes]:
-    start, _, end = encode({**shell, key: []}, JSON, pretty).rpartition(b"[]")
+    others = {name: value for name, value in shell.items() if name != key}
+    start, _, end = encode({**others, key: []}, JSON, pretty).rpartition(b"[]")
     yield start + b"["
     separator = b""
     for items in slices:
-        if items:
-            data = to_json(items)
-            if pretty:
-                yield separator + msgspec.json.format(data, indent=2)[1:-2].replace(b"\n", b"\n  ")
-            else:
-                yield separator + data[1:-1]
-            separator = b","
-    yield (b"\n  ]" if pretty and separator else b"]") + end
+        data = to_json(items)
+        if pretty:
+            yield separator + msgspec.json.format(data, indent=2)[1:-2].replace(b"\n", b"\n  ")
+        else:
+            yield separator + data[1:-1]
+        separator = b","
+    yield (b"\n  ]" if pretty else b"]") + end
 
 
 async def _in_turns(slices: Iterator[list[Obj]]) -> AsyncIterator[list[Obj]]:

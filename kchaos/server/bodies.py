@@ -29,6 +29,7 @@ _CONTENT_TYPE = re.compile(r'\s*([^\s;]+)\s*(?:;\s*[^\s;="]+\s*=\s*(?:[^\s;"]+|"
 _NO_KIND = "couldn't get version/kind; json parse error: "
 _TYPE_META = 'struct { APIVersion string "json:\\"apiVersion,omitempty\\""; Kind string "json:\\"kind,omitempty\\"" }'
 _JSON_TYPES = {dict: "object", list: "array", str: "string", bool: "bool", int: "number", float: "number"}
+_LONG_INTEGER = re.compile(rb"[0-9]{19}")
 _SHOWN_BYTES = 30
 
 
@@ -57,6 +58,8 @@ def read_object(exchange: Exchange, api_version: str, kind: str, custom: bool, o
             raise ReadError(f"unexpected GroupVersion string: {version}")
         if custom and not tree.get("kind"):
             raise ReadError(f"Object 'Kind' is missing in '{data.decode(errors='replace')}'")
+        if custom and _LONG_INTEGER.search(data):
+            tree = _within_int64(tree)
     except NumberError as error:
         version = api_version.rpartition("/")[2]
         return ApiError("BadRequest", f'{kind} in version "{version}" cannot be handled as a {kind}: {error}')
@@ -168,6 +171,15 @@ def _read_yaml(data: bytes, options: Obj) -> Any:
         if duplicates:
             options["duplicates"] = ["\n  ".join(("yaml: unmarshal errors:", *duplicates))]
     return tree
+
+
+def _within_int64(value: Any) -> Any:
+    """Return a tree whose larger integers are floats, as they are in an object that has no Go type."""
+    if isinstance(value, dict):
+        return {key: _within_int64(one) for key, one in value.items()}
+    if isinstance(value, list):
+        return [_within_int64(one) for one in value]
+    return float(value) if isinstance(value, int) and not -(2**63) <= value < 2**63 else value
 
 
 def _summary(data: bytes) -> str:

@@ -39,19 +39,18 @@ def convert(kind: Kind, form: Form, obj: Obj, include: str, headers: bool = True
 
 
 def convert_list(kind: Kind, form: Form, listed: Obj, include: str) -> tuple[Obj, str, Iterator[list[Obj]]]:
-    """Return a list in a form: without its items, their key, and the items in slices. Raises 406."""
+    """Return a list in a form: as it is when empty, the key of its items, and these in slices. Raises 406."""
     if form.kind == METADATA:
         problem = f"the requested object is a list ({_go_type(kind, listed['kind'], True)})"
         raise ApiError("NotAcceptable", f"you requested {METADATA}, but {problem}", code=406)
     items = listed["items"] or []
     slices = (items[at : at + SLICE] for at in range(0, len(items), SLICE))
-    shell = {name: value for name, value in listed.items() if name != "items"}
+    shell = {**listed, "items": []}
     if form.kind == TABLE:
-        table = _table(kind, form, {**shell, "items": []}, include, True)
-        del table["rows"]
+        table = _table(kind, form, shell, include, True)
         return table, "rows", (_table(kind, form, {**shell, "items": some}, include, False)["rows"] for some in slices)
     if form.kind == METADATA_LIST:
-        shell = {"kind": METADATA_LIST, "apiVersion": form.api_version, "metadata": listed["metadata"]}
+        shell = {"kind": METADATA_LIST, "apiVersion": form.api_version, "metadata": listed["metadata"], "items": None}
         return shell, "items", ([_metadata(form, one) for one in some] for some in slices)
     return shell, "items", slices if kind.definition is not None else (list(map(_untyped, some)) for some in slices)
 
@@ -64,16 +63,15 @@ def _untyped(obj: Obj) -> Obj:
 
 
 def _metadata(form: Form, obj: Obj) -> Obj:
-    return {"kind": METADATA, "apiVersion": form.api_version, "metadata": obj.get("metadata") or {}}
+    from kchaos.models.tables.table import as_metadata
+
+    return as_metadata(obj, form.api_version)
 
 
 def _table(kind: Kind, form: Form, obj: Obj, include: str, headers: bool) -> Obj:
     from kchaos.models.tables.table import as_table
 
-    table = {**as_table(kind, obj, time.time(), include, headers), "apiVersion": form.api_version}
-    if include == "Metadata" and form.api_version != "meta.k8s.io/v1":
-        table["rows"] = [{**row, "object": _metadata(form, row["object"])} for row in table["rows"]]
-    return table
+    return as_table(kind, obj, time.time(), include, headers, form.api_version)
 
 
 def _go_type(kind: Kind, name: str, is_list: bool) -> str:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from kchaos.models.api.patch import MAX_DEPTH
+
 BODY_BYTES = 3 * 1024 * 1024
-DEPTH = 128
+DEPTH = MAX_DEPTH
 """Levels of nesting in a body. Kubernetes takes 10,000, but Python's stack does not."""
 
 

@@ -22,6 +22,7 @@ PLAIN: frozenset[tuple[str, str]] = frozenset()
 OF_OBJECTS = frozenset(
     (f"meta.k8s.io/{version}", kind) for version in ("v1", "v1beta1") for kind in (TABLE, METADATA, METADATA_LIST)
 )
+OF_METADATA = frozenset(one for one in OF_OBJECTS if one[1] != TABLE)
 OF_DISCOVERY = frozenset({("apidiscovery.k8s.io/v2", AGGREGATED)})
 """The conversions that an endpoint offers, as (apiVersion, kind)."""
 _CACHED_CHARACTERS = 1000

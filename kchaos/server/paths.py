@@ -12,7 +12,7 @@ import sys
 from collections.abc import Sequence
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.containers.metrics import METRICS_KINDS
+from kchaos.models.openapi.builtin import metrics_kinds
 from kchaos.models.openapi.discovery import discovery
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.security.tokens import openid_document
@@ -78,15 +78,16 @@ class Paths:
 
     def _kinds(self) -> tuple[Kind, ...]:
         kinds = self._backend.catalog.kinds()
-        return kinds + METRICS_KINDS if self._backend.containers.has_metrics else kinds
+        return kinds + metrics_kinds() if self._backend.containers.has_metrics else kinds
 
     async def _discovery(self, exchange: Exchange, path: str) -> None:
         parts = path.split("/")[1:]
         form = negotiate(exchange.headers.get("accept", ""), OF_DISCOVERY if len(parts) == 1 else PLAIN)
         aggregated = form is not None and form.kind == AGGREGATED
-        document = discovery(path, self._kinds(), aggregated, self._address)
+        services = list(self._backend.catalog.api_services())
+        document = discovery(path, self._kinds(), aggregated, self._address, services)
         if document is None:
-            raise unknown_path(exchange.path)
+            raise unknown_path(exchange.path, services)
         if parts[0] == "api" or (len(parts) == 3 and parts[1] in builtin_groups()):
             _check_route(exchange, MEDIA_TYPES)
         if form is None:

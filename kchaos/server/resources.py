@@ -7,7 +7,7 @@ from typing import Any
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj
-from kchaos.models.containers.metrics import METRICS_KINDS
+from kchaos.models.openapi.builtin import metrics_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.server.answers import add_warnings, send_list, send_object
 from kchaos.server.backend import Backend
@@ -17,6 +17,7 @@ from kchaos.server.conversions import convert, convert_list, included_object
 from kchaos.server.exchange import Exchange
 from kchaos.server.negotiation import (
     MEDIA_TYPES,
+    OF_METADATA,
     OF_OBJECTS,
     STREAM_TYPES,
     YAML,
@@ -25,7 +26,7 @@ from kchaos.server.negotiation import (
     not_acceptable,
     route_refusal,
 )
-from kchaos.server.routes import CONNECTING, Route, name_refusal, refusal
+from kchaos.server.routes import CONNECTING, Route, name_refusal, refusal, unknown_path
 from kchaos.server.watches import Watches
 
 _STREAMS = frozenset({"log", "exec", "attach", "portforward"})
@@ -49,11 +50,13 @@ class Resources:
         options = _options(exchange, route)
         kind = self._backend.catalog.find(route.group, route.version, route.plural)
         measured = kind is None and (kind := self._metrics_kind(route)) is not None
+        if kind is None:
+            await self._authorise(caller, route, options)
+            raise unknown_path(exchange.path, self._backend.catalog.api_services())
         form = refusal(route, exchange.method, exchange.path, kind) or _form(exchange, route, kind, measured)
         if isinstance(form, ApiError):
             await self._authorise(caller, route, options)
             raise form
-        assert kind is not None
         if measured:
             await self._authorise(caller, route, options)
             result = self._backend.containers.metrics(route.plural, route.namespace, route.name, exchange.query)
@@ -88,7 +91,7 @@ class Resources:
             await send_object(exchange, options["reply"].get("code", 200), form, result)
 
     def _metrics_kind(self, route: Route) -> Kind | None:
-        for kind in METRICS_KINDS:
+        for kind in metrics_kinds():
             resource = kind.resource
             if (resource.group, resource.version, resource.plural) == (route.group, route.version, route.plural):
                 return kind if self._backend.containers.has_metrics else None
@@ -117,9 +120,8 @@ def _options(exchange: Exchange, route: Route) -> Obj:
     return options
 
 
-def _form(exchange: Exchange, route: Route, kind: Kind | None, measured: bool) -> Form | ApiError:
+def _form(exchange: Exchange, route: Route, kind: Kind, measured: bool) -> Form | ApiError:
     """Return the form of the answer, or why there can be none."""
-    assert kind is not None
     if route.subresource in CONNECTING:
         return Form()
     accept, builtin = exchange.headers.get("accept", ""), kind.definition is None
@@ -127,7 +129,8 @@ def _form(exchange: Exchange, route: Route, kind: Kind | None, measured: bool) -
         return route_refusal(accept, ("text/plain", *MEDIA_TYPES)) or Form()
     if builtin and (refused := route_refusal(accept, _OF_LISTS if route.verb in ("list", "watch") else MEDIA_TYPES)):
         return refused
-    form = negotiate(accept, OF_OBJECTS, builtin and not measured)
+    has_table = "list" in kind.verbs and route.subresource in ("", "status", "scale")
+    form = negotiate(accept, OF_OBJECTS if has_table else OF_METADATA, builtin and not measured)
     if form is None:
         return not_acceptable()
     if route.verb == "watch":

@@ -6,10 +6,12 @@ kinds, and k8s.io/apiextensions-apiserver/pkg/apiserver/customresource_handler.g
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import cache
 from typing import NamedTuple
 
 from kchaos.models.api.errors import ApiError, not_found, qualified
+from kchaos.models.api.tree import Obj
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.server.answers import TextError
@@ -68,10 +70,10 @@ def parse_route(method: str, path: str, query: dict[str, list[str]]) -> Route | 
     return Route(verb, group, version, parts[0], namespace, name, subresource, in_namespace, prefixed, segments)
 
 
-def refusal(route: Route, method: str, path: str, kind: Kind | None) -> ApiError | None:
+def refusal(route: Route, method: str, path: str, kind: Kind) -> ApiError | None:
     """Return the 404 or 405 for a request that no handler takes."""
-    if kind is None or path.startswith("//"):
-        return unknown_path(path)
+    if path.startswith("//"):
+        return no_page()
     if kind.definition is not None:
         return _custom_refusal(route, kind)
     verbs = _builtin_verbs(route, kind)
@@ -81,8 +83,11 @@ def refusal(route: Route, method: str, path: str, kind: Kind | None) -> ApiError
         return None
     if route.prefixed:
         return None if method == "GET" else no_method()
-    # A list that cannot be watched has a route all the same, and the registry refuses.
-    return None if method != "HEAD" and ("list" if route.verb == "watch" else route.verb) in verbs else no_method()
+    if method == "HEAD" or ("list" if route.verb == "watch" else route.verb) not in verbs:
+        return no_method()
+    if route.verb == "watch" and "watch" not in kind.verbs:
+        return not_supported("watch", route.group, route.plural)
+    return None
 
 
 def _builtin_verbs(route: Route, kind: Kind) -> tuple[str, ...]:
@@ -141,9 +146,16 @@ def builtin_groups() -> frozenset[str]:
     return frozenset(kind.resource.group for kind in builtin_kinds())
 
 
-def unknown_path(path: str) -> ApiError:
-    """Return 404: a Status below a built-in group, and otherwise the text of Go's HTTP server."""
-    _, first, second, *_ = (*path.split("/", 3), "", "")
+def unknown_path(path: str, api_services: Iterable[Obj] = ()) -> ApiError:
+    """Return 404: a Status below a built-in group, and otherwise the text of Go's HTTP server.
+
+    Below an APIService that names a Service it is 503, since no simulated container can answer in its place.
+    """
+    _, first, second, third, *_ = (*path.split("/", 4), "", "", "")
+    if first == "apis" and any(
+        one["metadata"]["name"] == f"{third}.{second}" and one["spec"].get("service") for one in api_services
+    ):
+        return TextError(503, "service unavailable\n")
     known = first in ("api", "version") or (first == "apis" and second and second in builtin_groups())
     return no_resource() if known else no_page()
 

@@ -27,6 +27,7 @@ from tests.bench.simulation import (
     plugin,
     reporting,
 )
+from tests.bench.up import up_creates, up_lists, up_starts, up_watches
 from tests.bench.wal import wal
 from tests.support import ROOT
 
@@ -54,6 +55,10 @@ MEASURES = {
         etcd_starts,
         on_etcd,
         wal,
+        up_starts,
+        up_creates,
+        up_lists,
+        up_watches,
     )
 }
 """Other commits call these by name from this module, so the names must stay."""
