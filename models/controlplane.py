@@ -82,6 +82,8 @@ class ControlPlane:
         return ApiServer(rt, self.store, self.security, self.hooks)
 
     def _start_api(self, host: str) -> None:
+        if host in self.apis and self.hooks.extend is not None:
+            self.apis[host].release()
         rt = self.world.start(host, APISERVER)
         created: list[ApiServer] = []
         self.world.loop.run_as(

@@ -19,7 +19,7 @@ from kchaos.models.api.errors import ApiError, internal_error
 from kchaos.models.api.request import AS_CONNECTED, Identity, Request
 from kchaos.models.api.tree import Obj
 from kchaos.models.apiserver.registry import Registry
-from kchaos.models.apiserver.store import Key, Store, StoreView
+from kchaos.models.apiserver.store import Event, Key, Store, StoreView
 from kchaos.models.apiserver.watchcache import Change, WatchCache, Watcher
 from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
@@ -73,6 +73,9 @@ class Extension(Protocol):
 
     def presented(self, watcher: Watcher, batch: list[Change]) -> list[Change]:
         """Return changes in the version that a watch has asked for."""
+
+    def committed(self, event: Event) -> None:
+        """Note a write to the store."""
 
     def cache_updated(self) -> None:
         """Note that all watches have been sent what the cache has."""
@@ -331,7 +334,13 @@ class ApiServer:
         self.cache.close(watcher.address, watcher.key)
         self._rt.send(watcher.address, ("end", watcher.key, status), watcher.key)
 
-    def _committed(self, _event: object) -> None:
+    def release(self) -> None:
+        """Let go of the store after a crash, so that a cluster that runs for days does not keep this server."""
+        self._store.unsubscribe(self._committed)
+
+    def _committed(self, event: Event | None) -> None:
+        if self.extension is not None and event is not None:
+            self.extension.committed(event)
         if not self._due and not self.frozen:
             self._due = True
             self._rt.call_later(self.cache_lag_s, self._update_cache, background=True)

@@ -72,6 +72,10 @@ class Store:
         """Call ``callback`` at each commit from now on."""
         self._subscribers.append(callback)
 
+    def unsubscribe(self, callback: Callable[[Event], None]) -> None:
+        """Stop calling ``callback``."""
+        self._subscribers = [one for one in self._subscribers if one != callback]
+
     def table(self, resource: str) -> dict[Key, Obj]:
         """Return the live objects of a kind by key; for reading only."""
         found = self._tables.get(resource)

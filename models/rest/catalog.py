@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from operator import is_
+from typing import TYPE_CHECKING, cast
 
 from kchaos.models.admission.policy_expressions import with_expression_checks
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
-from kchaos.models.crd.definition import DefinitionStrategy
 from kchaos.models.crd.kinds import kind_of, kinds_of
-from kchaos.models.crd.strategy import CustomStrategy
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.strategies.base import Strategy
 from kchaos.models.strategies.builtin import builtin_strategy
+
+if TYPE_CHECKING:
+    from kchaos.models.crd.strategy import CustomStrategy
 
 DEFINITIONS = "customresourcedefinitions"
 _DEPRECATED = {
@@ -75,6 +77,10 @@ class Catalog:
         self._current()
         return self._all
 
+    def api_services(self) -> Iterable[Obj]:
+        """Return the APIServices, which say what other servers add."""
+        return self._tables("apiservices").values()
+
     def strategy(self, kind: Kind) -> Strategy:
         """Return the rules of a kind."""
         found = self._strategies.get(kind)
@@ -100,13 +106,20 @@ class Catalog:
 
 
 def _new_strategy(kind: Kind) -> Strategy:
+    # Schemas and CEL take long to import, and most clusters start without a definition.
     if kind.definition is not None:
+        from kchaos.models.crd.strategy import CustomStrategy
+
         return CustomStrategy(kind)
     if kind.table == DEFINITIONS:
+        from kchaos.models.crd.definition import DefinitionStrategy
+
         return DefinitionStrategy(kind)
     return with_expression_checks(kind, builtin_strategy(kind))
 
 
 def deprecation(strategy: Strategy) -> str:
     """Return the warning that every request for a kind gets, or an empty string."""
-    return strategy.deprecation if isinstance(strategy, CustomStrategy) else _DEPRECATED.get(strategy.kind.table, "")
+    if strategy.kind.definition is not None:
+        return cast("CustomStrategy", strategy).deprecation
+    return _DEPRECATED.get(strategy.kind.table, "")

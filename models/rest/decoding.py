@@ -5,18 +5,20 @@ Sources: apiserver/pkg/endpoints/handlers/{create,update,rest}.go, apimachinery/
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from kchaos.models.api.errors import ApiError, bad_request
 from kchaos.models.api.gotext import quote
 from kchaos.models.api.request import USER
 from kchaos.models.api.resources import REMOVED
 from kchaos.models.api.tree import Obj, drop, put
-from kchaos.models.crd.strategy import CustomStrategy
 from kchaos.models.openapi.schemas import definition_name
 from kchaos.models.openapi.typed import DecodeError, decode_typed
 from kchaos.models.rest.call import Call
 from kchaos.models.rest.options import not_registered
+
+if TYPE_CHECKING:
+    from kchaos.models.crd.strategy import CustomStrategy
 
 MAX_STRICT_ERRORS = 100
 _OWN_SCHEME = ("apiextensions.k8s.io", "apiregistration.k8s.io")

@@ -7,16 +7,18 @@ storage of namespaces, Jobs and priority classes in pkg/registry; that of defini
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from kchaos.models.api.errors import conflict, forbidden
 from kchaos.models.api.times import parse, stamp
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.deletion import gc_finalizers, pod_grace_s
-from kchaos.models.crd.definition import DefinitionStrategy
 from kchaos.models.rest.call import Call, failed_precondition, success
 from kchaos.models.rest.catalog import DEFINITIONS
 from kchaos.models.rest.options import DeleteOptions, WriteOptions
+
+if TYPE_CHECKING:
+    from kchaos.models.crd.definition import DefinitionStrategy
 
 SYSTEM_PRIORITIES = ("system-node-critical", "system-cluster-critical")
 _LAST_TIME_S = 253402300799

@@ -43,6 +43,11 @@ def selection_of(request: Request, strategy: Strategy) -> Selection:
     for term in terms:
         if why := strategy.selector_error(term.field):
             raise bad_request(why)
+    if request.name and request.verb == "watch":  # an old URL, /watch/.../NAME
+        named = FieldTerm("metadata.name", request.name, True)
+        if terms and named not in terms:
+            raise bad_request("fieldSelector metadata.name doesn't match requested name")
+        terms = terms or [named]
     exact = {term.field: term.value for term in reversed(terms) if term.equal}
     namespaced, name = strategy.kind.resource.namespaced, exact.get("metadata.name", "")
     namespace = (request.namespace or exact.get("metadata.namespace")) if namespaced else ""

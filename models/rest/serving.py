@@ -9,7 +9,7 @@ from kchaos.models.api.request import Request
 from kchaos.models.api.times import stamp
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.server import ApiServer
-from kchaos.models.apiserver.store import Key, StoreView
+from kchaos.models.apiserver.store import Event, Key, StoreView
 from kchaos.models.apiserver.watchcache import Change, Watcher
 from kchaos.models.controlplane import APISERVER, ControlPlane
 from kchaos.models.rest.call import new_uid
@@ -78,6 +78,10 @@ class Served:
     def presented(self, watcher: Watcher, batch: list[Change]) -> list[Change]:
         """Return changes in the version that a watch has asked for."""
         return self._watches.presented(watcher, batch)
+
+    def committed(self, event: Event) -> None:
+        """Note a write to the store."""
+        self._watches.committed(event)
 
     def cache_updated(self) -> None:
         """Note that all watches have been sent what the cache has."""

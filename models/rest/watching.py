@@ -64,9 +64,9 @@ class Watches:
         """The watches that a conversion can end."""
         self._converted: dict[tuple[Strategy, int], tuple[Obj, Obj]] = {}
         """All watches of a version get the same object, which the HTTP layer then encodes once."""
-        self._store.subscribe(self._committed)
 
-    def _committed(self, event: Event) -> None:
+    def committed(self, event: Event) -> None:
+        """Note when definitions change."""
         if event.resource == DEFINITIONS:
             self._definitions_changed = True
             if event.type == "ADDED":

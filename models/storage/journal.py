@@ -22,6 +22,7 @@ from kchaos.models.storage.replica import Replica
 UNRECORDED = ("leases", "events")
 """Histories leave out heartbeats and Events."""
 EVENTS = path_of("events", "")
+KEPT_REVISIONS = 5000
 
 
 class Proposal(NamedTuple):
@@ -114,6 +115,11 @@ class Journal:
         return all(value is None and path.startswith(EVENTS) for path, value in writes.items()) or any(
             earlier == identity for earlier, _ in self._seen.values()
         )
+
+    def forget_old(self) -> None:
+        """Keep only the newest revisions to compare members with, for a cluster that runs for days."""
+        if len(self._seen) > 2 * KEPT_REVISIONS:
+            self._seen = dict(list(self._seen.items())[-KEPT_REVISIONS:])
 
     def holds(self, member: str, snapshot: Snapshot) -> None:
         """Record which objects a member holds."""

@@ -20,9 +20,10 @@ from kchaos.engine.on_etcd.etcd import RealEtcd
 from kchaos.engine.on_etcd.options import EtcdOptions
 from kchaos.engine.on_etcd.session import EtcdSession
 from kchaos.engine.simulation.boot import boot
-from kchaos.models.api.resources import BY_PLURAL, RESOURCES, by_kind
+from kchaos.models.api.resources import BY_PLURAL, RESOURCES
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.manifests.redact import hashed
+from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.storage.layout import ALLOCATIONS, COMPACTION, Codec, object_at, path_of
 from kchaos.scenario import Scenario
 from tests.conftest import TOOLS
@@ -168,13 +169,14 @@ def test_events_and_nothing_else_expire(handover: Handover) -> None:
 def test_the_keys_and_values_of_the_real_server_are_understood(handover: Handover) -> None:
     own = {path: one for path, one in read_etcd(handover.etcd)[1].items() if path not in handover.written}
     assert {"/registry/apiregistration.k8s.io/apiservices/v1.", "/registry/ranges/servicenodeports"} <= own.keys()
+    tables = {(kind.resource.group, kind.resource.kind): kind.table for kind in builtin_kinds()}
     for path, one in own.items():
         obj = Codec().decode(path, one.value, one.revision)
-        if (resource := by_kind(obj["apiVersion"], obj["kind"])) is None:
+        if (table := tables.get((obj["apiVersion"].rpartition("/")[0], obj["kind"]))) is None:
             assert object_at(path) is None
         else:
-            assert object_at(path) == (resource.plural, key_of(obj))
-            assert path_of(resource.plural, key_of(obj)) == path
+            assert object_at(path) == (table, key_of(obj))
+            assert path_of(table, key_of(obj)) == path
 
 
 def test_storage_versions_differ_only_where_the_real_server_still_writes_a_beta(handover: Handover) -> None:
