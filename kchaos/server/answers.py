@@ -112,7 +112,11 @@ async def send_bytes(exchange: Exchange, code: int, content_type: str, data: byt
 
 async def send_object(exchange: Exchange, code: int, form: Form, obj: Obj) -> None:
     """Answer with one object."""
-    await send_bytes(exchange, code, form.media_type, encode(obj, form.media_type, wants_pretty(exchange, form)))
+    data = encode(obj, form.media_type, wants_pretty(exchange, form))
+    if len(data) <= _GZIP_FROM_BYTES:
+        exchange.respond(code, form.media_type, data)
+    else:
+        await send_bytes(exchange, code, form.media_type, data)
 
 
 async def send_list(exchange: Exchange, form: Form, shell: Obj, key: str, slices: Iterator[list[Obj]]) -> None:

@@ -26,6 +26,7 @@ from uvicorn.server import ServerState
 from kchaos.models.api.errors import ApiError, too_many_requests
 from kchaos.models.security.authentication import Certificate
 from kchaos.server.answers import send_error
+from kchaos.server.eager import start_eagerly
 from kchaos.server.exchange import BAD_ESCAPE, TEXT, Exchange
 from kchaos.server.limits import BODY_BYTES, Limits
 
@@ -146,6 +147,8 @@ class Connection(HttpToolsProtocol):
         else:
             if self._in_message:
                 self._check_unfinished(len(data))
+        if self._current is not None and self._task is None:
+            self._keep(start_eagerly(self._run(self._current)))
 
     # -- the parser's calls --------------------------------------------------------------------------------------------
 
@@ -203,14 +206,14 @@ class Connection(HttpToolsProtocol):
             self._body += body
 
     def on_message_complete(self) -> None:
-        """Run the request, or queue it behind the one that is running."""
+        """Make the request the next to run, or queue it behind the one that is running."""
         exchange = self._arriving
         assert exchange is not None
         exchange.body = bytes(self._body)
         self._body.clear()
         self._arriving, self._in_message = None, False
         if self._current is None:
-            self._start(exchange)
+            self._current, self.read_by_s = exchange, math.inf
         else:
             self._waiting.append(exchange)
             self.flow.pause_reading()
@@ -250,12 +253,11 @@ class Connection(HttpToolsProtocol):
 
     # -- running requests ----------------------------------------------------------------------------------------------
 
-    def _start(self, exchange: Exchange) -> None:
-        self._current = exchange
-        self.read_by_s = math.inf
-        self._task = self.loop.create_task(self._run(exchange))
-        self.tasks.add(self._task)
-        self._task.add_done_callback(self.tasks.discard)
+    def _keep(self, task: asyncio.Task[None] | None) -> None:
+        if task is not None:
+            self._task = task
+            self.tasks.add(task)
+            task.add_done_callback(self.tasks.discard)
 
     async def _run(self, exchange: Exchange) -> None:
         site = self.site
@@ -279,7 +281,8 @@ class Connection(HttpToolsProtocol):
             self._deaf = True
             self.transport.close()
         elif self._waiting:
-            self._start(self._waiting.popleft())
+            self._current, self.read_by_s = self._waiting.popleft(), math.inf
+            self._keep(self.loop.create_task(self._run(self._current)))  # not at once: other clients get their turn
         else:
             self.flow.resume_reading()
 

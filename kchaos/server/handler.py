@@ -13,6 +13,7 @@ from kchaos.models.security.authentication import Credential
 from kchaos.server.answers import send_error, send_object
 from kchaos.server.backend import Backend
 from kchaos.server.caller import Caller
+from kchaos.server.eager import become_task
 from kchaos.server.exchange import Exchange
 from kchaos.server.limits import Limits
 from kchaos.server.negotiation import Form
@@ -64,6 +65,7 @@ class Handler:
         return self._paths.answer(caller)
 
     async def _in_time(self, caller: Caller, route: Route | None, timeout_s: float) -> None:
+        await become_task()
         try:
             async with asyncio.timeout(timeout_s if timeout_s > 0 else None):
                 await self._answer(caller, route)
@@ -72,6 +74,7 @@ class Handler:
 
     async def _own(self, caller: Caller, routes: OwnRoutes) -> None:
         exchange = caller.exchange
+        await become_task()
         answer = await routes(exchange.method, exchange.path, caller.credential, exchange.body)
         await send_object(exchange, 200, Form(), answer)
 

@@ -24,6 +24,8 @@ _NUMBER = re.compile(rb"-?(?:(0|[1-9][0-9]*)(\.[0-9]*)?((?<!\.)[eE][+-]?[0-9]*)?
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _WORDS = {b"t": (b"true", True), b"f": (b"false", False), b"n": (b"null", None)}
 _ESCAPED = dict(zip(b"\a\b\f\n\r\t\v\\'", "abfnrtv\\'", strict=True))
+_ESCAPED_COLON = re.compile(rb"\\u003[aA]")
+_encode = msgspec.json.Encoder().encode
 _SHAPE = bytes.maketrans(b"123456789{", b"000000000[")
 _LONG_NUMBER = b"0" * 309
 """No float64 has so many digits."""
@@ -52,13 +54,12 @@ def read_plain(data: bytes, decoder: msgspec.json.Decoder[Any] = msgspec.json.De
         tree = decoder.decode(data)
     except (ValueError, RecursionError, msgspec.DecodeError):
         return None
-    shape = data.translate(_SHAPE)
-    if _LONG_NUMBER in shape or (shape.count(b"[") > DEPTH and is_too_deep(tree)):
-        return None
+    if len(data) > 2 * DEPTH:
+        shape = data.translate(_SHAPE)
+        if (b"0000000000" in shape and _LONG_NUMBER in shape) or (shape.count(b"[") > DEPTH and is_too_deep(tree)):
+            return None
     # A key that was overwritten has taken its colon with it. An escaped colon could make up for that.
-    if msgspec.json.encode(tree).count(b":") != data.count(b":") or b"\\u000a" in shape or b"\\u000A" in shape:
-        return None
-    return tree
+    return tree if _encode(tree).count(b":") == data.count(b":") and not _ESCAPED_COLON.search(data) else None
 
 
 def too_deep() -> ReadError:

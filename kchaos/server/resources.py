@@ -14,6 +14,7 @@ from kchaos.server.backend import Backend
 from kchaos.server.bodies import read_delete_options, read_object, read_patch
 from kchaos.server.caller import Caller
 from kchaos.server.conversions import convert, convert_list, included_object
+from kchaos.server.eager import become_task
 from kchaos.server.exchange import Exchange
 from kchaos.server.negotiation import (
     MEDIA_TYPES,
@@ -82,6 +83,7 @@ class Resources:
         if route.subresource in _STREAMS:
             from kchaos.server.streams.pods import serve
 
+            await become_task()
             await serve(exchange, route.subresource, result, self._backend.containers)
         elif verb in ("list", "deletecollection") and "items" in result:
             await send_list(exchange, form, *convert_list(kind, form, result, included_object(exchange, form)))

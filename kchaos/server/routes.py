@@ -7,7 +7,7 @@ kinds, and k8s.io/apiextensions-apiserver/pkg/apiserver/customresource_handler.g
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import cache
+from functools import cache, lru_cache
 from typing import NamedTuple
 
 from kchaos.models.api.errors import ApiError, not_found, qualified
@@ -18,6 +18,7 @@ from kchaos.server.answers import TextError
 
 CONNECTING = frozenset({"exec", "attach", "portforward", "proxy"})
 _VERBS = {"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
+_CACHED_CHARACTERS = 500
 _ON_ITEMS = frozenset({"get", "update", "patch", "delete"})
 
 
@@ -41,6 +42,12 @@ class Route(NamedTuple):
 
 def parse_route(method: str, path: str, query: dict[str, list[str]]) -> Route | None:
     """Return what is asked of which resource, or None if the path is not that of a resource."""
+    watch = "watch" in query and query["watch"][0].lower() not in ("false", "0")
+    return (_parse if len(path) < _CACHED_CHARACTERS else _parse.__wrapped__)(method, path, watch)
+
+
+@lru_cache(maxsize=1024)
+def _parse(method: str, path: str, watch: bool) -> Route | None:
     parts = path.strip("/").split("/")
     if parts[0] == "api" and len(parts) >= 3:
         group, version, parts = "", parts[1], parts[2:]
@@ -64,7 +71,7 @@ def parse_route(method: str, path: str, query: dict[str, list[str]]) -> Route | 
     subresource = parts[2] if segments > 2 and verb != "proxy" else ""
     if not name:
         if verb == "get":
-            verb = "watch" if "watch" in query and query["watch"][0].lower() not in ("false", "0") else "list"
+            verb = "watch" if watch else "list"
         elif verb == "delete":
             verb = "deletecollection"
     return Route(verb, group, version, parts[0], namespace, name, subresource, in_namespace, prefixed, segments)
