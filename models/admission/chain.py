@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from kchaos.models.admission import accounts, certificates, classes, quotas, scheduling
 from kchaos.models.admission.attempt import Attempt, Mutator, Validator
-from kchaos.models.api.errors import forbidden, not_found
+from kchaos.models.api.errors import ApiError, forbidden, not_found
 from kchaos.models.api.request import Request
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver import admission
@@ -157,9 +157,14 @@ def _conditions(attempt: Attempt) -> Conditions:
 
         new = obj if attempt.operation in (CREATE, UPDATE) else None
         store, request, old = attempt.store, attempt.request, attempt.old
-        return match_conditions_hold(
-            hook["matchConditions"], store, request, attempt.kind, new, old, attempt.operation, attempt.security
-        )
+        try:
+            return match_conditions_hold(
+                hook["matchConditions"], store, request, attempt.kind, new, old, attempt.operation, attempt.security
+            )
+        except ApiError:
+            if hook.get("failurePolicy") == "Ignore":
+                return False
+            raise
 
     return hold
 

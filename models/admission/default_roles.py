@@ -16,7 +16,7 @@ def _entry(obj: Obj, manager: str, operation: str, now: str, fields: Obj) -> Obj
 
 def _managed_fields(obj: Obj, now: str) -> list[Obj]:
     """Return who owns what. The field manager would find the same, but must read the schemas first, which is slow."""
-    maps = {
+    maps: Obj = {
         f"f:{key}": {".": {}, **{f"f:{one}": {} for one in obj["metadata"][key]}} for key in ("annotations", "labels")
     }
     fields: Obj = {"f:metadata": maps}

@@ -27,7 +27,7 @@ from kchaos.models.security.tokens import DEFAULT_LIFE_S, account_token, bound_c
 
 _GROUPS = ("initContainers", "containers", "ephemeralContainers")
 _WAITING = {"ImagePullBackOff": "trying and failing to pull image", "Pulling": "ContainerCreating"}
-_STATUSES = ("containerStatuses", "initContainerStatuses")
+_STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 
 def _at_once(callback: Callable[..., object], *args: object) -> None:
@@ -45,6 +45,16 @@ def container_name(pod: Obj, query: Query) -> str:
     return name or pod["spec"]["containers"][0]["name"]
 
 
+def _spec(pod: Obj, name: str) -> Obj:
+    found: Obj = next(one for group in _GROUPS for one in pod["spec"].get(group) or () if one["name"] == name)
+    return found
+
+
+def _status(pod: Obj, name: str) -> Obj:
+    statuses = (one for group in _STATUSES for one in get(pod, "status", group, default=()))
+    return next((one for one in statuses if one.get("name") == name), {})
+
+
 @dataclass(frozen=True, slots=True)
 class Target:
     """One run of a container, as its kubelet had it when a client came."""
@@ -53,11 +63,7 @@ class Target:
     state: PodState
     container: Container
     restarts: int
-
-    @property
-    def spec(self) -> Obj:
-        """Return the container's specification."""
-        return self.state.spec_of(self.container)
+    spec: Obj
 
 
 class Containers:
@@ -161,17 +167,17 @@ class Containers:
         kubelet = self._reach(pod)
         state = kubelet.pod_states.get(pod["metadata"]["uid"])
         container = next((one for one in state.containers if one.name == name), None) if state is not None else None
+        if container is None and get(_status(pod, name), "state", "running"):
+            container = Container(name, "", state="running")  # an ephemeral one, which exists only in the status
         if state is None or container is None or container.state != "running":
-            ephemeral = any(one["name"] == name for one in pod["spec"].get("ephemeralContainers") or ())
-            more = ": kchaos does not start ephemeral containers" if ephemeral else ""
-            raise internal_error(f'unable to upgrade connection: container not found ("{name}"){more}')
-        return Target(kubelet, state, container, container.restarts)
+            raise internal_error(f'unable to upgrade connection: container not found ("{name}")')
+        return Target(kubelet, state, container, container.restarts, _spec(pod, name))
 
     def runs(self, target: Target) -> bool:
         """Return whether that run of the container goes on, and can be reached."""
         kubelet, container = self._kubelet(target.kubelet.node), target.container
         kept = kubelet is not None and kubelet.pod_states.get(target.state.uid) is target.state
-        return kept and container.state == "running" and container.restarts == target.restarts
+        return kept and target.state.running and container.state == "running" and container.restarts == target.restarts
 
     def _surroundings(self, pod: Obj, spec: Obj) -> Surroundings:
         def token(projection: Obj) -> str:
@@ -203,8 +209,7 @@ class Containers:
 
     def _life(self, pod: Obj, name: str, previous: bool) -> Life:
         """Return the run whose log a client gets. One that began before this process did is taken from the status."""
-        statuses = (one for group in _STATUSES for one in get(pod, "status", group, default=()))
-        status = next((one for one in statuses if one.get("name") == name), {})
+        status = _status(pod, name)
         current = get(status, "state", "running") or get(status, "state", "terminated")
         last = get(status, "lastState", "terminated")
         what = f'container "{name}" in pod "{pod["metadata"]["name"]}"'
@@ -212,8 +217,6 @@ class Containers:
         if previous and last is None:
             raise bad_request(f"previous terminated {what} not found")
         if not lives and current is None and last is None:
-            if not any(one["name"] == name for group in _GROUPS[:2] for one in pod["spec"].get(group) or ()):
-                raise bad_request(f"{what} is not available: kchaos does not start ephemeral containers")
             usual = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
             reason = get(status, "state", "waiting", "reason", default="ContainerCreating")
             reason = _WAITING.get(reason, reason)
@@ -236,7 +239,7 @@ class Containers:
 
     def _log(self, pod: Obj, name: str, options: LogOptions) -> Log:
         life = self._life(pod, name, options.previous)
-        spec = next(one for group in _GROUPS for one in pod["spec"].get(group) or () if one["name"] == name)
+        spec = _spec(pod, name)
         return Log(life, self._course(pod, spec, life.started_s), spec.get("image", ""), options, self._real_time)
 
     def log(self, pod: Obj, query: Query) -> Log | None:

@@ -88,7 +88,7 @@ def _referenced(pod: Obj) -> str:
     if pod["spec"].get("serviceAccountName"):
         return "serviceaccounts"
     needed = {resource for resource, name in references(pod) if name}
-    kinds = [resource for resource in ("secrets", "configmaps") if resource in needed]
+    kinds: list[str] = [resource for resource in ("secrets", "configmaps") if resource in needed]
     kinds += ["resourceclaims"] if pod["spec"].get("resourceClaims") else []
     kinds += [_VOLUME_OBJECTS[key] for one in pod["spec"].get("volumes") or () for key in one if key in _VOLUME_OBJECTS]
     return kinds[0] if kinds else ""
