@@ -89,6 +89,8 @@ def _filled(value: Any, type_: str) -> Any:
 
 def _zero(type_: str) -> Any:
     shape, arg = shape_of(type_)
+    if (shape, arg) == ("free", _SCHEMA):
+        shape = "struct"
     if type_.startswith("*") or shape not in ("struct", "scalar"):
         return None
     return {} if shape == "struct" else "" if arg == "string" else False if arg == "bool" else 0

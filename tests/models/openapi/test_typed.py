@@ -95,6 +95,12 @@ def test_schemas_keep_free_values_and_report_unknown_fields_except_below_items()
     assert unknown == ["spec.versions[0].schema.openAPIV3Schema.bogus"]
 
 
+def test_a_null_schema_is_an_empty_one() -> None:
+    obj, _ = decode_typed(*definition(properties={"a": None}, allOf=[None], items=[None]))
+    schema = obj["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    assert schema == {"properties": {"a": {}}, "allOf": [{}], "items": [{}]}
+
+
 def test_endless_nesting_is_refused() -> None:
     schema: dict[str, Any] = {}
     for _ in range(5000):
