@@ -1,7 +1,6 @@
 """API server defaulting: what a manifest leaves out, filled in and written as a 1.34 server does.
 
-Sources: defaults.go of each group under pkg/apis (core, apps, batch, autoscaling, networking, storage, discovery, rbac,
-admissionregistration,
+Sources: defaults.go of each group under pkg/apis (core, apps, batch, autoscaling, networking, storage, discovery,
 scheduling) and the strategies' PrepareForCreate where it fills what users see (Namespace finalizer,
 Job selector, PVC data sources). Pure and idempotent; subtrees that need nothing are shared, and an object that needs
 nothing is returned as it is. Nothing is allocated here.
@@ -12,28 +11,55 @@ from __future__ import annotations
 from base64 import b64encode
 from collections.abc import Callable
 
-from kchaos.models.api.defaults_pod import claim_spec, each, fill, pod, template, volume_source, within
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.defaults_pod import (
+    claim_spec,
+    each,
+    fill,
+    in_spec,
+    pod,
+    template,
+    volume_source,
+    within,
+    without,
+)
+from kchaos.models.api.defaults_rules import RULE_DEFAULTS
+from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.api.wire import normalise
 
-_RBAC = "rbac.authorization.k8s.io"
 _RETAIN: Obj = {"whenDeleted": "Retain", "whenScaled": "Retain"}
 _INT32_MAX = 2**31 - 1
-_GENERATION = "deprecated.daemonset.template.generation"
+DAEMON_GENERATION = "deprecated.daemonset.template.generation"
+POD_SPECS: dict[str, tuple[str, ...]] = {
+    "Pod": ("spec",),
+    "PodTemplate": ("template", "spec"),
+    "CronJob": ("spec", "jobTemplate", "spec", "template", "spec"),
+    **dict.fromkeys(
+        ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet", "Job"),
+        ("spec", "template", "spec"),
+    ),
+}
 
 
 def default_object(obj: Obj) -> Obj:
     """Return ``obj`` normalised and with defaults applied. Unknown kinds are returned unchanged."""
-    function = _BY_KIND.get(obj.get("kind", ""))
-    out = normalise(obj)
+    out = with_defaults(obj)
+    function = _PREPARED.get(obj.get("kind", ""))
     return out if function is None else function(out)
 
 
-def _spec(change: Callable[[Obj], Obj]) -> Callable[[Obj], Obj]:
-    def apply(obj: Obj) -> Obj:
-        return within(obj, "spec", change) if isinstance(obj.get("spec"), dict) else obj
+def with_defaults(obj: Obj, as_sent: bool = False) -> Obj:
+    """Return ``obj`` as the server decodes it: normalised and defaulted, but without what its strategy adds."""
+    function = _BY_KIND.get(obj.get("kind", ""))
+    out = normalise(obj, as_sent)
+    return out if function is None else function(out)
 
-    return apply
+
+def within_pod_spec(obj: Obj, change: Callable[[Obj], Obj]) -> Obj:
+    """Return a pod, or an object with a pod template, with ``change`` applied to the pod spec."""
+    path = POD_SPECS[obj["kind"]]
+    old = get(obj, *path)
+    new = old if old is None else change(old)
+    return obj if new is old else put(obj, new, *path)
 
 
 # -- workloads -------------------------------------------------------------------------------------------------------
@@ -81,7 +107,7 @@ def _replicationcontroller(obj: Obj) -> Obj:
         spec = _replicaset(spec)
         return {**spec, "selector": labels} if labels and not spec.get("selector") else spec
 
-    return _with_labels(_spec(change)(obj), labels)
+    return _with_labels(in_spec(change)(obj), labels)
 
 
 def _statefulset(spec: Obj) -> Obj:
@@ -106,14 +132,23 @@ def _daemonset(spec: Obj) -> Obj:
     return fill(spec, {"revisionHistoryLimit": 10})
 
 
+def _without_restart_rules(obj: Obj) -> Obj:
+    """Drop the field behind the ContainerRestartRules gate, off in 1.34 (pkg/api/pod/util.go: dropDisabledFields)."""
+
+    def change(spec: Obj) -> Obj:
+        return within(spec, "containers", lambda parts: each(parts, lambda one: without(one, "restartPolicy")))
+
+    return within_pod_spec(obj, change)
+
+
 def _daemonset_object(obj: Obj) -> Obj:
-    """Default the spec and the template generation annotation (pkg/apis/apps/v1/conversion.go)."""
-    obj = _spec(_daemonset)(obj)
+    """Add the template generation annotation (pkg/apis/apps/v1/conversion.go)."""
+    obj = _without_restart_rules(obj)
     meta = obj.get("metadata") or {}
     annotations = meta.get("annotations") or {}
-    if _GENERATION in annotations:
+    if DAEMON_GENERATION in annotations:
         return obj
-    return {**obj, "metadata": {**meta, "annotations": {**annotations, _GENERATION: "1"}}}
+    return {**obj, "metadata": {**meta, "annotations": {**annotations, DAEMON_GENERATION: "1"}}}
 
 
 def _failure_pattern(one: Obj) -> Obj:
@@ -147,15 +182,21 @@ def _job_spec(spec: Obj) -> Obj:
     return fill(spec, defaults)
 
 
+def with_template_labels(obj: Obj) -> Obj:
+    """Return a Job that has no labels with those of its pods."""
+    return _with_labels(obj, _template_labels(obj.get("spec") or {}))
+
+
 def _job(obj: Obj) -> Obj:
-    labelled = bool(_template_labels(obj.get("spec") or {}))
-    out = job_selector(_spec(_job_spec)(obj))
-    # the real server's Job shares the map with its template, so it gets the generated labels too
-    return _with_labels(out, _template_labels(out["spec"])) if labelled else out
+    out = job_selector(_without_restart_rules(obj))
+    return with_template_labels(out) if _template_labels(obj.get("spec") or {}) else out
 
 
-def job_selector(job: Obj) -> Obj:
-    """Return a Job with a selector and pod labels based on its uid (pkg/registry/batch/job: generateSelector)."""
+def job_selector(job: Obj, keep: bool = False) -> Obj:
+    """Return a Job with a selector and pod labels based on its uid (pkg/registry/batch/job: generateSelector).
+
+    With ``keep``, labels that name another Job stay, as on a real server, which then refuses the Job.
+    """
     spec, meta = job.get("spec") or {}, job.get("metadata") or {}
     uid = meta.get("uid")
     if not uid or spec.get("manualSelector") or meta.get("resourceVersion"):
@@ -163,25 +204,19 @@ def job_selector(job: Obj) -> Obj:
     selector = spec.get("selector") or {}
     if (selector.get("matchLabels") or {}).get("batch.kubernetes.io/controller-uid") == uid:
         return job
-    pods = spec.get("template") or {}
-    pods_meta = pods.get("metadata") or {}
-    name = meta.get("name", "")
-    labels = {
-        **(pods_meta.get("labels") or {}),
+    name, had = meta.get("name", ""), _template_labels(spec)
+    made = {
         "batch.kubernetes.io/controller-uid": uid,
         "batch.kubernetes.io/job-name": name,
         "controller-uid": uid,
         "job-name": name,
     }
-    made = {
-        **spec,
-        "selector": {
-            **selector,
-            "matchLabels": {**(selector.get("matchLabels") or {}), "batch.kubernetes.io/controller-uid": uid},
-        },
-        "template": {**pods, "metadata": {**pods_meta, "labels": labels}},
-    }
-    return {**job, "spec": made}
+    labels = {**had, **made, **(had if keep else {})}
+    matched = selector.get("matchLabels") or {}
+    matched = {**matched, "batch.kubernetes.io/controller-uid": uid, **(matched if keep else {})}
+    out = put(put(job, matched, "spec", "selector", "matchLabels"), labels, "spec", "template", "metadata", "labels")
+    # The server's Job shares the map with its template if it has no labels of its own.
+    return put(out, labels, "metadata", "labels") if meta.get("labels") is had else out
 
 
 def _cronjob(spec: Obj) -> Obj:
@@ -227,10 +262,10 @@ def _autoscaler(obj: Obj) -> Obj:
     def change(spec: Obj) -> Obj:
         spec = fill(spec, {"minReplicas": 1})
         if obj.get("apiVersion") == "autoscaling/v1":
-            return fill(spec, {"targetCPUUtilizationPercentage": 80})
+            return spec
         return within(fill(spec, {"metrics": [_CPU]}), "behavior", _behavior)
 
-    return _spec(change)(obj)
+    return in_spec(change)(obj)
 
 
 # -- network ---------------------------------------------------------------------------------------------------------
@@ -267,7 +302,7 @@ def _service_status(obj: Obj) -> Obj:
 
         return within(status, "loadBalancer", lambda lb: within(lb, "ingress", lambda many: each(many, ingress)))
 
-    out = _spec(_service)(obj)
+    out = in_spec(_service)(obj)
     return within(out, "status", balancer) if (out.get("spec") or {}).get("type") == "LoadBalancer" else out
 
 
@@ -310,19 +345,18 @@ def _old_source(source: Obj) -> bool:
     return (group, kind) in (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
 
 
-def _claim(obj: Obj) -> Obj:
-    def change(spec: Obj) -> Obj:
-        spec = claim_spec(spec)
-        source, ref = spec.get("dataSource"), spec.get("dataSourceRef")
-        if source is not None and ref is None and not _old_source(source):
-            return {key: value for key, value in spec.items() if key != "dataSource"}
-        if source is not None and ref is None:
-            return {**spec, "dataSourceRef": source}
-        if ref is not None and source is None and not ref.get("namespace"):
-            return {**spec, "dataSource": {key: value for key, value in ref.items() if key != "namespace"}}
-        return spec
+def with_data_sources(spec: Obj) -> Obj:
+    """Return a claim's spec with dataSource and dataSourceRef each filled from the other."""
+    source, ref = spec.get("dataSource"), spec.get("dataSourceRef")
+    if source is not None and ref is None:
+        return {**spec, "dataSourceRef": source} if _old_source(source) else without(spec, "dataSource")
+    if ref is not None and source is None and not ref.get("namespace"):
+        return {**spec, "dataSource": without(ref, "namespace")}
+    return spec
 
-    return _phase(_spec(change)(obj), "Pending")
+
+def _claim(obj: Obj) -> Obj:
+    return _phase(in_spec(claim_spec)(obj), "Pending")
 
 
 def _phase(obj: Obj, phase: str) -> Obj:
@@ -354,15 +388,22 @@ def _limit(item: Obj) -> Obj:
     return item if new == item else new
 
 
+def with_name_label(obj: Obj) -> Obj:
+    """Return a Namespace with the label that holds its name."""
+    name, key = get(obj, "metadata", "name"), "kubernetes.io/metadata.name"
+    return put(obj, name, "metadata", "labels", key) if name and get(obj, "metadata", "labels", key) != name else obj
+
+
+def with_own_finalizer(obj: Obj) -> Obj:
+    """Return a new Namespace with the finalizer of the namespace controller."""
+    finalizers = get(obj, "spec", "finalizers", default=())
+    if "kubernetes" in finalizers or get(obj, "metadata", "resourceVersion"):
+        return obj
+    return put(obj, [*finalizers, "kubernetes"], "spec", "finalizers")
+
+
 def _namespace(obj: Obj) -> Obj:
-    meta = obj.get("metadata") or {}
-    name, labels = meta.get("name"), meta.get("labels") or {}
-    if name and labels.get("kubernetes.io/metadata.name") != name:
-        obj = {**obj, "metadata": {**meta, "labels": {**labels, "kubernetes.io/metadata.name": name}}}
-    spec = obj.get("spec") or {}
-    if "kubernetes" not in (spec.get("finalizers") or ()) and not meta.get("resourceVersion"):
-        obj = {**obj, "spec": {**spec, "finalizers": [*(spec.get("finalizers") or ()), "kubernetes"]}}
-    return _phase(obj, "Active")
+    return _phase(with_name_label(obj), "Active")
 
 
 def _secret(obj: Obj) -> Obj:
@@ -386,96 +427,50 @@ def _node(obj: Obj) -> Obj:
     return within(within(obj, "status", change), "spec", blocks)
 
 
-def _subject(one: Obj) -> Obj:
-    return fill(one, {"apiGroup": _RBAC}) if one.get("kind") in ("User", "Group") else one
-
-
-def _binding(obj: Obj) -> Obj:
-    def ref(one: Obj) -> Obj:
-        return one if one.get("apiGroup") else {**one, "apiGroup": _RBAC}
-
-    obj = within(obj, "roleRef", ref)
-    return within(obj, "subjects", lambda many: each(many, _subject))
-
-
-_SELECTORS: Obj = {"matchPolicy": "Equivalent", "namespaceSelector": {}, "objectSelector": {}}
-_HOOK: Obj = {"failurePolicy": "Fail", "timeoutSeconds": 10, **_SELECTORS}
-
-
-def _rule(one: Obj) -> Obj:
-    return fill(one, {"scope": "*"})
-
-
-def _port_443(config: Obj) -> Obj:
-    return within(config, "service", lambda service: fill(service, {"port": 443}))
-
-
-def _webhooks(defaults: Obj) -> Callable[[Obj], Obj]:
-    def hook(one: Obj) -> Obj:
-        out = within(fill(one, defaults), "rules", lambda rules: each(rules, _rule))
-        return within(out, "clientConfig", _port_443)
-
-    return lambda obj: within(obj, "webhooks", lambda hooks: each(hooks, hook))
-
-
-def _match(resources: Obj) -> Obj:
-    out = fill(resources, _SELECTORS)
-    for key in ("resourceRules", "excludeResourceRules"):
-        out = within(out, key, lambda rules: each(rules, _rule))
-    return out
-
-
-def _admission_policy(spec: Obj) -> Obj:
-    return within(fill(spec, {"failurePolicy": "Fail"}), "matchConstraints", _match)
-
-
-def _crd(obj: Obj) -> Obj:
-    def names(one: Obj) -> Obj:
-        kind = one.get("kind") or ""
-        return fill(one, {"singular": kind.lower(), **({"listKind": f"{kind}List"} if kind else {})})
-
-    def conversion(one: Obj) -> Obj:
-        return within(one, "webhook", lambda hook: within(hook, "clientConfig", _port_443))
-
-    def change(spec: Obj) -> Obj:
-        return within(
-            fill(within(spec, "names", names), {"conversion": {"strategy": "None"}}), "conversion", conversion
-        )
-
-    return _spec(change)(obj)
+def _attachment(spec: Obj) -> Obj:
+    return within(spec, "source", lambda source: within(source, "inlineVolumeSpec", volume_source))
 
 
 _BY_KIND: dict[str, Callable[[Obj], Obj]] = {
+    **RULE_DEFAULTS,
     "Pod": pod,
     "PodTemplate": _template,
-    "Deployment": _spec(_deployment),
-    "ReplicaSet": _spec(_replicaset),
+    "Deployment": in_spec(_deployment),
+    "ReplicaSet": in_spec(_replicaset),
     "ReplicationController": _replicationcontroller,
-    "StatefulSet": _spec(_statefulset),
-    "DaemonSet": _daemonset_object,
-    "Job": _job,
-    "CronJob": _spec(_cronjob),
+    "StatefulSet": in_spec(_statefulset),
+    "DaemonSet": in_spec(_daemonset),
+    "Job": lambda obj: with_template_labels(in_spec(_job_spec)(obj)),
+    "CronJob": in_spec(_cronjob),
     "HorizontalPodAutoscaler": _autoscaler,
     "Service": _service_status,
-    "NetworkPolicy": _spec(_networkpolicy),
-    "IngressClass": _spec(_ingressclass),
+    "NetworkPolicy": in_spec(_networkpolicy),
+    "IngressClass": in_spec(_ingressclass),
     "EndpointSlice": _endpointslice,
     "Endpoints": _endpoints,
     "PersistentVolumeClaim": _claim,
-    "PersistentVolume": lambda obj: _phase(_spec(_volume)(obj), "Pending"),
+    "PersistentVolume": lambda obj: _phase(in_spec(_volume)(obj), "Pending"),
     "StorageClass": lambda obj: fill(obj, {"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}),
-    "CSIDriver": _spec(lambda spec: fill(spec, _CSI_DRIVER)),
-    "LimitRange": _spec(lambda spec: within(spec, "limits", lambda items: each(items, _limit))),
+    "CSIDriver": in_spec(lambda spec: fill(spec, _CSI_DRIVER)),
+    "LimitRange": in_spec(lambda spec: within(spec, "limits", lambda items: each(items, _limit))),
     "Namespace": _namespace,
     "Node": _node,
     "Secret": _secret,
     "PriorityClass": lambda obj: fill(obj, {"preemptionPolicy": "PreemptLowerPriority"}),
-    "RoleBinding": _binding,
-    "ClusterRoleBinding": _binding,
-    "MutatingWebhookConfiguration": _webhooks({**_HOOK, "reinvocationPolicy": "Never"}),
-    "ValidatingWebhookConfiguration": _webhooks(_HOOK),
-    "ValidatingAdmissionPolicy": _spec(_admission_policy),
-    "ValidatingAdmissionPolicyBinding": _spec(lambda spec: within(spec, "matchResources", _match)),
-    "CustomResourceDefinition": _crd,
-    "APIService": _spec(_port_443),
+    "VolumeAttachment": in_spec(_attachment),
+}
+
+
+def _v1_target(obj: Obj) -> Obj:
+    is_v1 = obj.get("apiVersion") == "autoscaling/v1"
+    return within(obj, "spec", lambda spec: fill(spec, {"targetCPUUtilizationPercentage": 80})) if is_v1 else obj
+
+
+_PREPARED: dict[str, Callable[[Obj], Obj]] = {
+    **dict.fromkeys(POD_SPECS, _without_restart_rules),
+    "DaemonSet": _daemonset_object,
+    "Job": _job,
+    "HorizontalPodAutoscaler": _v1_target,
+    "PersistentVolumeClaim": in_spec(with_data_sources),
+    "Namespace": with_own_finalizer,
 }

@@ -6,12 +6,16 @@ Input is normalised (``wire.normalise``): a member that is missing is unset.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any
 
 from kchaos.models.api.quantity import add, compare
 from kchaos.models.api.tree import Obj
 
+_STEP = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
+_REFERENCE = re.compile(rf"(?:(?:[A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\])(?::[0-9]+)?/)?{_STEP}(?:/{_STEP})*(?::latest)?")
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _RBD = {"pool": "rbd", "user": "admin", "keyring": "/etc/ceph/keyring"}
 _AZURE = {"cachingMode": "ReadWrite", "fsType": "ext4", "readOnly": False, "kind": "Shared"}
@@ -57,6 +61,31 @@ def within(part: Obj, key: str, change: Callable[[Any], Any]) -> Obj:
     return part if new is old else {**part, key: new}
 
 
+def in_spec(change: Callable[[Obj], Obj]) -> Callable[[Obj], Obj]:
+    """Return a function that applies ``change`` to an object's spec."""
+
+    def apply(obj: Obj) -> Obj:
+        return within(obj, "spec", change) if isinstance(obj.get("spec"), dict) else obj
+
+    return apply
+
+
+def with_members(part: Obj, source: Obj, *keys: str) -> Obj:
+    """Return a copy of ``part`` whose members ``keys`` are those of ``source``, or missing as they are there."""
+    out = dict(part)
+    for key in keys:
+        if key in source:
+            out[key] = source[key]
+        else:
+            out.pop(key, None)
+    return out
+
+
+def without(part: Obj, *keys: str) -> Obj:
+    """Return ``part`` without the named members; the same object if it has none of them."""
+    return part if part.keys().isdisjoint(keys) else with_members(part, {}, *keys)
+
+
 def tag_of(image: str) -> str:
     """Return the tag of an image: ``latest`` without tag and digest, "" with only a digest (pkg/util/parsers)."""
     name, _, digest = image.partition("@")
@@ -66,8 +95,9 @@ def tag_of(image: str) -> str:
     return "" if digest else "latest"
 
 
+@lru_cache(maxsize=4096)
 def _pull_policy(image: str) -> str:
-    return "Always" if tag_of(image) == "latest" else "IfNotPresent"
+    return "Always" if tag_of(image) == "latest" and _REFERENCE.fullmatch(image.partition("@")[0]) else "IfNotPresent"
 
 
 def field_ref(part: Obj) -> Obj:
@@ -193,11 +223,6 @@ def _host_ports(one: Obj) -> Obj:
     )
 
 
-def _no_restart_policy(one: Obj) -> Obj:
-    """Drop the field behind the ContainerRestartRules gate, off in 1.34 (pkg/api/pod/util.go: dropDisabledFields)."""
-    return {key: value for key, value in one.items() if key != "restartPolicy"} if "restartPolicy" in one else one
-
-
 def pod_spec(spec: Obj) -> Obj:
     """Return a PodSpec with the defaults that apply to both pods and templates."""
     out = fill(spec, _POD_SPEC)
@@ -207,8 +232,6 @@ def pod_spec(spec: Obj) -> Obj:
     for key in ("containers", "initContainers", "ephemeralContainers"):
         if out.get(key):
             out = within(out, key, lambda parts: each(parts, container))
-    if any("restartPolicy" in one for one in out.get("containers") or ()):
-        out = within(out, "containers", lambda parts: each(parts, _no_restart_policy))
     if "volumes" in out:
         out = within(out, "volumes", lambda parts: each(parts, volume))
     return out
@@ -232,7 +255,7 @@ def _requests(one: Obj) -> Obj:
 _POD_LEVEL = ("cpu", "memory")
 
 
-def _sum_of(spec: Obj, which: str) -> Obj:
+def sum_of(spec: Obj, which: str) -> Obj:
     """Return the total resources: the sum of concurrent containers, or the largest init step if that is more."""
     total: Obj = {}
     sidecars: Obj = {}
@@ -264,11 +287,11 @@ def _pod_resources(spec: Obj) -> Obj:
     limits, requests = dict(resources.get("limits") or {}), dict(resources.get("requests") or {})
     if not limits and not requests:
         return spec
-    for key, amount in _sum_of(spec, "limits").items():
+    for key, amount in sum_of(spec, "limits").items():
         if key.startswith("hugepages-") and key not in requests:
             limits.setdefault(key, amount)
     if limits:
-        for key, amount in _sum_of(spec, "requests").items():
+        for key, amount in sum_of(spec, "requests").items():
             if key in _POD_LEVEL:
                 requests.setdefault(key, amount)
         for key, amount in limits.items():

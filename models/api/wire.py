@@ -11,7 +11,7 @@ from functools import cache
 from typing import Any
 
 from kchaos.models.api.gotypes import members, struct_of
-from kchaos.models.api.quantity import canonical, canonical_text, exact, milli
+from kchaos.models.api.quantity import canonical_text, rounded_to_milli
 from kchaos.models.api.tree import Obj
 
 Handler = Callable[[Any], Any]
@@ -29,12 +29,15 @@ _TIMES = ("meta/v1.Time{}", "meta/v1.MicroTime{}")
 _DROP, _KEEP, _SET = 0, 1, 2
 
 
-def normalise(obj: Obj) -> Obj:
-    """Return ``obj`` as the server serialises it, or the same object if nothing changes. Unknown fields stay."""
+def normalise(obj: Obj, as_sent: bool = False) -> Obj:
+    """Return ``obj`` as the server serialises it, or the same object if nothing changes. Unknown fields stay.
+
+    An empty list that is always written comes back from storage as null. ``as_sent`` leaves it as it is before that.
+    """
     struct = struct_of(obj.get("apiVersion", ""), obj.get("kind", ""))
     if struct is None:
         return obj
-    out: Obj = _struct(struct)(obj)
+    out: Obj = _struct(struct, as_sent)(obj)
     return out
 
 
@@ -53,17 +56,18 @@ def _quantity(value: Any) -> Any:
 
 def _resource_quantity(value: Any) -> Any:
     """Round up to thousandths as SetDefaults_ResourceList does (pkg/apis/core/v1/defaults.go)."""
-    text = _quantity(value)
-    if isinstance(text, str) and text[-1:] in "nu":
-        try:
-            amount = exact(text) * 1000
-        except ValueError:
-            return text
-        return text if amount.denominator == 1 else canonical(milli(text))
-    return text
+    try:
+        return rounded_to_milli(value)
+    except ValueError:
+        return value
 
 
-def _handler(kind: str) -> Handler | None:
+def has_members(kind: str) -> bool:
+    """Return whether a Go struct is written member by member, unlike times, quantities and raw JSON."""
+    return kind not in _TIMES and not kind.endswith((*_OPAQUE, "IntOrString{}", "resource.Quantity{}"))
+
+
+def _handler(kind: str, as_sent: bool) -> Handler | None:
     """Return the function that normalises values of a Go type, or None if they never change."""
     kind = kind.lstrip("*")
     if kind.startswith("v1.ResourceList="):
@@ -73,14 +77,14 @@ def _handler(kind: str) -> Handler | None:
     if kind == "api/resource.Quantity{}":
         return _quantity
     if kind.startswith("[]"):
-        item = _handler(kind[2:])
+        item = _handler(kind[2:], as_sent)
         return None if item is None else _sequence(item)
     if kind.startswith("map["):
-        item = _handler(kind[kind.index("]") + 1 :])
+        item = _handler(kind[kind.index("]") + 1 :], as_sent)
         return None if item is None else _mapping(item)
-    if kind.endswith("{}") and kind not in _TIMES and not kind.endswith((*_OPAQUE, "IntOrString{}")):
+    if kind.endswith("{}") and has_members(kind):
         struct = kind[:-2]
-        return lambda value: _struct(struct)(value)  # noqa: PLW0108 (structs may hold themselves: look up late)
+        return lambda value: _struct(struct, as_sent)(value)  # noqa: PLW0108 (structs may hold themselves)
     return None
 
 
@@ -120,13 +124,13 @@ def _is_struct(kind: str) -> bool:
     return kind.endswith("{}") and not kind.startswith(("*", "[]", "map[")) and "=" not in kind
 
 
-def _zero(kind: str) -> Any:
+def zero_value(kind: str) -> Any:
     """Return the JSON form of a Go type's nil or zero value."""
     if kind.startswith(("*", "[]", "map[")) or kind in _TIMES or kind.endswith(_OPAQUE):
         return None
     if "=" in kind:
         kind = kind.split("=", 1)[1]
-        return _zero(kind)
+        return zero_value(kind)
     if kind == "api/resource.Quantity{}":
         return "0"
     if kind.endswith("IntOrString{}"):
@@ -137,7 +141,7 @@ def _zero(kind: str) -> Any:
 
 
 @cache
-def _struct(struct: str) -> Handler:
+def _struct(struct: str, as_sent: bool = False) -> Handler:
     """Return the function that normalises a struct. It makes one pass, and copies only if something changes."""
     table: dict[str, tuple[Handler | None, int]] = {}
     needed: list[tuple[str, str]] = []
@@ -149,14 +153,14 @@ def _struct(struct: str) -> Handler:
             rule = _KEEP  # an empty list there is not the same as none
         if field.type in _TIMES and name == "creationTimestamp":
             vanishes, rule = True, _DROP
-        table[name] = (_handler(field.type), rule)
+        table[name] = (_handler(field.type, as_sent), rule)
         if not vanishes and name not in ("apiVersion", "kind"):
             needed.append((name, field.type))
     zeros: dict[str, Any] = {}
 
     def zero(name: str) -> Any:
         if not zeros:
-            zeros.update({one: _zero(kind) for one, kind in needed})
+            zeros.update({one: zero_value(kind) for one, kind in needed})
         return zeros.get(name)
 
     names = tuple(name for name, _ in needed)
@@ -173,12 +177,11 @@ def _struct(struct: str) -> Handler:
             if entry is None:
                 continue
             handler, rule = entry
-            if not member and (member is None or rule == _DROP or (member == [] and rule == _SET)):
+            if not member and (member is None or rule == _DROP or (member == [] and rule == _SET and not as_sent)):
                 if rule != _SET:
                     out = dict(value) if out is None else out
                     del out[key]
                 elif (empty := zero(key)) is not member:
-                    # an empty list comes back from storage (protobuf) as nil
                     out = dict(value) if out is None else out
                     out[key] = empty
                 continue

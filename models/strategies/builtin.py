@@ -1,34 +1,253 @@
-"""The strategy of each built-in kind."""
+"""The strategy of each built-in kind. Source: pkg/registry/*/*/strategy.go and storage/storage.go.
+
+Fields are dropped as with the default feature gates of 1.34.
+"""
 
 from __future__ import annotations
 
-from kchaos.models.api.defaults import default_object, job_selector
-from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation import validate_create, validate_update
-from kchaos.models.api.validation.field import Errors
-from kchaos.models.apiserver.strategy import prepare_create, prepare_update
+from dataclasses import replace
+
+from kchaos.models.api.defaults import POD_SPECS
+from kchaos.models.api.validation import csi, devices, flows, infrastructure, status
+from kchaos.models.api.validation.config import check_node_update
+from kchaos.models.api.validation.job_status import check_job_status
+from kchaos.models.api.validation.objects import AS_NEW, AS_NEW_FIRST, SPEC_ONLY, ObjectCheck, Rules
+from kchaos.models.api.validation.pod_subresources import check_pod_status
 from kchaos.models.openapi.kind import Kind
+from kchaos.models.strategies import special, warnings
+from kchaos.models.strategies.autoscalers import AutoscalerStrategy, OldAutoscalerStrategy
 from kchaos.models.strategies.base import Strategy
+from kchaos.models.strategies.certificates import REQUEST_RULES, SigningRequestStrategy, secret_warnings
+from kchaos.models.strategies.common import USER_METADATA, BuiltinStrategy, Facts
+from kchaos.models.strategies.events import NEW_EVENT_RULES, EventStrategy, NewEventStrategy
+from kchaos.models.strategies.pods import PodStrategy
+from kchaos.models.strategies.services import ServiceStrategy
+from kchaos.models.strategies.workloads import (
+    DaemonSetStrategy,
+    JobStrategy,
+    WorkloadStrategy,
+    check_zoned_cronjob,
+    statefulset_warnings,
+)
+
+_SPEC = ("spec",)
+_COUNTS = Rules(change=status.check_counts, update="kept change")
+_UPSERTED = Facts(create_on_update=True)
+_WEBHOOKS = Facts(counted=("webhooks",), needs_version=True)
+_AUTOSCALER = Facts(status=_COUNTS, disabled=("spec.behavior.scaleUp.tolerance", "spec.behavior.scaleDown.tolerance"))
+_REQUEST_FIELDS = ("devices.requests.*.exactly.capacity", "devices.requests.*.firstAvailable.*.capacity")
+_DEVICE_FIELDS = (
+    "taints consumesCounters nodeName nodeSelector allNodes bindingConditions bindingFailureConditions bindsToNode"
+    " allowMultipleAllocations capacity.*.requestPolicy"
+)
+_RESULT_FIELDS = ("bindingConditions", "bindingFailureConditions", "shareID", "consumedCapacity")
+_DEVICE_CLAIM = Rules(devices.check_device_claim, devices.check_device_claim_update, "meta check kept change check")
 
 
-class _Builtin(Strategy):
-    def default(self, obj: Obj) -> Obj:
-        return default_object(obj)
+def _status(check: ObjectCheck, steps: str = "kept check") -> Rules:
+    return Rules(check, update=steps)
 
-    def prepare_create(self, obj: Obj, now_s: float) -> Obj:
-        obj = prepare_create(self.kind.resource, obj)
-        return job_selector(obj) if self.kind.table == "jobs" else obj
 
-    def prepare_update(self, new: Obj, old: Obj, subresource: str, now_s: float) -> Obj:
-        return prepare_update(self.kind.resource, new, old, subresource)
+def _flow(check: ObjectCheck) -> Facts:
+    return Facts(
+        Rules(check, update=AS_NEW),
+        _status(flows.check_flow_status, "check"),
+        counted=_SPEC,
+        kept_by_status=USER_METADATA,
+    )
 
-    def validate_create(self, obj: Obj) -> Errors:
-        return validate_create(obj)
 
-    def validate_update(self, new: Obj, old: Obj, subresource: str) -> Errors:
-        return [] if subresource else validate_update(new, old)
+_FACTS: dict[str, Facts] = {
+    "Pod": Facts(
+        status=Rules(change=check_pod_status, update="kept change"),
+        counted=_SPEC,
+        kept_by_status=("deletionTimestamp", "ownerReferences"),
+        returns_deleted=True,
+    ),
+    "PodTemplate": Facts(counted=("template",), returns_deleted=True),
+    "ReplicationController": Facts(status=_COUNTS, counted=_SPEC, selectable=("status.replicas",)),
+    "Deployment": Facts(
+        status=_COUNTS,
+        counted=("spec", "metadata.annotations"),
+        kept_by_status=("labels",),
+        disabled=("status.terminatingReplicas",),
+    ),
+    "ReplicaSet": Facts(status=_COUNTS, counted=_SPEC, disabled=("status.terminatingReplicas",)),
+    "StatefulSet": Facts(
+        status=_COUNTS,
+        counted=_SPEC,
+        disabled=("spec.updateStrategy.rollingUpdate.maxUnavailable",),
+        warn=statefulset_warnings,
+    ),
+    "DaemonSet": Facts(status=_COUNTS, counted=_SPEC),
+    "Job": Facts(status=Rules(change=check_job_status, update="kept change"), counted=_SPEC),
+    "CronJob": Facts(Rules(check_zoned_cronjob, update=SPEC_ONLY), Rules(update=""), counted=_SPEC),
+    "HorizontalPodAutoscaler": _AUTOSCALER,
+    "PodDisruptionBudget": Facts(
+        status=Rules(status.check_own_conditions, status.check_counts, "check change"),
+        counted=_SPEC,
+        needs_version=True,
+    ),
+    "Secret": Facts(warn=secret_warnings, selectable=("type",)),
+    "ServiceAccount": Facts(warn=warnings.account_warnings, returns_deleted=True),
+    "Namespace": Facts(
+        status=_status(status.check_namespace_status), selectable=("status.phase",), returns_deleted=True
+    ),
+    "Node": Facts(
+        status=Rules(change=check_node_update, update="kept change"),
+        disabled=("spec.configSource", "status.config"),
+        warn=warnings.node_warnings,
+        selectable=("spec.unschedulable",),
+    ),
+    "ResourceQuota": Facts(status=_status(status.check_quota_status), returns_deleted=True),
+    "LimitRange": _UPSERTED,
+    "Event": _UPSERTED,
+    "Lease": Facts(disabled=("spec.strategy", "spec.preferredHolder"), create_on_update=True, needs_version=True),
+    "PriorityClass": Facts(counted=()),
+    "RuntimeClass": Facts(warn=warnings.runtime_warnings, create_on_update=True, needs_version=True),
+    **dict.fromkeys(("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"), _UPSERTED),
+    "CertificateSigningRequest": Facts(REQUEST_RULES, selectable=("spec.signerName",)),
+    # the network
+    "Service": Facts(
+        status=_status(status.check_balancer_status),
+        warn=warnings.service_warnings,
+        selectable=("spec.clusterIP", "spec.type"),
+        create_on_update=True,
+        returns_deleted=True,
+    ),
+    "Endpoints": Facts(warn=warnings.endpoints_warnings, create_on_update=True),
+    "EndpointSlice": Facts(
+        counted=("addressType", "endpoints", "ports", "metadata.labels"),
+        disabled=("endpoints.*.deprecatedTopology",),
+        warn=warnings.slice_warnings,
+    ),
+    "Ingress": Facts(status=_status(status.check_balancer_status), counted=_SPEC, warn=warnings.ingress_warnings),
+    "IngressClass": Facts(counted=_SPEC),
+    "NetworkPolicy": Facts(counted=_SPEC, warn=warnings.network_policy_warnings),
+    "IPAddress": Facts(Rules(infrastructure.check_address, infrastructure.check_address_update, AS_NEW_FIRST)),
+    "ServiceCIDR": Facts(
+        Rules(infrastructure.check_service_range, infrastructure.check_service_range_update, "kept change"),
+        kept_by_status=USER_METADATA,
+    ),
+    # storage
+    "PersistentVolume": Facts(warn=warnings.volume_warnings, returns_deleted=True),
+    "PersistentVolumeClaim": Facts(
+        status=_status(status.check_claim_status), warn=warnings.claim_warnings, returns_deleted=True
+    ),
+    "StorageClass": Facts(warn=warnings.class_warnings, returns_deleted=True),
+    "VolumeAttributesClass": Facts(
+        Rules(csi.check_attributes, csi.check_attributes_update, "meta check kept change meta check"),
+        returns_deleted=True,
+    ),
+    "VolumeAttachment": Facts(
+        Rules(
+            csi.check_attachment, csi.check_attachment_update, "meta check meta check change", csi.check_new_attachment
+        ),
+        _status(csi.check_attachment, "meta check meta check"),
+        kept_by_status=USER_METADATA,
+        disabled=("status.attachError.errorCode", "status.detachError.errorCode"),
+        needs_version=True,
+        returns_deleted=True,
+    ),
+    "CSIDriver": Facts(
+        Rules(csi.check_driver, csi.check_driver_update, SPEC_ONLY),
+        counted=_SPEC,
+        disabled=("spec.nodeAllocatableUpdatePeriodSeconds",),
+        needs_version=True,
+        returns_deleted=True,
+    ),
+    "CSINode": Facts(
+        Rules(csi.check_csi_node, csi.check_csi_node_update, "meta check meta check change"),
+        needs_version=True,
+        returns_deleted=True,
+    ),
+    "CSIStorageCapacity": Facts(
+        Rules(csi.check_capacity, csi.check_capacity_update, AS_NEW_FIRST),
+        warn=warnings.capacity_warnings,
+        needs_version=True,
+    ),
+    # the API server's own
+    "MutatingWebhookConfiguration": _WEBHOOKS,
+    "ValidatingWebhookConfiguration": _WEBHOOKS,
+    "ValidatingAdmissionPolicy": Facts(
+        status=_status(status.check_policy_status, "check"),
+        counted=_SPEC,
+        kept_by_status=USER_METADATA,
+        needs_version=True,
+    ),
+    "ValidatingAdmissionPolicyBinding": Facts(counted=_SPEC, needs_version=True),
+    "APIService": Facts(
+        Rules(infrastructure.check_api_service),
+        _status(infrastructure.check_api_service_status),
+        kept_by_status=USER_METADATA,
+        needs_version=True,
+    ),
+    "FlowSchema": _flow(flows.check_flow_schema),
+    "PriorityLevelConfiguration": _flow(flows.check_priority_level),
+    # devices
+    "DeviceClass": Facts(
+        Rules(devices.check_device_class, update="meta check kept check"),
+        counted=_SPEC,
+        disabled=("spec.extendedResourceName",),
+        returns_deleted=True,
+    ),
+    "ResourceClaim": Facts(
+        _DEVICE_CLAIM,
+        Rules(change=devices.check_device_claim_status, update="kept change"),
+        kept_by_status=USER_METADATA,
+        disabled=(
+            *(f"spec.{path}" for path in _REQUEST_FIELDS),
+            *(f"status.allocation.devices.results.*.{name}" for name in _RESULT_FIELDS),
+            "status.allocation.allocationTimestamp",
+            "status.devices.*.shareID",
+        ),
+        returns_deleted=True,
+    ),
+    "ResourceClaimTemplate": Facts(
+        _DEVICE_CLAIM, disabled=tuple(f"spec.spec.{path}" for path in _REQUEST_FIELDS), returns_deleted=True
+    ),
+    "ResourceSlice": Facts(
+        Rules(devices.check_slice, devices.check_slice, "kept change"),
+        counted=_SPEC,
+        disabled=(
+            "spec.sharedCounters",
+            "spec.perDeviceNodeSelection",
+            *(f"spec.devices.*.{path}" for path in _DEVICE_FIELDS.split()),
+        ),
+        selectable=("spec.nodeName", "spec.driver"),
+        returns_deleted=True,
+    ),
+}
+_CLASSES: dict[str, type[BuiltinStrategy]] = {
+    **dict.fromkeys(POD_SPECS, WorkloadStrategy),
+    "Pod": PodStrategy,
+    "DaemonSet": DaemonSetStrategy,
+    "Job": JobStrategy,
+    "HorizontalPodAutoscaler": AutoscalerStrategy,
+    "Service": ServiceStrategy,
+    "Event": EventStrategy,
+    "CertificateSigningRequest": SigningRequestStrategy,
+    **dict.fromkeys(("ConfigMap", "Secret", "Lease"), special.FlatStrategy),
+    "Ingress": special.IngressStrategy,
+    "Namespace": special.NamespaceStrategy,
+    "Node": special.KeptStatusStrategy,
+    "ServiceCIDR": special.ServiceRangeStrategy,
+    "PersistentVolume": special.VolumeStrategy,
+    "PersistentVolumeClaim": special.ClaimStrategy,
+    "ServiceAccount": special.AccountStrategy,
+    "LimitRange": special.LimitRangeStrategy,
+    "CSIDriver": special.DriverStrategy,
+    "APIService": special.ApiServiceStrategy,
+    "ResourceClaim": special.DeviceClaimStrategy,
+    "ResourceClaimTemplate": special.DeviceClaimStrategy,
+}
 
 
 def builtin_strategy(kind: Kind) -> Strategy:
     """Return the strategy of a built-in kind."""
-    return _Builtin(kind)
+    name = kind.resource.kind
+    if (kind.api_version, name) == ("autoscaling/v1", "HorizontalPodAutoscaler"):
+        return OldAutoscalerStrategy(kind, _AUTOSCALER)
+    if (kind.resource.group, name) == ("events.k8s.io", "Event"):
+        return NewEventStrategy(kind, replace(_UPSERTED, rules=NEW_EVENT_RULES))
+    return _CLASSES.get(name, BuiltinStrategy)(kind, _FACTS.get(name, Facts()))

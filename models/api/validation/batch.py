@@ -5,13 +5,27 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from kchaos.models.api.defaults_pod import without
+from kchaos.models.api.gotext import quote
 from kchaos.models.api.selectors import compile_selector
-from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, FieldError, Text, format_value, invalid, required, unsupported
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.validation.field import (
+    OMITTED,
+    Errors,
+    FieldError,
+    format_value,
+    invalid,
+    required,
+    too_long,
+    unsupported,
+)
+from kchaos.models.api.validation.internal import internal, unchanged_struct
 from kchaos.models.api.validation.names import (
     IMMUTABLE,
+    at_most,
     check_selector,
     dns_label,
+    domain_path,
     each_message,
     members_not_negative,
     not_negative,
@@ -19,6 +33,7 @@ from kchaos.models.api.validation.names import (
     unchanged,
 )
 from kchaos.models.api.validation.pod import check_template
+from kchaos.models.api.validation.pod_update import with_node_affinity
 
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 _LABELS = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name")
@@ -38,6 +53,10 @@ def _job_spec(errors: Errors, spec: Obj, path: str) -> None:
     per_index, failed = spec.get("backoffLimitPerIndex"), spec.get("maxFailedIndexes")
     if failed is not None and per_index is None:
         errors.append(required(f"{path}.backoffLimitPerIndex", "when maxFailedIndexes is specified"))
+    if "managedBy" in spec:
+        domain_path(errors, spec["managedBy"], f"{path}.managedBy")
+        if len(spec["managedBy"]) > 63:
+            errors.append(too_long(f"{path}.managedBy", 63))
     mode = spec.get("completionMode", "NonIndexed")
     if mode not in ("NonIndexed", "Indexed"):
         errors.append(unsupported(f"{path}.completionMode", mode, ("NonIndexed", "Indexed")))
@@ -48,6 +67,7 @@ def _job_spec(errors: Errors, spec: Obj, path: str) -> None:
             if spec.get(name) is not None:
                 errors.append(invalid(f"{path}.{name}", spec[name], "requires indexed completion mode"))
     if spec.get("podFailurePolicy") is not None:
+        at_most(errors, f"{path}.podFailurePolicy.rules", spec["podFailurePolicy"].get("rules") or (), 20)
         for index, rule in enumerate(spec["podFailurePolicy"].get("rules") or ()):
             _failure_rule(errors, spec, rule, f"{path}.podFailurePolicy.rules[{index}]")
     _success(errors, spec, path, mode)
@@ -77,11 +97,16 @@ def _indexed(errors: Errors, spec: Obj, path: str) -> None:
         errors.append(invalid(f"{path}.maxFailedIndexes", failed, "must be less than or equal to completions"))
     if failed is not None and failed > 100000:
         errors.append(invalid(f"{path}.maxFailedIndexes", failed, "must be less than or equal to 100000"))
-
-
-def _omitted(path: str, text: str) -> FieldError:
-    """Return an ``Invalid value`` that shows no value (field.OmitValueType)."""
-    return FieldError(path, "Invalid value", text, Text(""))
+    if (completions or 0) > 100000 and "backoffLimitPerIndex" in spec:
+        if failed is None:
+            errors.append(required(f"{path}.maxFailedIndexes", "must be specified when completions is above 100000"))
+        text = (
+            "must be less than or equal to 10000 when completions are above 100000"
+            " and used with backoff limit per index"
+        )
+        for name in ("parallelism", "maxFailedIndexes"):
+            if spec.get(name, 0) > 10000:
+                errors.append(invalid(f"{path}.{name}", spec[name], text))
 
 
 def _failure_rule(errors: Errors, spec: Obj, rule: Obj, path: str) -> None:
@@ -95,15 +120,16 @@ def _failure_rule(errors: Errors, spec: Obj, rule: Obj, path: str) -> None:
         errors.append(unsupported(f"{path}.action", action, _ACTIONS))
     if codes is not None:
         _exit_codes(errors, spec, codes, f"{path}.onExitCodes")
+    at_most(errors, f"{path}.onPodConditions", conditions, 20)
     for index, one in enumerate(conditions):
         where = f"{path}.onPodConditions[{index}]"
         each_message(errors, f"{where}.type", one.get("type", ""), qualified_name(one.get("type", "")))
         if one.get("status") not in ("False", "True", "Unknown"):
             errors.append(unsupported(f"{where}.status", one.get("status", ""), ("False", "True", "Unknown")))
     if codes is not None and conditions:
-        errors.append(_omitted(path, "specifying both OnExitCodes and OnPodConditions is not supported"))
+        errors.append(invalid(path, OMITTED, "specifying both OnExitCodes and OnPodConditions is not supported"))
     if codes is None and not conditions:
-        errors.append(_omitted(path, "specifying one of OnExitCodes and OnPodConditions is required"))
+        errors.append(invalid(path, OMITTED, "specifying one of OnExitCodes and OnPodConditions is required"))
 
 
 def _exit_codes(errors: Errors, spec: Obj, codes: Obj, path: str) -> None:
@@ -119,7 +145,8 @@ def _exit_codes(errors: Errors, spec: Obj, codes: Obj, path: str) -> None:
         text = "must be one of the container or initContainer names in the pod template"
         errors.append(invalid(f"{path}.containerName", name, text))
     if not values:
-        errors.append(invalid(f"{path}.values", [], "at least one value is required"))
+        errors.append(invalid(f"{path}.values", codes.get("values"), "at least one value is required"))
+    at_most(errors, f"{path}.values", values, 255)
     seen: list[int] = []
     ordered = True
     for index, value in enumerate(values):
@@ -127,37 +154,82 @@ def _exit_codes(errors: Errors, spec: Obj, codes: Obj, path: str) -> None:
             errors.append(invalid(f"{path}.values[{index}]", value, "must not be 0 for the In operator"))
         if value in seen:
             errors.append(FieldError(f"{path}.values[{index}]", "Duplicate value", "", value))
-        ordered = ordered and (not seen or seen[-1] < value or value in seen)
+        ordered = ordered and (not seen or seen[-1] <= value)
         seen.append(value)
     if not ordered:
         errors.append(invalid(f"{path}.values", values, "must be ordered"))
+
+
+def index_interval(text: str, completions: int) -> tuple[int, int]:
+    """Return the first and last index of ``3`` or ``3-5``. Raises ValueError with the server's message."""
+    ends = text.split("-")
+    if len(ends) > 2:
+        rule = "an index interval can have at most two parts separated by '-'"
+        raise ValueError(f"the fragment {quote(text)} violates the requirement that {rule}")
+    for end in ends:
+        if not re.fullmatch(r"\+?[0-9]{1,18}", end):
+            raise ValueError(f"cannot convert string to integer for index: {quote(end)}")
+        if int(end) >= completions:
+            raise ValueError(f"too large index: {quote(end)}")
+    first, last = int(ends[0]), int(ends[-1])
+    if len(ends) == 2 and first >= last:
+        raise ValueError(f"non-increasing order, previous: {first}, current: {last}")
+    return first, last
+
+
+def check_indexes(errors: Errors, path: str, text: str, completions: int) -> int:
+    """Validate a list of indexes such as ``1,3-5``, and return how many it names: 0 if it is invalid."""
+    total, previous = 0, -1
+    try:
+        for part in text.split(",") if text else ():
+            first, last = index_interval(part, completions)
+            if previous >= first:
+                raise ValueError(f"non-increasing order, previous: {previous}, current: {first}")
+            total, previous = total + last - first + 1, last
+    except ValueError as error:
+        errors.append(invalid(path, text, f"error parsing {path.rpartition('.')[2]}: {error}"))
+        return 0
+    return total
 
 
 def _success(errors: Errors, spec: Obj, path: str, mode: str) -> None:
     policy = spec.get("successPolicy")
     if policy is None:
         return
-    where, rules = f"{path}.successPolicy", policy.get("rules") or []
+    where, rules, total = f"{path}.successPolicy", policy.get("rules") or [], spec.get("completions")
     if mode != "Indexed":
-        parts = [
-            f'{{"SucceededIndexes":{format_value(rule.get("succeededIndexes"))},"SucceededCount":{format_value(rule.get("succeededCount"))}}}'
-            for rule in rules
-        ]
-        errors.append(invalid(where, Text(f'{{"Rules":[{",".join(parts)}]}}'), "requires indexed completion mode"))
+        errors.append(invalid(where, internal("batch/v1.SuccessPolicy", policy), "requires indexed completion mode"))
         return
     if not rules:
         errors.append(
             required(f"{where}.rules", "at least one rules must be specified when the successPolicy is specified")
         )
-    for index, rule in enumerate(rules):
-        at, count = f"{where}.rules[{index}]", rule.get("succeededCount")
-        if count is None and rule.get("succeededIndexes") is None:
+    at_most(errors, f"{where}.rules", rules, 20)
+    for index, rule in enumerate(rules if total is not None else ()):
+        at, count, indexes = f"{where}.rules[{index}]", rule.get("succeededCount"), rule.get("succeededIndexes")
+        if count is None and indexes is None:
             errors.append(required(at, "at least one of succeededCount or succeededIndexes must be specified"))
+        limits = {"specified completions": total or 0}
+        if indexes is not None:
+            if len(indexes) > 65536:
+                errors.append(too_long(f"{at}.succeededIndexes", 65536))
+            named = check_indexes(errors, f"{at}.succeededIndexes", indexes, total or 0)
+            limits["indexes in the specified succeededIndexes field"] = named
         not_negative(errors, f"{at}.succeededCount", count)
-        total = spec.get("completions")
-        if count is not None and total is not None and count > total:
-            text = f"must be less than or equal to {total} (the number of specified completions)"
-            errors.append(invalid(f"{at}.succeededCount", count, text))
+        for what, limit in limits.items():
+            if count is not None and count > limit:
+                text = f"must be less than or equal to {limit} (the number of {what})"
+                errors.append(invalid(f"{at}.succeededCount", count, text))
+
+
+def _job_with_selector(errors: Errors, spec: Obj) -> None:
+    selector, labels = spec.get("selector"), get(spec, "template", "metadata", "labels")
+    _job_spec(errors, spec, "spec")
+    if selector is None:
+        errors.append(required("spec.selector"))
+    check_selector(errors, selector, "spec.selector")
+    if _compiles(selector) and not compile_selector(selector)(labels or {}):
+        errors.append(invalid("spec.template.metadata.labels", labels, "`selector` does not match template `labels`"))
 
 
 def check_job(errors: Errors, job: Obj) -> None:
@@ -175,12 +247,7 @@ def check_job(errors: Errors, job: Obj) -> None:
                 errors.append(invalid(where, labels, f"must be '{value}'"))
         if _compiles(selector) and not compile_selector(selector)(wanted):
             errors.append(invalid("spec.selector", selector, "`selector` not auto-generated"))
-    _job_spec(errors, spec, "spec")
-    if selector is None:
-        errors.append(required("spec.selector"))
-    check_selector(errors, selector, "spec.selector")
-    if _compiles(selector) and not compile_selector(selector)(labels or {}):
-        errors.append(invalid("spec.template.metadata.labels", labels, "`selector` does not match template `labels`"))
+    _job_with_selector(errors, spec)
     completions = spec.get("completions") or 0
     if spec.get("completionMode") == "Indexed" and completions > 0:
         host = f"{meta.get('name', '')}-{completions - 1}"
@@ -195,12 +262,13 @@ def _compiles(selector: Any) -> bool:
     return not probe
 
 
-_DIRECTIVES = ("nodeSelector", "affinity", "tolerations", "schedulingGates")
+_DIRECTIVES = ("nodeSelector", "tolerations", "schedulingGates")
 
 
 def check_job_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Reject changes to the immutable fields of a Job (ValidateJobSpecUpdate)."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
+    _job_with_selector(errors, spec)
     if spec.get("completionMode") == "Indexed":
         total = spec.get("completions")
         if total is not None and total != before.get("completions") and total != spec.get("parallelism"):
@@ -209,9 +277,13 @@ def check_job_update(errors: Errors, new: Obj, old: Obj) -> None:
         unchanged(errors, spec.get("completions"), before.get("completions"), "spec.completions")
     unchanged(errors, spec.get("selector"), before.get("selector"), "spec.selector")
     if not _template_kept(spec.get("template") or {}, before, old):
-        errors.append(invalid("spec.template", spec.get("template"), IMMUTABLE))
+        errors.append(invalid("spec.template", internal("core/v1.PodTemplateSpec", spec.get("template")), IMMUTABLE))
+    structs = {"podFailurePolicy": "batch/v1.PodFailurePolicy", "successPolicy": "batch/v1.SuccessPolicy"}
     for name in ("completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"):
-        unchanged(errors, spec.get(name), before.get(name), f"spec.{name}")
+        if name in structs:
+            unchanged_struct(errors, structs[name], spec.get(name), before.get(name), f"spec.{name}")
+        else:
+            unchanged(errors, spec.get(name), before.get(name), f"spec.{name}")
 
 
 def _template_kept(template: Obj, before: Obj, old: Obj) -> bool:
@@ -224,10 +296,8 @@ def _template_kept(template: Obj, before: Obj, old: Obj) -> bool:
 
     def bare(one: Obj) -> Obj:
         pod = {key: value for key, value in (one.get("spec") or {}).items() if key not in _DIRECTIVES}
-        meta = {
-            key: value for key, value in (one.get("metadata") or {}).items() if key not in ("labels", "annotations")
-        }
-        return {**one, "spec": pod, "metadata": meta}
+        meta = without(one.get("metadata") or {}, "labels", "annotations")
+        return {**one, "spec": with_node_affinity(pod, {}), "metadata": meta}
 
     return bare(template) == bare(was)
 

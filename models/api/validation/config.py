@@ -9,11 +9,39 @@ import json
 from base64 import b64decode
 from typing import Any
 
-from kchaos.models.api.quantity import compare, exact, value
-from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.container import overcommit, resource_name, resource_value
-from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, too_long, unsupported
-from kchaos.models.api.validation.names import config_key, each_message, not_negative, qualified_name, unchanged
+from kchaos.models.api.quantity import compare, exact
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.validation.addresses import legacy_cidr, one_per_family
+from kchaos.models.api.validation.container import (
+    HUGE_PAGES,
+    QUOTA_RESOURCES,
+    container_resource,
+    overcommit,
+    resource_name,
+    resource_value,
+)
+from kchaos.models.api.validation.field import (
+    Errors,
+    Text,
+    duplicate,
+    forbidden,
+    go_json,
+    invalid,
+    required,
+    too_long,
+)
+from kchaos.models.api.validation.internal import internal
+from kchaos.models.api.validation.metadata import finalizer_domain
+from kchaos.models.api.validation.names import (
+    IMMUTABLE,
+    check_text,
+    config_key,
+    each_message,
+    not_negative,
+    qualified_name,
+    required_one_of,
+    unchanged,
+)
 from kchaos.models.api.validation.placement import check_taints
 
 _MAX = 1024 * 1024
@@ -26,6 +54,10 @@ _SECRET_KEYS: dict[str, tuple[str, ...]] = {
 }
 
 
+def _decoded_size(text: str | None) -> int:
+    return len((text or "").rstrip("=")) * 3 // 4
+
+
 def check_configmap(errors: Errors, obj: Obj) -> None:
     """Validate a ConfigMap's keys and size."""
     size, binary = 0, obj.get("binaryData") or {}
@@ -36,7 +68,7 @@ def check_configmap(errors: Errors, obj: Obj) -> None:
         size += len(text.encode())
     for key, text in binary.items():
         each_message(errors, f"binaryData[{key}]", key, config_key(key))
-        size += len(text) * 3 // 4
+        size += _decoded_size(text)
     if size > _MAX:
         errors.append(too_long("", _MAX))
 
@@ -46,7 +78,7 @@ def check_secret(errors: Errors, obj: Obj) -> None:
     data, kind = obj.get("data") or {}, obj.get("type", "")
     for key in data:
         each_message(errors, f"data[{key}]", key, config_key(key))
-    if sum(len(text or "") * 3 // 4 for text in data.values()) > _MAX:
+    if sum(map(_decoded_size, data.values())) > _MAX:
         errors.append(too_long("data", _MAX))
     if kind == "kubernetes.io/service-account-token":
         name = "kubernetes.io/service-account.name"
@@ -96,44 +128,7 @@ def check_frozen(errors: Errors, new: Obj, old: Obj) -> None:
             errors.append(forbidden(key, _FROZEN))
 
 
-_QUOTA = frozenset(
-    [
-        "cpu",
-        "memory",
-        "ephemeral-storage",
-        "requests.cpu",
-        "requests.memory",
-        "requests.storage",
-        "requests.ephemeral-storage",
-        "limits.cpu",
-        "limits.memory",
-        "limits.ephemeral-storage",
-        "pods",
-        "resourcequotas",
-        "services",
-        "replicationcontrollers",
-        "secrets",
-        "persistentvolumeclaims",
-        "configmaps",
-        "services.nodeports",
-        "services.loadbalancers",
-    ]
-)
-_INTEGERS = frozenset(
-    [
-        "pods",
-        "services",
-        "resourcequotas",
-        "replicationcontrollers",
-        "secrets",
-        "configmaps",
-        "persistentvolumeclaims",
-        "services.nodeports",
-        "services.loadbalancers",
-    ]
-)
 _COMPUTE = frozenset(["pods", "cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"])
-_POD_OBJECTS = frozenset(("pods",))
 _SCOPES = (
     "Terminating",
     "NotTerminating",
@@ -145,45 +140,46 @@ _SCOPES = (
 )
 
 
-def _scope_fits(scope: str, name: str) -> bool:
-    """Return whether a quota scope may go with a resource (helper.IsResourceQuotaScopeValidForResource)."""
-    if scope in ("Terminating", "NotTerminating", "NotBestEffort", "PriorityClass", "CrossNamespacePodAffinity"):
-        return name in _COMPUTE or name in (
-            "ephemeral-storage",
-            "requests.ephemeral-storage",
-            "limits.ephemeral-storage",
-        )
-    return name in _POD_OBJECTS if scope == "BestEffort" else True
+def check_quota_amounts(errors: Errors, amounts: Obj | None, path: str) -> None:
+    """Validate the limits or the usage of a quota."""
+    for name, amount in (amounts or {}).items():
+        resource_name(errors, name, f"{path}[{name}]")
+        if "/" not in name and name not in QUOTA_RESOURCES and not name.startswith(HUGE_PAGES):
+            errors.append(invalid(f"{path}[{name}]", name, "must be a standard resource for quota"))
+        resource_value(errors, name, amount, f"{path}[{name}]")
+
+
+def _unfit(scope: str, hard: Obj) -> list[str]:
+    """Return the standard resources that a scope cannot limit (helper.IsResourceQuotaScopeValidForResource)."""
+    if scope not in _SCOPES:
+        return []
+    fitting = {"BestEffort": ("pods",), "VolumeAttributesClass": ("persistentvolumeclaims", "requests.storage")}
+    standard = [name for name in hard if name in QUOTA_RESOURCES or name.startswith(HUGE_PAGES)]
+    return [name for name in standard if name not in fitting.get(scope, _COMPUTE)]
+
+
+def _conflicts(errors: Errors, names: list[str], path: str, shown: list[str] | None) -> None:
+    for one in ("BestEffort", "Terminating"):
+        if one in names and f"Not{one}" in names:
+            errors.append(invalid(path, shown, "conflicting scopes"))
 
 
 def check_quota(errors: Errors, obj: Obj) -> None:
     """Validate a ResourceQuota."""
-    spec = obj.get("spec") or {}
-    hard = spec.get("hard") or {}
-    for name, amount in hard.items():
-        path = f"spec.hard[{name}]"
-        resource_name(errors, name, path)
-        if (
-            "/" not in name
-            and name not in _QUOTA
-            and not name.startswith(("hugepages-", "requests.hugepages-", "count/"))
-        ):
-            errors.append(invalid(path, name, "must be a standard resource for quota"))
-        resource_value(errors, name, amount, path)
-        if name in _INTEGERS and exact(amount).denominator != 1:
-            errors.append(invalid(path, str(amount), "must be an integer"))
-    scopes = spec.get("scopes") or []
+    spec, text = obj.get("spec") or {}, "unsupported scope applied to resource"
+    hard, scopes = spec.get("hard") or {}, spec.get("scopes") or []
+    check_quota_amounts(errors, hard, "spec.hard")
     for scope in scopes:
         if scope not in _SCOPES:
             errors.append(invalid("spec.scopes", scopes, "unsupported scope"))
-        for name in sorted(hard):
-            if name in _QUOTA and not _scope_fits(scope, name):
-                errors.append(invalid("spec.scopes", scopes, "unsupported scope applied to resource"))
-    for pair in (("BestEffort", "NotBestEffort"), ("Terminating", "NotTerminating")):
-        if all(one in scopes for one in pair):
-            errors.append(invalid("spec.scopes", scopes, "conflicting scopes"))
-    for one in (spec.get("scopeSelector") or {}).get("matchExpressions") or ():
-        _scope_requirement(errors, one, "spec.scopeSelector.matchExpressions")
+        errors.extend(invalid("spec.scopes", scopes, text) for _ in _unfit(scope, hard))
+    _conflicts(errors, scopes, "spec.scopes", scopes)
+    wanted, path = get(spec, "scopeSelector", "matchExpressions", default=[]), "spec.scopeSelector.matchExpressions"
+    for one in wanted:
+        unfit = _unfit(one.get("scopeName", ""), hard)
+        errors.extend(invalid(path, internal("core/v1.ScopeSelector", spec["scopeSelector"]), text) for _ in unfit)
+        _scope_requirement(errors, one, path)
+    _conflicts(errors, [one.get("scopeName", "") for one in wanted], path, scopes or None)
 
 
 def _scope_requirement(errors: Errors, one: Obj, path: str) -> None:
@@ -212,8 +208,8 @@ def _scope_requirement(errors: Errors, one: Obj, path: str) -> None:
 def check_quota_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Add an error if the scopes have changed."""
     now, was = (new.get("spec") or {}).get("scopes") or [], (old.get("spec") or {}).get("scopes") or []
-    if sorted(now) != sorted(was):
-        unchanged(errors, now, was, "spec.scopes")
+    if set(now) != set(was):
+        unchanged(errors, now or None, was, "spec.scopes")
 
 
 _LIMITS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
@@ -243,7 +239,8 @@ def _limit_item(errors: Errors, item: Obj, kind: str, path: str) -> None:
                 parts[name] = {}
     for name, amounts in parts.items():
         for key in amounts:
-            resource_name(errors, key, f"{path}.{name}[{key}]")
+            check = container_resource if kind in ("Pod", "Container") else resource_name
+            check(errors, key, f"{path}.{name}[{key}]")
     if kind == "PersistentVolumeClaim" and "storage" not in parts["min"] and "storage" not in parts["max"]:
         text = "either minimum or maximum storage value is required, but neither was provided"
         errors.append(required(f"{path}.limits", text))
@@ -295,16 +292,13 @@ def _node_resources(errors: Errors, obj: Obj) -> None:
 
 def check_node(errors: Errors, obj: Obj) -> None:
     """Validate a Node."""
-    from kchaos.models.api.validation.services import legacy_cidr
-
     spec = obj.get("spec") or {}
     check_taints(errors, spec.get("taints") or [], "metadata.taints")
     _node_resources(errors, obj)
     blocks = spec.get("podCIDRs") or []
     for index, text in enumerate(blocks):
         legacy_cidr(errors, text, f"spec.podCIDRs[{index}]")
-    families = [":" in text for text in blocks]
-    if len(families) > 1 and (len(families) > 2 or len(dict.fromkeys(families)) < 2):
+    if not one_per_family(blocks):
         errors.append(invalid("spec.podCIDRs", blocks, "may specify no more than one CIDR for each IP family"))
 
 
@@ -312,6 +306,10 @@ def check_node_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Reject changes to the immutable fields of a Node."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     _node_resources(errors, new)
+    addresses = get(new, "status", "addresses", default=[])
+    for index, one in enumerate(addresses):
+        if one in addresses[:index]:
+            errors.append(duplicate(f"status.addresses[{index}]", internal("core/v1.NodeAddress", one)))
     now, was = spec.get("podCIDRs") or [], before.get("podCIDRs") or []
     text = 'node updates may not change podCIDR except from "" to valid'
     if was and len(now) != len(was):
@@ -323,23 +321,39 @@ def check_node_update(errors: Errors, new: Obj, old: Obj) -> None:
     if before.get("providerID") and spec.get("providerID") != before["providerID"]:
         errors.append(forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid'))
     check_taints(errors, spec.get("taints") or [], "metadata.taints")
+    if spec.get("externalID") != before.get("externalID"):
+        errors.append(forbidden("spec.externalID", "may not be updated"))
 
 
-def check_namespace(errors: Errors, obj: Obj) -> None:
-    """Validate the finalizers in a Namespace's spec."""
-    for one in (obj.get("spec") or {}).get("finalizers") or ():
-        each_message(errors, "spec.finalizers", one, qualified_name(one))
-        if "/" not in one and one not in ("kubernetes", "orphan", "foregroundDeletion"):
-            text = "name is neither a standard finalizer name nor is it fully qualified"
-            errors.append(invalid("spec.finalizers", one, text))
+def check_namespace(errors: Errors, obj: Obj, indexed: bool = False) -> None:
+    """Validate the finalizers in a Namespace's spec. The subresource ``finalize`` shows their indexes."""
+    for index, one in enumerate(get(obj, "spec", "finalizers", default=())):
+        path = f"spec.finalizers[{index}]" if indexed else "spec.finalizers"
+        check_text(errors, path, one, qualified_name)
+        finalizer_domain(errors, path, one)
 
 
-def check_event(errors: Errors, obj: Obj) -> None:
-    """Add an error if an Event is not in its object's namespace (pkg/apis/core/validation/events.go)."""
+def check_event(errors: Errors, obj: Obj, reporter: str = "reportingComponent") -> None:
+    """Validate an Event as both APIs do (pkg/apis/core/validation/events.go).
+
+    ``reporter`` is what the API calls the member reportingComponent.
+    """
     about = (obj.get("involvedObject") or obj.get("regarding") or {}).get("namespace", "")
-    namespace = (obj.get("metadata") or {}).get("namespace", "")
-    if about != namespace and not (about == "" and namespace == "default"):
+    namespace, is_new = (obj.get("metadata") or {}).get("namespace", ""), bool(obj.get("eventTime"))
+    fits = is_new or about == namespace if about else namespace in ("default", "kube-system" if is_new else "")
+    if not fits:
         errors.append(invalid("involvedObject.namespace", about, "does not match event.namespace"))
+    if not is_new:
+        return
+    component = obj.get("reportingComponent") or obj.get("reportingController", "")
+    if not component:
+        errors.append(required(reporter))
+    check_text(errors, reporter, component, qualified_name)
+    for name, limit in (("reportingInstance", 128), ("action", 128), ("reason", 128), ("message", 1024)):
+        if not obj.get(name) and name != "message":
+            errors.append(required(name))
+        if len(obj.get(name, "").encode()) > limit:
+            errors.append(invalid(name, "", f"can have at most {limit} characters"))
 
 
 def check_lease(errors: Errors, obj: Obj) -> None:
@@ -370,9 +384,8 @@ def check_priorityclass(errors: Errors, obj: Obj) -> None:
             errors.append(forbidden("metadata.name", text))
     elif number > 1000000000:
         errors.append(forbidden("value", "maximum allowed value of a user defined priority is 1000000000"))
-    policy = obj.get("preemptionPolicy")
-    if policy not in (None, "PreemptLowerPriority", "Never"):
-        errors.append(unsupported("preemptionPolicy", policy, ("PreemptLowerPriority", "Never")))
+    if "preemptionPolicy" in obj:
+        required_one_of(errors, "preemptionPolicy", obj["preemptionPolicy"], ("PreemptLowerPriority", "Never"))
 
 
 def check_priorityclass_update(errors: Errors, new: Obj, old: Obj) -> None:
@@ -392,8 +405,7 @@ def check_revision(errors: Errors, obj: Obj) -> None:
 
 
 def check_revision_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add an error if the data has changed."""
-    unchanged(errors, new.get("data"), old.get("data"), "data")
-
-
-__all__ = ["value"]
+    """Validate a changed ControllerRevision, whose data is immutable."""
+    not_negative(errors, "revision", new.get("revision"))
+    if new.get("data") != old.get("data"):
+        errors.append(invalid("data", Text(go_json(new.get("data"))), IMMUTABLE))

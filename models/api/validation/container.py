@@ -2,38 +2,41 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 from kchaos.models.api.quantity import exact, milli
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.validation.contexts import check_container_context
 from kchaos.models.api.validation.field import (
+    NOT_FOUND,
     Errors,
-    Text,
+    FieldError,
     duplicate,
     forbidden,
-    format_value,
     invalid,
     not_found,
     required,
     unsupported,
 )
 from kchaos.models.api.validation.names import (
+    PROTOCOLS,
+    check_text,
     config_key,
     dns_label,
     dns_subdomain,
     each_message,
     env_name,
+    masked,
     members_not_negative,
-    not_negative,
+    not_repeated,
     port_name,
     port_number,
     qualified_name,
-    range_error,
     regex_error,
 )
 from kchaos.models.api.validation.volumes import check_mounts, field_selector, resource_selector
 
-_PROTOCOLS = ("SCTP", "TCP", "UDP")
 _ENV_FIELDS = (
     "metadata.name",
     "metadata.namespace",
@@ -48,7 +51,8 @@ _ENV_FIELDS = (
 _PROBE_NUMBERS = ("initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold")
 _HANDLERS = ("exec", "httpGet", "tcpSocket", "grpc", "sleep")
 _STANDARD = ("cpu", "memory", "ephemeral-storage")
-_OTHER_STANDARD = frozenset(
+
+COUNTED = frozenset(
     [
         "pods",
         "services",
@@ -59,18 +63,14 @@ _OTHER_STANDARD = frozenset(
         "persistentvolumeclaims",
         "services.nodeports",
         "services.loadbalancers",
-        "storage",
-        "requests.cpu",
-        "requests.memory",
-        "requests.storage",
-        "requests.ephemeral-storage",
-        "limits.cpu",
-        "limits.memory",
-        "limits.ephemeral-storage",
     ]
 )
+QUOTA_RESOURCES = frozenset(
+    [*COUNTED, "requests.storage", *(f"{side}{name}" for side in ("", "requests.", "limits.") for name in _STANDARD)]
+)
+HUGE_PAGES = ("hugepages-", "requests.hugepages-")
+_NOT_EPHEMERAL = ("ports", "resources", "resizePolicy", "livenessProbe", "readinessProbe", "startupProbe", "lifecycle")
 _SIDE_TEXT = "may not be set for init containers without restartPolicy=Always"
-ID_RANGE = (0, 2**31 - 1)
 
 
 def _ports(errors: Errors, ports: list[Obj], path: str) -> None:
@@ -91,8 +91,8 @@ def _ports(errors: Errors, ports: list[Obj], path: str) -> None:
             port_number(errors, f"{path}[{index}].containerPort", number)
         if port.get("hostPort"):
             port_number(errors, f"{path}[{index}].hostPort", port["hostPort"])
-        if port.get("protocol") not in _PROTOCOLS:
-            errors.append(unsupported(f"{path}[{index}].protocol", port.get("protocol", ""), _PROTOCOLS))
+        if port.get("protocol") not in PROTOCOLS:
+            errors.append(unsupported(f"{path}[{index}].protocol", port.get("protocol", ""), PROTOCOLS))
 
 
 def _key_ref(errors: Errors, ref: Obj, path: str) -> None:
@@ -140,7 +140,7 @@ def _env_from(errors: Errors, sources: list[Obj], path: str) -> None:
             if not name:
                 errors.append(required(f"{path}[{index}].{key}.name"))
             else:
-                each_message(errors, f"{path}[{index}].{key}.name", name, dns_subdomain(name))
+                each_message(errors, f"{path}[{index}].{key}.name", name, dns_subdomain(masked(name)))
         if not found:
             errors.append(invalid(path, "", "must specify one of: `configMapRef` or `secretRef`"))
         elif len(found) > 1:
@@ -227,28 +227,76 @@ def resource_name(errors: Errors, name: str, path: str) -> bool:
     each_message(errors, path, name, messages)
     if messages:
         return False
-    if "/" not in name and name not in _STANDARD and name not in _OTHER_STANDARD and not name.startswith("hugepages-"):
+    if "/" not in name and name not in QUOTA_RESOURCES and name != "storage" and not name.startswith(HUGE_PAGES):
         errors.append(invalid(path, name, "must be a standard resource type or fully qualified"))
         return False
     return True
 
 
-def _container_resource(errors: Errors, name: str, path: str) -> None:
+def _extended(name: str) -> bool:
+    native = "/" not in name or "kubernetes.io/" in name
+    return not native and not name.startswith("requests.") and not qualified_name(f"requests.{name}")
+
+
+def container_resource(errors: Errors, name: str, path: str) -> None:
+    """Validate the name of a container's resource."""
     if name in _STANDARD:
         return
     resource_name(errors, name, path)
     if "/" not in name:
         if not name.startswith("hugepages-"):
             errors.append(invalid(path, name, "must be a standard resource for containers"))
-    elif "kubernetes.io/" not in name and (name.startswith("requests.") or qualified_name(f"requests.{name}")):
+    elif "kubernetes.io/" not in name and not _extended(name):
         errors.append(invalid(path, name, "doesn't follow extended resource name standard"))
+
+
+def _whole_pages(name: str, amount: Any) -> bool:
+    try:
+        size = exact(name.removeprefix("hugepages-"))
+    except ValueError:
+        return False
+    return size > 0 and size.denominator == 1 and math.ceil(exact(amount)) % size == 0
+
+
+def _request_fits(errors: Errors, name: str, amount: Any, limit: Any, path: str) -> None:
+    if limit is None:
+        if not overcommit(name):
+            errors.append(required(f"{path}.limits", "Limit must be set for non overcommitable resources"))
+    elif limit != amount and not overcommit(name) and exact(amount) != exact(limit):
+        errors.append(invalid(f"{path}.requests", str(amount), f"must be equal to {name} limit of {limit}"))
+    elif limit != amount and exact(amount) > exact(limit):
+        text = f"must be less than or equal to {name} limit of {limit}"
+        errors.append(invalid(f"{path}.requests", str(amount), text))
+
+
+def _claims(errors: Errors, used: list[Obj], path: str, claims: dict[str, None]) -> None:
+    seen: list[tuple[str, str]] = []
+    for index, claim in enumerate(used):
+        name, request, where = claim.get("name", ""), claim.get("request", ""), f"{path}[{index}]"
+        if not name:
+            errors.append(required(where))
+            continue
+        if (name, "") in seen:
+            errors.append(duplicate(where, name))
+        else:
+            check_text(errors, f"{where}.request", request or None, dns_label)
+            if (name, request) in seen:
+                errors.append(duplicate(where, f"{name}/{request}"))
+            elif not request:
+                errors.extend(duplicate(where, name) for other, _ in seen if other == name)
+            seen.append((name, request))
+        if name not in claims:
+            tail = " which is empty" if not claims else ": " + ", ".join(sorted(claims))
+            errors.append(
+                FieldError(where, NOT_FOUND, f"must be one of the names in pod.spec.resourceClaims{tail}", name)
+            )
 
 
 def resource_value(errors: Errors, name: str, amount: Any, path: str) -> None:
     """Add an error if an amount is negative, or fractional for an integer-only resource."""
-    if exact(amount) < 0:
-        errors.append(invalid(path, str(amount), "must be greater than or equal to 0"))
-    if "/" in name and "kubernetes.io/" not in name and milli(amount) % 1000:
+    if str(amount).startswith("-"):
+        check_quantity(errors, amount, path)
+    if (name in COUNTED or _extended(name)) and milli(amount) % 1000:
         errors.append(invalid(path, str(amount), "must be an integer"))
 
 
@@ -262,116 +310,24 @@ def check_resources(
 ) -> None:
     """Validate requests and limits (validateResourceRequirements)."""
     limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
+    has_pages = False
     for side, amounts in (("limits", limits), ("requests", requests)):
         for name, amount in amounts.items():
-            where = f"{path}.{side}[{name}]"
-            if pod_level:
-                if (
-                    resource_name(errors, name, where)
-                    and name not in ("cpu", "memory")
-                    and not name.startswith("hugepages-")
-                ):
-                    errors.append(unsupported(where, name, ("cpu", "hugepages-", "memory")))
-            elif name not in _STANDARD:
-                _container_resource(errors, name, where)
+            where, pages = f"{path}.{side}[{name}]", name.startswith("hugepages-")
+            if not pod_level:
+                container_resource(errors, name, where)
+            elif resource_name(errors, name, where) and name not in ("cpu", "memory") and not pages:
+                errors.append(unsupported(where, name, ("cpu", "hugepages-", "memory")))
             resource_value(errors, name, amount, where)
-            if side == "limits":
-                continue
-            limit = limits.get(name)
-            if limit is None:
-                if not overcommit(name):
-                    text = "Limit must be set for non overcommitable resources"
-                    errors.append(required(f"{path}.limits", text))
-            elif limit != amount and exact(amount) != exact(limit) and not overcommit(name):
-                text = f"must be equal to {name} limit of {limit}"
-                errors.append(invalid(f"{path}.requests", str(amount), text))
-            elif limit != amount and exact(amount) > exact(limit):
-                text = f"must be less than or equal to {name} limit of {limit}"
-                errors.append(invalid(f"{path}.requests", str(amount), text))
-    both = {**limits, **requests}
-    if any(name.startswith("hugepages-") for name in both) and not ({"cpu", "memory"} & both.keys()):
+            if side == "requests":
+                _request_fits(errors, name, amount, limits.get(name), path)
+            if pages and not _whole_pages(name, amount):
+                errors.append(invalid(where, str(amount), f"{amount} is not positive integer multiple of {name}"))
+            has_pages = has_pages or pages
+    if has_pages and not ({"cpu", "memory"} & {*limits, *requests}):
         errors.append(forbidden(path, "HugePages require cpu or memory"))
-    for index, claim in enumerate(resources.get("claims") or ()):
-        name = claim.get("name", "")
-        where = f"{path}.claims[{index}]"
-        if not name:
-            errors.append(required(where))
-        elif name not in claims:
-            tail = " which is empty" if not claims else ": " + ", ".join(sorted(claims))
-            missing = not_found(where, name)
-            text = f"must be one of the names in pod.spec.resourceClaims{tail}"
-            errors.append(type(missing)(missing.path, missing.type, text, name))
-
-
-def seccomp(errors: Errors, profile: Obj | None, path: str) -> None:
-    """Validate a seccompProfile."""
-    if profile is None:
-        return
-    kind, file = profile.get("type", ""), profile.get("localhostProfile")
-    if not kind:
-        errors.append(required(f"{path}.type", "type is required when seccompProfile is set"))
-    elif kind not in ("Localhost", "RuntimeDefault", "Unconfined"):
-        errors.append(unsupported(f"{path}.type", kind, ("Localhost", "RuntimeDefault", "Unconfined")))
-    if kind == "Localhost":
-        if file is None:
-            errors.append(required(f"{path}.localhostProfile", "must be set when seccomp type is Localhost"))
-    elif file is not None:
-        text = "can only be set when seccomp type is Localhost"
-        sp = Text(f'{{"Type":{format_value(kind)},"LocalhostProfile":{format_value(file)}}}')
-        errors.append(invalid(f"{path}.localhostProfile", sp, text))
-
-
-def ids(errors: Errors, context: Obj, path: str, *names: str) -> None:
-    """Add an error for each user or group number out of range."""
-    for name in names:
-        if name in context and not ID_RANGE[0] <= context[name] <= ID_RANGE[1]:
-            errors.append(invalid(f"{path}.{name}", context[name], range_error(*ID_RANGE)))
-
-
-_BASE = (
-    "Capabilities",
-    "Privileged",
-    "SELinuxOptions",
-    "WindowsOptions",
-    "RunAsUser",
-    "RunAsGroup",
-    "RunAsNonRoot",
-    "ReadOnlyRootFilesystem",
-    "AllowPrivilegeEscalation",
-    "ProcMount",
-    "SeccompProfile",
-    "AppArmorProfile",
-)
-
-
-def _internal_context(context: Obj) -> Text:
-    """Return a container's security context as the internal Go struct prints."""
-    parts = []
-    for name in _BASE:
-        key = "seLinuxOptions" if name == "SELinuxOptions" else name[0].lower() + name[1:]
-        value = context.get(key)
-        if key == "capabilities" and value is not None:
-            value = {"Add": value.get("add"), "Drop": value.get("drop")}
-        parts.append(f'"{name}":{format_value(value)}')
-    return Text("{" + ",".join(parts) + "}")
-
-
-def _security(errors: Errors, context: Obj, path: str, host_users: bool) -> None:
-    ids(errors, context, path, "runAsUser", "runAsGroup")
-    mount = context.get("procMount")
-    if mount is not None:
-        if mount not in ("Default", "Unmasked"):
-            errors.append(unsupported(f"{path}.procMount", mount, ("Default", "Unmasked")))
-        if host_users and mount == "Unmasked":
-            errors.append(invalid(f"{path}.procMount", mount, "`hostUsers` must be false to use `Unmasked`"))
-    seccomp(errors, context.get("seccompProfile"), f"{path}.seccompProfile")
-    if context.get("allowPrivilegeEscalation") is False:
-        if context.get("privileged"):
-            text = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"
-            errors.append(invalid(path, _internal_context(context), text))
-        if "CAP_SYS_ADMIN" in ((context.get("capabilities") or {}).get("add") or ()):
-            text = "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN"
-            errors.append(invalid(path, _internal_context(context), text))
+    if "claims" in resources:
+        _claims(errors, resources["claims"], f"{path}.claims", claims)
 
 
 def check_container(
@@ -404,7 +360,9 @@ def check_container(
     if "resizePolicy" in one:
         _resize(errors, one["resizePolicy"], f"{path}.resizePolicy", spec.get("restartPolicy", ""))
     if one.get("securityContext"):
-        _security(errors, one["securityContext"], f"{path}.securityContext", spec.get("hostUsers") is not False)
+        check_container_context(
+            errors, one["securityContext"], f"{path}.securityContext", spec.get("hostUsers") is not False
+        )
 
 
 def _resize(errors: Errors, policies: list[Obj], path: str, restart: str) -> None:
@@ -437,7 +395,7 @@ def _host_ports(errors: Errors, containers: list[Obj], path: str) -> None:
 def check_containers(errors: Errors, spec: Obj, path: str, volumes: dict[str, Obj]) -> None:
     """Validate the containers, init containers and ephemeral containers of a pod spec."""
     grace, os = spec.get("terminationGracePeriodSeconds"), (spec.get("os") or {}).get("name", "")
-    claims: dict[str, None] = {one.get("name", ""): None for one in spec.get("resourceClaims") or ()}
+    claims: dict[str, None] = {one.get("name", ""): None for one in spec.get("resourceClaims") or () if one.get("name")}
     names: dict[str, None] = {}
     containers = spec.get("containers") or []
     if not containers:
@@ -467,12 +425,38 @@ def check_containers(errors: Errors, spec: Obj, path: str, volumes: dict[str, Ob
         for key in ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe"):
             if one.get(key) is not None:
                 errors.append(forbidden(f"{where}.{key}", _SIDE_TEXT))
+    if "ephemeralContainers" in spec:
+        _ephemeral(errors, spec, path, volumes, claims)
+
+
+def trimmed_image(errors: Errors, one: Obj, path: str) -> None:
+    """Add an error if a container's image has spaces around it. Templates may have such images."""
+    image = one.get("image", "")
+    if image != image.strip():
+        errors.append(invalid(f"{path}.image", image, "must not have leading or trailing whitespace"))
+
+
+def _ephemeral(errors: Errors, spec: Obj, path: str, volumes: dict[str, Obj], claims: dict[str, None]) -> None:
+    others = {one.get("name", "") for key in ("containers", "initContainers") for one in spec.get(key) or ()}
+    names, text = set(others), "cannot be set for an Ephemeral Container"
+    for index, one in enumerate(spec["ephemeralContainers"]):
+        where, target = f"{path}.ephemeralContainers[{index}]", one.get("targetContainerName")
+        check_container(errors, one, where, volumes, spec, claims)
+        trimmed_image(errors, one, where)
+        not_repeated(errors, f"{where}.name", one.get("name", ""), names)
+        if target and target not in others:
+            errors.append(not_found(f"{where}.targetContainerName", target))
+        errors.extend(
+            forbidden(f"{where}.{key}", text)
+            for key in _NOT_EPHEMERAL
+            if key in one and (one[key] or key != "resources")
+        )
+        for position, mount in enumerate(one.get("volumeMounts") or ()):
+            at = f"{where}.volumeMounts[{position}]"
+            errors.extend(forbidden(f"{at}.{key}", text) for key in ("subPath", "subPathExpr") if mount.get(key))
 
 
 def check_quantity(errors: Errors, amount: Any, path: str) -> None:
     """Add an error if an amount is negative (ValidateNonnegativeQuantity)."""
     if exact(amount) < 0:
         errors.append(invalid(path, str(amount), "must be greater than or equal to 0"))
-
-
-__all__ = ["check_container", "check_containers", "check_quantity", "check_resources", "ids", "not_negative", "seccomp"]

@@ -10,12 +10,16 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from kchaos.models.api.gotext import quote
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj
 
 REQUIRED, INVALID, DUPLICATE, FORBIDDEN = "Required value", "Invalid value", "Duplicate value", "Forbidden"
 UNSUPPORTED, NOT_FOUND, TOO_LONG, TOO_MANY = "Unsupported value", "Not found", "Too long", "Too many"
+TYPE_INVALID = "Invalid type"
+"""Shown as an invalid value, with a reason of its own."""
 _REASONS = {
+    TYPE_INVALID: "FieldValueTypeInvalid",
     REQUIRED: "FieldValueRequired",
     INVALID: "FieldValueInvalid",
     DUPLICATE: "FieldValueDuplicate",
@@ -59,14 +63,18 @@ class FieldError:
 
     def body(self) -> str:
         """Return the message without the path."""
-        head = self.type if self.type in _SILENT else f"{self.type}: {format_value(self.value)}"
+        head = INVALID if self.type == TYPE_INVALID else self.type
+        if self.type not in _SILENT and self.value is not OMITTED:
+            head = f"{head}: {format_value(self.value)}"
         return f"{head}: {self.detail}" if self.detail else head
 
     def message(self) -> str:
         """Return ``path: what is wrong``."""
-        return f"{self.path}: {self.body()}"
+        return f"{self.path or '[]'}: {self.body()}"
 
 
+OMITTED = Text("")
+"""A bad value that is not shown (field.OmitValueType)."""
 Errors = list[FieldError]
 
 
@@ -105,42 +113,56 @@ def too_long(path: str, limit: int) -> FieldError:
     return FieldError(path, TOO_LONG, f"may not be more than {limit} byte{'' if limit == 1 else 's'}")
 
 
-def _ordered(value: Any) -> Any:
+def too_many(path: str, count: int, limit: int) -> FieldError:
+    """Return the error for a list that has too many items."""
+    return FieldError(path, TOO_MANY, f"must have at most {limit} item{'' if limit == 1 else 's'}", count)
+
+
+def _ordered(value: Any, listed: bool = False) -> Any:
+    """Return ``value`` with maps of strings sorted, and the members of selectors and owners in Go's order."""
     if isinstance(value, dict):
-        rank = {key: index for index, key in enumerate(_ORDER)}
+        is_map = not listed and all(isinstance(one, str) for one in value.values())
+        rank = {} if is_map else {key: index for index, key in enumerate(_ORDER)}
         keys = sorted(value, key=lambda key: (rank.get(key, len(rank)), key))
         return {key: _ordered(value[key]) for key in keys}
     if isinstance(value, list):
-        return [_ordered(one) for one in value]
+        return [_ordered(one, True) for one in value]
     return value
+
+
+def go_json(value: Any, indent: int | None = None) -> str:
+    """Return JSON as Go writes it, with the members in their given order."""
+    text = json.dumps(value, ensure_ascii=False, indent=indent, separators=(",", ": " if indent else ":"))
+    return text.replace("&", "\\u0026").replace("<", "\\u003c").replace(">", "\\u003e")
 
 
 def format_value(value: Any) -> str:
     """Return a bad value as the server prints it: strings quoted as Go does, anything else as Go's JSON."""
     if isinstance(value, Text):
         return value.text
-    text = json.dumps(_ordered(value), ensure_ascii=False, separators=(",", ":"))
-    if isinstance(value, str):
-        return text
-    return text.replace("&", "\\u0026").replace("<", "\\u003c").replace(">", "\\u003e")
+    return quote(value) if isinstance(value, str) else go_json(_ordered(value))
+
+
+def joined(errors: Errors) -> str:
+    """Return the messages of one or more errors as one text, each once."""
+    texts = list(dict.fromkeys(error.message() for error in errors))
+    return texts[0] if len(texts) == 1 else "[" + ", ".join(texts) + "]"
 
 
 def status_error(resource: Resource, name: str, errors: Errors) -> Obj:
     """Return the Status (422) for one or more field errors."""
-    texts = list(dict.fromkeys(error.message() for error in errors))
-    joined = texts[0] if len(texts) == 1 else "[" + ", ".join(texts) + "]"
     kind = f"{resource.kind}.{resource.group}" if resource.group else resource.kind
     details: Obj = {"name": name} if name else {}
     if resource.group:
         details["group"] = resource.group
     details["kind"] = resource.kind
-    details["causes"] = [{"reason": _REASONS[e.type], "message": e.body(), "field": e.path} for e in errors]
+    details["causes"] = [{"reason": _REASONS[e.type], "message": e.body(), "field": e.path or "[]"} for e in errors]
     return {
         "kind": "Status",
         "apiVersion": "v1",
         "metadata": {},
         "status": "Failure",
-        "message": f'{kind} "{name}" is invalid: {joined}',
+        "message": f"{kind} {quote(name)} is invalid: {joined(errors)}",
         "reason": "Invalid",
         "details": details,
         "code": 422,

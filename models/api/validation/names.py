@@ -7,14 +7,22 @@ The checks of single strings return their messages as a tuple and are memoised.
 
 from __future__ import annotations
 
-import ipaddress
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import lru_cache
 from typing import Any
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, forbidden, invalid, required
+from kchaos.models.api.validation.field import (
+    Errors,
+    duplicate,
+    forbidden,
+    invalid,
+    required,
+    too_long,
+    too_many,
+    unsupported,
+)
 
 Messages = tuple[str, ...]
 Check = Callable[[str], Messages]
@@ -24,13 +32,15 @@ _UNDERSCORED = "_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?"
 _1035 = "[a-z]([-a-z0-9]*[a-z0-9])?"
 _QUALIFIED = "([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]"
 _ENDS = "and must start and end with an alphanumeric character"
+
+PROTOCOLS = ("SCTP", "TCP", "UDP")
 IMMUTABLE = "field is immutable"
 
 
 def regex_error(text: str, pattern: str, *examples: str) -> str:
     """Return ``text`` with the examples and the pattern, as validation.RegexError formats it."""
     shown = " or ".join(f"'{one}', " for one in examples)
-    return f"{text} (e.g. {shown}regex used for validation is '{pattern}')"
+    return f"{text} ({'e.g. ' if examples else ''}{shown}regex used for validation is '{pattern}')"
 
 
 def _too_long(limit: int) -> str:
@@ -196,18 +206,6 @@ def port_name(text: str) -> Messages:
     return tuple(out)
 
 
-@lru_cache(maxsize=4096)
-def is_ip(text: str) -> bool:
-    """Return whether ``text`` is an IP address as Go's net.ParseIP (lenient about leading zeros) reads it."""
-    try:
-        ipaddress.ip_address(
-            re.sub(r"(?<![0-9a-fA-F:.])0+(?=\d+\.)|(?<=\.)0+(?=\d)", "", text) if "." in text else text
-        )
-    except ValueError:
-        return False
-    return "%" not in text
-
-
 def range_error(low: int, high: int) -> str:
     """Return the text for a number out of range."""
     return f"must be between {low} and {high}, inclusive"
@@ -255,8 +253,6 @@ def check_annotations(errors: Errors, annotations: Obj | None, path: str) -> Non
         each_message(errors, path, key, qualified_name(key.lower()))
         size += len(key.encode()) + len(value.encode())
     if size > 256 * 1024:
-        from kchaos.models.api.validation.field import too_long
-
         errors.append(too_long(path, 256 * 1024))
 
 
@@ -292,3 +288,92 @@ def no_backsteps(errors: Errors, path: str, text: str) -> None:
     """Add an error if a path has a ``..`` step."""
     if ".." in text.split("/"):
         errors.append(invalid(path, text, "must not contain '..'"))
+
+
+def masked(prefix: str) -> str:
+    """Return a prefix of names in a form that can be checked as a name (maskTrailingDash)."""
+    return f"{prefix[:-2]}a" if len(prefix) > 1 and prefix.endswith("-") else prefix
+
+
+def check_text(errors: Errors, path: str, text: str | None, check: Check) -> None:
+    """Add the errors of a string, unless it is None."""
+    if text is not None:
+        each_message(errors, path, text, check(text))
+
+
+def required_text(errors: Errors, path: str, text: str | None, check: Check, detail: str = "") -> None:
+    """Add the errors of a string that must not be empty."""
+    if text:
+        each_message(errors, path, text, check(text))
+    else:
+        errors.append(required(path, detail))
+
+
+def required_members(errors: Errors, part: Obj, path: str, *names: str) -> None:
+    """Add an error for each of the named members that is missing or empty."""
+    errors.extend(required(f"{path}.{name}") for name in names if not part.get(name))
+
+
+def one_of(errors: Errors, path: str, value: Any, allowed: tuple[str, ...]) -> None:
+    """Add an error unless ``value`` is None or allowed."""
+    if value is not None and value not in allowed:
+        errors.append(unsupported(path, value, allowed))
+
+
+def required_one_of(errors: Errors, path: str, value: Any, allowed: tuple[str, ...]) -> None:
+    """Add an error unless ``value`` is allowed."""
+    if value not in allowed:
+        errors.append(unsupported(path, value, allowed) if value else required(path))
+
+
+def at_most(errors: Errors, path: str, items: Collection[Any], limit: int) -> bool:
+    """Add an error if there are too many items, and return whether there are few enough."""
+    if len(items) > limit:
+        errors.append(too_many(path, len(items), limit))
+    return len(items) <= limit
+
+
+def not_repeated(errors: Errors, path: str, value: Any, seen: set[Any]) -> None:
+    """Add an error if ``value`` has been seen, and remember it."""
+    if value in seen:
+        errors.append(duplicate(path, value))
+    seen.add(value)
+
+
+def domain_path(errors: Errors, text: str, path: str) -> None:
+    """Add an error unless ``text`` is a domain-prefixed path such as ``acme.io/foo`` (IsDomainPrefixedPath)."""
+    if not text:
+        errors.append(required(path))
+        return
+    domain, slash, rest = text.partition("/")
+    if not slash or not domain or not rest:
+        errors.append(invalid(path, text, 'must be a domain-prefixed path (such as "acme.io/foo")'))
+        return
+    each_message(errors, path, domain, dns_subdomain(domain))
+    pattern = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
+    if not re.fullmatch(pattern, rest):
+        errors.append(invalid(path, rest, regex_error("Invalid path", pattern)))
+
+
+def driver_name(errors: Errors, path: str, name: str) -> None:
+    """Validate the name of a CSI or device driver (ValidateCSIDriverName)."""
+    if not name:
+        errors.append(required(path))
+    if len(name) > 63:
+        errors.append(too_long(path, 63))
+    each_message(errors, path, name, dns_subdomain(name.lower()))
+
+
+def descending_path(errors: Errors, path: str, text: str) -> None:
+    """Add an error unless ``text`` is a relative path without ``..`` steps."""
+    if text.startswith("/"):
+        errors.append(invalid(path, text, "must be a relative path"))
+    no_backsteps(errors, path, text)
+
+
+def token_lifetime(errors: Errors, path: str, seconds: int) -> None:
+    """Add an error unless a token may last this long."""
+    if seconds < 600:
+        errors.append(invalid(path, seconds, "may not specify a duration less than 10 minutes"))
+    if seconds > 1 << 32:
+        errors.append(invalid(path, seconds, "may not specify a duration larger than 2^32 seconds"))

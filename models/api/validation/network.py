@@ -2,42 +2,49 @@
 
 from __future__ import annotations
 
-import ipaddress
-import re
-from typing import Any
-
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.pods import annotations_of
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.validation.addresses import (
+    canonical_ip,
+    endpoint_ip,
+    family_of,
+    is_ip,
+    legacy_cidr,
+    legacy_ip,
+    parse_cidr,
+)
 from kchaos.models.api.validation.field import (
-    TOO_MANY,
     Errors,
-    FieldError,
     duplicate,
     forbidden,
     invalid,
     required,
+    too_long,
     unsupported,
 )
 from kchaos.models.api.validation.names import (
+    PROTOCOLS,
+    at_most,
     check_selector,
+    check_text,
     dns_1035,
     dns_label,
     dns_subdomain,
     dns_wildcard,
+    domain_path,
     each_message,
-    is_ip,
     label_value,
+    not_repeated,
     path_segment,
     port_name,
     port_number,
     qualified_name,
     unchanged,
 )
-from kchaos.models.api.validation.pod import legacy_ip
-from kchaos.models.api.validation.services import endpoint_ip, legacy_cidr
 
+INGRESS_CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 _PATH_TYPES = ("Exact", "ImplementationSpecific", "Prefix")
 _BAD_SEQUENCES, _BAD_ENDS = ("//", "/./", "/../", "%2f", "%2F"), ("/..", "/.")
-_PROTOCOLS = ("SCTP", "TCP", "UDP")
 
 
 def _reference(errors: Errors, ref: Obj, path: str) -> None:
@@ -101,7 +108,7 @@ def check_ingress(errors: Errors, obj: Obj) -> None:
     spec = obj.get("spec") or {}
     rules, default = spec.get("rules") or [], spec.get("defaultBackend")
     if not rules and default is None:
-        errors.append(invalid("spec", None, "either `defaultBackend` or `rules` must be specified"))
+        errors.append(invalid("spec", spec.get("rules"), "either `defaultBackend` or `rules` must be specified"))
     if default is not None:
         _backend(errors, default, "spec.defaultBackend")
     for index, rule in enumerate(rules):
@@ -127,23 +134,11 @@ def check_ingress(errors: Errors, obj: Obj) -> None:
         each_message(errors, "spec.ingressClassName", spec["ingressClassName"], dns_subdomain(spec["ingressClassName"]))
 
 
-def domain_path(errors: Errors, text: str, path: str) -> None:
-    """Add an error unless ``text`` is a domain-prefixed path such as ``acme.io/foo`` (IsDomainPrefixedPath)."""
-    if not text:
-        errors.append(required(path))
-        return
-    domain, slash, rest = text.partition("/")
-    if not slash or not domain or not rest:
-        errors.append(invalid(path, text, 'must be a domain-prefixed path (such as "acme.io/foo")'))
-        return
-    each_message(errors, path, domain, dns_subdomain(domain))
-    if not re.fullmatch(r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+", rest):
-        errors.append(invalid(path, rest, "Invalid path"))
-
-
 def check_ingressclass(errors: Errors, obj: Obj) -> None:
     """Validate an IngressClass."""
     spec = obj.get("spec") or {}
+    if len(spec.get("controller", "")) > 250:
+        errors.append(too_long("spec.controller", 250))
     domain_path(errors, spec.get("controller", ""), "spec.controller")
     params, path = spec.get("parameters"), "spec.parameters"
     if params is None:
@@ -169,7 +164,7 @@ def check_ingressclass_update(errors: Errors, new: Obj, old: Obj) -> None:
 
 def _policy_port(errors: Errors, one: Obj, path: str) -> None:
     port, end = one.get("port"), one.get("endPort")
-    if one.get("protocol", "TCP") not in _PROTOCOLS:
+    if one.get("protocol", "TCP") not in PROTOCOLS:
         errors.append(unsupported(f"{path}.protocol", one["protocol"], ("TCP", "UDP", "SCTP")))
     if port is None:
         if end is not None:
@@ -186,29 +181,21 @@ def _policy_port(errors: Errors, one: Obj, path: str) -> None:
             port_number(errors, f"{path}.endPort", end)
 
 
-def _network(text: str) -> Any:
-    try:
-        return ipaddress.ip_network(text, strict=False) if "/" in text else None
-    except ValueError:
-        return None
-
-
 def _block(errors: Errors, block: Obj, path: str) -> None:
     cidr = block.get("cidr", "")
     if not cidr:
         errors.append(required(f"{path}.cidr"))
         return
     legacy_cidr(errors, cidr, f"{path}.cidr")
-    outer = _network(cidr)
+    outer = parse_cidr(cidr)
     if outer is None:
         return
     for index, text in enumerate(block.get("except") or ()):
         legacy_cidr(errors, text, f"{path}.except[{index}]")
-        inner = _network(text)
+        inner = parse_cidr(text)
         if inner is None:
             continue
-        inside = inner.version == outer.version and inner.subnet_of(outer)
-        if not inside or inner.prefixlen <= outer.prefixlen:
+        if inner.network_address not in outer or inner.prefixlen <= outer.prefixlen:
             errors.append(invalid(f"{path}.except[{index}]", text, "must be a strict subset of `cidr`"))
 
 
@@ -243,23 +230,43 @@ def check_networkpolicy(errors: Errors, obj: Obj) -> None:
             errors.append(unsupported(f"spec.policyTypes[{index}]", one, ("Ingress", "Egress")))
 
 
+def check_new_ingress(errors: Errors, obj: Obj) -> None:
+    """Validate a new Ingress, which must not name two classes."""
+    check_ingress(errors, obj)
+    noted = annotations_of(obj).get(INGRESS_CLASS_ANNOTATION)
+    if noted is not None and get(obj, "spec", "ingressClassName") not in (None, noted):
+        text = "must match `ingressClassName` when both are specified"
+        errors.append(invalid(f"annotations.{INGRESS_CLASS_ANNOTATION}", noted, text))
+
+
+def _domain(errors: Errors, text: str, path: str) -> None:
+    name = text.removesuffix(".")
+    if not text:
+        errors.append(required(path))
+    elif dns_subdomain(name):
+        errors.append(invalid(path, name, ",".join(dns_subdomain(name))))
+    elif "." not in name:
+        errors.append(invalid(path, name, "should be a domain with at least two segments separated by dots"))
+    elif label := next((one for one in name.split(".") if dns_label(one)), ""):
+        errors.append(invalid(path, label, ",".join(dns_label(label))))
+
+
 def _address(errors: Errors, text: str, kind: str, path: str, index: int) -> None:
     where = f"{path}[{index}]"
-    if kind in ("IPv4", "IPv6"):
-        if not is_ip(text):
-            legacy_ip(errors, text, where)
-            return
-        if ipaddress.ip_address(text).version != int(kind[-1]):
+    if kind == "FQDN":
+        _domain(errors, text, where)
+    elif kind == "IPv4" and not is_ip(text):
+        legacy_ip(errors, text, where)
+    elif kind == "IPv6" and canonical_ip(text):
+        check_text(errors, where, text, canonical_ip)
+    elif kind in ("IPv4", "IPv6"):
+        if family_of(text) != kind:
             errors.append(invalid(path, text, f"must be an {kind} address"))
         endpoint_ip(errors, text, where)
-    elif kind == "FQDN":
-        each_message(errors, where, text, dns_subdomain(text.removesuffix(".")))
-        if "." not in text and not dns_subdomain(text):
-            errors.append(invalid(where, text, "should be a domain with at least two segments separated by dots"))
 
 
-def check_endpointslice(errors: Errors, obj: Obj) -> None:
-    """Validate an EndpointSlice."""
+def check_endpointslice(errors: Errors, obj: Obj, old: Obj | None = None) -> None:
+    """Validate an EndpointSlice. Endpoints that are those of ``old`` are not looked at."""
     kind = obj.get("addressType", "")
     if not kind:
         errors.append(required("addressType"))
@@ -269,28 +276,31 @@ def check_endpointslice(errors: Errors, obj: Obj) -> None:
     for index, port in enumerate(obj.get("ports") or ()):
         _slice_port(errors, port, f"ports[{index}]", names)
     endpoints = obj.get("endpoints") or []
-    if len(endpoints) > 1000:
-        errors.append(FieldError("endpoints", TOO_MANY, "must have at most 1000 items", len(endpoints)))
+    if (old is not None and endpoints == old.get("endpoints")) or not at_most(errors, "endpoints", endpoints, 1000):
         return
     for index, one in enumerate(endpoints):
         where, addresses = f"endpoints[{index}]", one.get("addresses") or []
         if not addresses:
             errors.append(required(f"{where}.addresses", "must contain at least 1 address"))
-        elif len(addresses) > 100:
-            errors.append(FieldError(f"{where}.addresses", TOO_MANY, "must have at most 100 items", len(addresses)))
+        at_most(errors, f"{where}.addresses", addresses, 100)
         for position, text in enumerate(addresses):
             _address(errors, text, kind, f"{where}.addresses", position)
         if one.get("nodeName") is not None:
             each_message(errors, f"{where}.nodeName", one["nodeName"], dns_subdomain(one["nodeName"]))
         if one.get("hostname") is not None:
             each_message(errors, f"{where}.hostname", one["hostname"], dns_label(one["hostname"]))
-        zones: dict[str, None] = {}
-        for position, zone in enumerate((one.get("hints") or {}).get("forZones") or ()):
-            at, name = f"{where}.hints.forZones[{position}].name", zone.get("name", "")
-            if name in zones:
-                errors.append(duplicate(at, name))
-            zones[name] = None
-            each_message(errors, at, name, label_value(name))
+        if "hints" in one:
+            _hints(errors, one["hints"], f"{where}.hints")
+
+
+def _hints(errors: Errors, hints: Obj, path: str) -> None:
+    for key, check in (("forZones", label_value), ("forNodes", dns_subdomain)):
+        if not at_most(errors, f"{path}.{key}", hints.get(key) or (), 8):
+            return
+        seen: set[str] = set()
+        for index, one in enumerate(hints.get(key) or ()):
+            not_repeated(errors, f"{path}.{key}[{index}].name", one.get("name", ""), seen)
+            check_text(errors, f"{path}.{key}[{index}].name", one.get("name", ""), check)
 
 
 def _slice_port(errors: Errors, port: Obj, path: str, names: dict[str, None]) -> None:
@@ -300,14 +310,15 @@ def _slice_port(errors: Errors, port: Obj, path: str, names: dict[str, None]) ->
     if name in names:
         errors.append(duplicate(f"{path}.name", name))
     names[name] = None
-    if port.get("protocol") not in _PROTOCOLS:
-        errors.append(unsupported(f"{path}.protocol", port.get("protocol", ""), _PROTOCOLS))
+    if port.get("protocol") not in PROTOCOLS:
+        errors.append(unsupported(f"{path}.protocol", port.get("protocol", ""), PROTOCOLS))
     if port.get("appProtocol") is not None:
         each_message(errors, f"{path}.appProtocol", port["appProtocol"], qualified_name(port["appProtocol"]))
 
 
 def check_endpointslice_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add an error if the address type has changed."""
+    """Validate a changed EndpointSlice, whose address type is immutable."""
+    check_endpointslice(errors, new, old)
     unchanged(errors, new.get("addressType", ""), old.get("addressType"), "addressType")
 
 
@@ -333,5 +344,6 @@ def check_endpoints(errors: Errors, obj: Obj) -> None:
             elif name:
                 each_message(errors, f"{at}.name", name, dns_label(name))
             port_number(errors, f"{at}.port", port.get("port", 0))
-            if port.get("protocol") not in _PROTOCOLS:
-                errors.append(unsupported(f"{at}.protocol", port.get("protocol", ""), _PROTOCOLS))
+            if port.get("protocol") not in PROTOCOLS:
+                errors.append(unsupported(f"{at}.protocol", port.get("protocol", ""), PROTOCOLS))
+            check_text(errors, f"{at}.appProtocol", port.get("appProtocol"), qualified_name)

@@ -7,52 +7,91 @@ Kinds without an entry get the metadata checks.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
+from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation import admission, batch, config, network, pod, policies, services, storage, workloads
 from kchaos.models.api.validation.field import Errors
-from kchaos.models.api.validation.metadata import check_metadata, check_metadata_update
+from kchaos.models.api.validation.metadata import (
+    check_any_metadata,
+    check_finalizer_domains,
+    check_metadata,
+    check_metadata_update,
+)
+from kchaos.models.api.validation.pod_update import check_pod_update
 
-Check = Callable[[Errors, Obj], None]
-Change = Callable[[Errors, Obj, Obj], None]
+ObjectCheck = Callable[[Errors, Obj], None]
+ChangeCheck = Callable[[Errors, Obj, Obj], None]
 
 
-def validate_create(obj: Obj) -> Errors:
+class Rules(NamedTuple):
+    """The checks of a kind: ``check`` of an object, ``change`` of an update, ``first`` of a new object if it differs.
+
+    ``update`` lists the steps of an update in the server's order. It repeats some, and so do the causes in its answer.
+    Besides ``check`` and ``change``, the steps are ``meta`` (metadata as for a new object) and ``kept`` (its changes).
+    """
+
+    check: ObjectCheck | None = None
+    change: ChangeCheck | None = None
+    update: str = "kept meta check change"
+    first: ObjectCheck | None = None
+
+
+def validate_create(obj: Obj, rules: Rules | None = None) -> Errors:
     """Return the validation errors of a new object, which must have its defaults and namespace set."""
     errors: Errors = []
-    check_metadata(errors, obj)
-    check = _CHECKS.get(obj.get("kind", ""))
+    kind = obj.get("kind", "")
+    rules = rules or RULES.get(kind, _PLAIN)
+    if kind not in _NO_OWN_METADATA:
+        check_metadata(errors, obj)
+    check = rules.first or rules.check
     if check is not None:
         check(errors, obj)
+    if not errors and kind in _ANY_NAME:
+        check_any_metadata(errors, obj)
     return errors
 
 
 def validate_update(new: Obj, old: Obj) -> Errors:
-    """Return the validation errors of an update from ``old`` to ``new``, which must have its defaults set."""
+    """Return the validation errors of an update from ``old`` to ``new``, which must have its defaults set.
+
+    For speed, this looks only at what has changed. It takes each step once, and leaves out the server's diffs.
+    """
     errors: Errors = []
-    if new is old:
+    if new.get("metadata") is not old.get("metadata"):
+        check_metadata_update(errors, new, old)
+        check_finalizer_domains(errors, new)
+    if new is old or not _body_changed(new, old):
         return errors
-    check_metadata_update(errors, new, old)
-    kind = new.get("kind", "")
-    change, check = _CHANGES.get(kind), _CHECKS.get(kind)
-    if not _body_changed(new, old):
-        return errors
-    if kind in _CHANGE_FIRST and change is not None:
-        change(errors, new, old)
-    if check is not None and kind not in _OWN_UPDATE:
-        if kind == "StatefulSet":
-            workloads.check_statefulset(errors, new, True)
-        else:
-            check(errors, new)
-            if kind in ("EndpointSlice", "Endpoints") and _same(new, old, "endpoints") and _same(new, old, "subsets"):
-                errors = [error for error in errors if not error.path.startswith(("endpoints", "subsets"))]
-    if kind not in _CHANGE_FIRST and change is not None:
-        change(errors, new, old)
+    rules = RULES.get(new.get("kind", ""), _PLAIN)
+    for step in dict.fromkeys(rules.update.split()):
+        if step == "check" and rules.check is not None:
+            rules.check(errors, new)
+        elif step == "change" and rules.change is not None:
+            rules.change(errors, new, old)
+    return [replace(one, detail="".join(one.detail.partition("\n")[:2])) for one in errors]
+
+
+def validate_update_in_full(new: Obj, old: Obj, rules: Rules) -> Errors:
+    """Return the errors of an update exactly as the server lists them (rest.BeforeUpdate)."""
+    errors: Errors = []
+    found: dict[str, Errors] = {"kept": []}
+    check_any_metadata(errors, new)
+    check_metadata_update(found["kept"], new, old)
+    errors += found["kept"]
+    check_finalizer_domains(found["kept"], new)
+    for step in rules.update.split():
+        if step not in found:
+            found[step] = []
+            if step == "meta":
+                check_metadata(found[step], new)
+            elif step == "check" and rules.check is not None:
+                rules.check(found[step], new)
+            elif step == "change" and rules.change is not None:
+                rules.change(found[step], new, old)
+        errors += found[step]
     return errors
-
-
-def _same(new: Obj, old: Obj, key: str) -> bool:
-    return bool(new.get(key) == old.get(key))
 
 
 def _body_changed(new: Obj, old: Obj) -> bool:
@@ -62,77 +101,62 @@ def _body_changed(new: Obj, old: Obj) -> bool:
     )
 
 
-_CHECKS: dict[str, Check] = {
-    "Pod": pod.check_pod,
-    "PodTemplate": lambda errors, obj: pod.check_template(errors, obj.get("template") or {}, "template"),
-    "Deployment": workloads.check_deployment,
-    "ReplicaSet": workloads.check_replicaset,
-    "StatefulSet": workloads.check_statefulset,
-    "DaemonSet": workloads.check_daemonset,
-    "ReplicationController": workloads.check_controller,
-    "Job": batch.check_job,
-    "CronJob": batch.check_cronjob,
-    "Service": services.check_service,
-    "PersistentVolumeClaim": storage.check_claim,
-    "PersistentVolume": storage.check_volume,
-    "StorageClass": storage.check_class,
-    "ConfigMap": config.check_configmap,
-    "Secret": config.check_secret,
-    "ResourceQuota": config.check_quota,
-    "LimitRange": config.check_limitrange,
-    "Node": config.check_node,
-    "Namespace": config.check_namespace,
-    "MutatingWebhookConfiguration": admission.check_webhooks,
-    "ValidatingWebhookConfiguration": admission.check_webhooks,
-    "ValidatingAdmissionPolicy": admission.check_policy,
-    "ValidatingAdmissionPolicyBinding": admission.check_policy_binding,
-    "Event": config.check_event,
-    "Lease": config.check_lease,
-    "PriorityClass": config.check_priorityclass,
-    "ControllerRevision": config.check_revision,
-    "Ingress": network.check_ingress,
-    "IngressClass": network.check_ingressclass,
-    "NetworkPolicy": network.check_networkpolicy,
-    "EndpointSlice": network.check_endpointslice,
-    "Endpoints": network.check_endpoints,
-    "PodDisruptionBudget": policies.check_pdb,
-    "HorizontalPodAutoscaler": policies.check_autoscaler,
-    "Role": policies.check_role,
-    "ClusterRole": policies.check_role,
-    "RoleBinding": policies.check_binding,
-    "ClusterRoleBinding": policies.check_binding,
-    "RuntimeClass": policies.check_runtimeclass,
+def _pod_template(errors: Errors, obj: Obj) -> None:
+    pod.check_template(errors, obj.get("template") or {}, "template")
+
+
+def _endpoints_update(errors: Errors, new: Obj, old: Obj) -> None:
+    if new.get("subsets") != old.get("subsets"):
+        network.check_endpoints(errors, new)
+
+
+_PLAIN = Rules()
+_NO_OWN_METADATA = ("PodDisruptionBudget", "Event")
+_ANY_NAME = (*_NO_OWN_METADATA, "CertificateSigningRequest")
+AS_NEW = "meta check change"
+SPEC_ONLY = "kept check change"
+AS_NEW_FIRST = "meta check kept change"
+_TWICE = "meta check meta check kept change"
+RULES: dict[str, Rules] = {
+    "Pod": Rules(pod.check_pod, check_pod_update, "kept meta change"),
+    "PodTemplate": Rules(_pod_template, update=SPEC_ONLY),
+    "Deployment": Rules(workloads.check_deployment, workloads.check_selector_kept, SPEC_ONLY),
+    "ReplicaSet": Rules(workloads.check_replicaset, workloads.check_selector_kept, SPEC_ONLY),
+    "StatefulSet": Rules(workloads.check_statefulset, workloads.check_statefulset_update, "kept change"),
+    "DaemonSet": Rules(workloads.check_daemonset, workloads.check_selector_kept, "kept change check"),
+    "ReplicationController": Rules(workloads.check_controller, update="meta check kept check"),
+    "ControllerRevision": Rules(config.check_revision, config.check_revision_update, "kept meta change"),
+    "Job": Rules(batch.check_job, batch.check_job_update, AS_NEW_FIRST),
+    "CronJob": Rules(batch.check_cronjob, update=SPEC_ONLY),
+    "Service": Rules(services.check_service, services.check_service_update, "kept change check"),
+    "PersistentVolumeClaim": Rules(
+        storage.check_claim, storage.check_claim_update, "meta check kept meta check change"
+    ),
+    "PersistentVolume": Rules(storage.check_volume, storage.check_volume_update, "meta check meta check change"),
+    "StorageClass": Rules(storage.check_class, storage.check_class_update, AS_NEW_FIRST),
+    "ConfigMap": Rules(config.check_configmap, config.check_frozen, "kept change meta check"),
+    "Secret": Rules(config.check_secret, config.check_frozen, "kept change meta check"),
+    "ResourceQuota": Rules(config.check_quota, config.check_quota_update, SPEC_ONLY),
+    "LimitRange": Rules(config.check_limitrange, update=AS_NEW),
+    "Node": Rules(config.check_node, config.check_node_update, AS_NEW_FIRST),
+    "Namespace": Rules(config.check_namespace, update=AS_NEW_FIRST),
+    "MutatingWebhookConfiguration": Rules(admission.check_webhooks, update=AS_NEW),
+    "ValidatingWebhookConfiguration": Rules(admission.check_webhooks, update=AS_NEW),
+    "ValidatingAdmissionPolicy": Rules(admission.check_policy, update=AS_NEW),
+    "ValidatingAdmissionPolicyBinding": Rules(admission.check_policy_binding, update=AS_NEW),
+    "Event": Rules(config.check_event, update="check"),
+    "Lease": Rules(config.check_lease, update=SPEC_ONLY),
+    "PriorityClass": Rules(config.check_priorityclass, config.check_priorityclass_update, "kept change"),
+    "Ingress": Rules(network.check_ingress, first=network.check_new_ingress),
+    "IngressClass": Rules(network.check_ingressclass, network.check_ingressclass_update, "kept change meta check"),
+    "NetworkPolicy": Rules(network.check_networkpolicy, update="meta check kept check"),
+    "EndpointSlice": Rules(network.check_endpointslice, network.check_endpointslice_update, "meta change"),
+    "Endpoints": Rules(network.check_endpoints, _endpoints_update, "kept meta change"),
+    "PodDisruptionBudget": Rules(policies.check_pdb, update="check"),
+    "HorizontalPodAutoscaler": Rules(policies.check_autoscaler, update=SPEC_ONLY),
+    "Role": Rules(policies.check_role, update=_TWICE),
+    "ClusterRole": Rules(policies.check_role, update=_TWICE),
+    "RoleBinding": Rules(policies.check_binding, policies.check_binding_update, _TWICE),
+    "ClusterRoleBinding": Rules(policies.check_binding, policies.check_binding_update, _TWICE),
+    "RuntimeClass": Rules(policies.check_runtimeclass, policies.check_runtimeclass_update, AS_NEW_FIRST),
 }
-_CHANGES: dict[str, Change] = {
-    "Pod": pod.check_pod_update,
-    "Deployment": workloads.check_selector_kept,
-    "ReplicaSet": workloads.check_selector_kept,
-    "DaemonSet": workloads.check_selector_kept,
-    "StatefulSet": workloads.check_statefulset_update,
-    "Job": batch.check_job_update,
-    "Service": services.check_service_update,
-    "PersistentVolumeClaim": storage.check_claim_update,
-    "PersistentVolume": storage.check_volume_update,
-    "StorageClass": storage.check_class_update,
-    "ConfigMap": config.check_frozen,
-    "Secret": config.check_frozen,
-    "ResourceQuota": config.check_quota_update,
-    "Node": config.check_node_update,
-    "PriorityClass": config.check_priorityclass_update,
-    "ControllerRevision": config.check_revision_update,
-    "IngressClass": network.check_ingressclass_update,
-    "EndpointSlice": network.check_endpointslice_update,
-    "RoleBinding": policies.check_binding_update,
-    "ClusterRoleBinding": policies.check_binding_update,
-    "RuntimeClass": policies.check_runtimeclass_update,
-}
-_CHANGE_FIRST = (
-    "Service",
-    "DaemonSet",
-    "ConfigMap",
-    "Secret",
-    "RoleBinding",
-    "ClusterRoleBinding",
-    "ControllerRevision",
-)
-_OWN_UPDATE = ("Pod", "StorageClass", "Node", "PriorityClass", "RuntimeClass", "Namespace")

@@ -2,8 +2,18 @@
 
 from __future__ import annotations
 
-from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, unsupported
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.validation.field import (
+    DUPLICATE,
+    Errors,
+    FieldError,
+    duplicate,
+    forbidden,
+    invalid,
+    required,
+    unsupported,
+)
+from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     check_selector,
     dns_label,
@@ -11,6 +21,7 @@ from kchaos.models.api.validation.names import (
     each_message,
     label_value,
     qualified_name,
+    required_one_of,
 )
 
 _REQUIRED, _PREFERRED = (
@@ -76,8 +87,7 @@ def _pod_term(errors: Errors, term: Obj, path: str) -> None:
     check_selector(errors, term.get("namespaceSelector"), f"{path}.namespaceSelector")
     for name in term.get("namespaces") or ():
         each_message(errors, f"{path}.namespace", name, dns_label(name))
-    for key in ("matchLabelKeys", "mismatchLabelKeys"):
-        _label_keys(errors, term, path, key)
+    _selector_keys(errors, term, path)
     other = term.get("mismatchLabelKeys") or ()
     for index, key in enumerate(term.get("matchLabelKeys") or ()):
         if key in other:
@@ -98,6 +108,21 @@ def _label_keys(errors: Errors, term: Obj, path: str, name: str) -> None:
         return
     for index, key in enumerate(keys):
         each_message(errors, f"{path}.{name}[{index}]", key, qualified_name(key))
+
+
+def _selector_keys(errors: Errors, term: Obj, path: str) -> None:
+    for name in ("matchLabelKeys", "mismatchLabelKeys"):
+        _label_keys(errors, term, path, name)
+    if "matchLabelKeys" not in term:
+        return
+    # A key that is in the selector once has been merged into it by the server.
+    positions = {key: index for index, key in enumerate(term["matchLabelKeys"])}
+    seen = set(get(term, "labelSelector", "matchLabels", default=()))
+    for one in get(term, "labelSelector", "matchExpressions", default=()):
+        key = one.get("key", "")
+        if key in positions and key in seen:
+            errors.append(invalid(f"{path}[{positions[key]}]", key, "exists in both matchLabelKeys and labelSelector"))
+        seen.add(key)
 
 
 def _weight(errors: Errors, one: Obj, path: str) -> None:
@@ -156,20 +181,17 @@ def check_tolerations(errors: Errors, tolerations: list[Obj], path: str) -> None
 
 def check_taints(errors: Errors, taints: list[Obj], path: str) -> None:
     """Validate the taints of a node."""
-    seen: dict[tuple[str, str], None] = {}
+    seen: set[tuple[str, str]] = set()
     for index, one in enumerate(taints):
         where, key, effect = f"{path}[{index}]", one.get("key", ""), one.get("effect", "")
         each_message(errors, f"{where}.key", key, qualified_name(key))
-        each_message(errors, f"{where}.value", one.get("value", ""), label_value(one.get("value", "")))
-        if not effect:
-            errors.append(required(f"{where}.effect"))
-        elif effect not in _EFFECTS:
-            errors.append(unsupported(f"{where}.effect", effect, _EFFECTS))
+        if messages := label_value(one.get("value", "")):
+            errors.append(invalid(f"{where}.value", one["value"], ";".join(messages)))
+        required_one_of(errors, f"{where}.effect", effect, _EFFECTS)
         if (key, effect) in seen:
-            error = duplicate(where, one)
             text = "taints must be unique by key and effect pair"
-            errors.append(type(error)(error.path, error.type, text, one))
-        seen[(key, effect)] = None
+            errors.append(FieldError(where, DUPLICATE, text, internal("core/v1.Taint", one)))
+        seen.add((key, effect))
 
 
 def check_spread(errors: Errors, constraints: list[Obj], path: str) -> None:
@@ -198,5 +220,5 @@ def check_spread(errors: Errors, constraints: list[Obj], path: str) -> None:
         for name in ("nodeAffinityPolicy", "nodeTaintsPolicy"):
             if one.get(name) not in (None, "Honor", "Ignore"):
                 errors.append(unsupported(f"{where}.{name}", one[name], ("Honor", "Ignore")))
-        _label_keys(errors, one, where, "matchLabelKeys")
+        _selector_keys(errors, one, where)
         check_selector(errors, one.get("labelSelector"), f"{where}.labelSelector")

@@ -2,41 +2,45 @@
 
 from __future__ import annotations
 
-from typing import Any
+import re
 
-from kchaos.models.api.quantity import exact
-from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.container import check_containers, check_resources, ids, seccomp
-from kchaos.models.api.validation.field import Errors, FieldError, duplicate, forbidden, invalid, required, unsupported
+from kchaos.models.api.defaults_pod import sum_of
+from kchaos.models.api.quantity import compare
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.validation.addresses import legacy_ip
+from kchaos.models.api.validation.container import check_containers, check_resources, trimmed_image
+from kchaos.models.api.validation.contexts import (
+    check_host_processes,
+    check_os,
+    check_pod_context,
+    check_profile_annotations,
+    check_profiles_agree,
+    check_user_namespace,
+)
+from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, unsupported
+from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     check_annotations,
     check_labels,
+    check_text,
     dns_label,
     dns_search,
     dns_subdomain,
     each_message,
-    is_ip,
     qualified_name,
     range_error,
+    required_one_of,
+    required_text,
 )
 from kchaos.models.api.validation.placement import check_affinity, check_spread, check_tolerations
 from kchaos.models.api.validation.volumes import check_volumes
 
 _RESTART = ("Always", "OnFailure", "Never")
 _DNS = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
+
+MIRROR = "kubernetes.io/config.mirror"
+_DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 _MAX_INT32 = 2**31 - 1
-_IP_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
-_UPDATABLE = (
-    "`spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,"
-    "`spec.tolerations` (only additions to existing tolerations),"
-    "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
-)
-
-
-def legacy_ip(errors: Errors, text: str, path: str) -> None:
-    """Add an error unless ``text`` is an IP address."""
-    if not is_ip(text):
-        errors.append(invalid(path, text, _IP_TEXT))
 
 
 def _dns(errors: Errors, spec: Obj, path: str) -> None:
@@ -69,47 +73,6 @@ def _dns(errors: Errors, spec: Obj, path: str) -> None:
             errors.append(required(f"{path}.options[{index}]", "must not be empty"))
 
 
-def _security(errors: Errors, spec: Obj, path: str) -> None:
-    context = spec["securityContext"]
-    ids(errors, context, path, "fsGroup", "runAsUser", "runAsGroup")
-    for index, one in enumerate(context.get("supplementalGroups") or ()):
-        if not 0 <= one <= _MAX_INT32:
-            errors.append(invalid(f"{path}.supplementalGroups[{index}]", one, range_error(0, _MAX_INT32)))
-    seen: dict[str, None] = {}
-    for index, one in enumerate(context.get("sysctls") or ()):
-        _sysctl(errors, one.get("name", ""), f"{path}.sysctls[{index}]", spec)
-        if one.get("name", "") in seen:
-            errors.append(duplicate(f"{path}.sysctls[{index}].name", one["name"]))
-        seen[one.get("name", "")] = None
-    policy = context.get("fsGroupChangePolicy")
-    if policy not in (None, "Always", "OnRootMismatch"):
-        errors.append(unsupported(f"{path}.fsGroupChangePolicy", policy, ("Always", "OnRootMismatch")))
-    seccomp(errors, context.get("seccompProfile"), f"{path}.seccompProfile")
-    policy = context.get("supplementalGroupsPolicy")
-    if policy not in (None, "Merge", "Strict"):
-        errors.append(unsupported(f"{path}.supplementalGroupsPolicy", policy, ("Merge", "Strict")))
-
-
-_SYSCTL = "[a-z0-9]([-_a-z0-9]*[a-z0-9])?"
-
-
-def _sysctl(errors: Errors, name: str, path: str, spec: Obj) -> None:
-    import re
-
-    pattern = rf"({_SYSCTL}[\./])*{_SYSCTL}"
-    if not name:
-        errors.append(required(f"{path}.name"))
-    elif len(name) > 253 or not re.fullmatch(pattern, name):
-        text = f"must have at most 253 characters and match regex ^{pattern}$"
-        errors.append(invalid(f"{path}.name", name, text))
-    if spec.get("hostNetwork") and name.replace("/", ".").startswith("net."):
-        errors.append(invalid(f"{path}.name", name, "may not be specified when 'hostNetwork' is true"))
-    if spec.get("hostIPC") and name.replace("/", ".").startswith(
-        ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
-    ):
-        errors.append(invalid(f"{path}.name", name, "may not be specified when 'hostIPC' is true"))
-
-
 def _host_network(errors: Errors, spec: Obj, path: str, is_pod: bool) -> None:
     for index, one in enumerate(spec.get("containers") or ()):
         for position, port in enumerate(one.get("ports") or ()):
@@ -119,24 +82,68 @@ def _host_network(errors: Errors, spec: Obj, path: str, is_pod: bool) -> None:
                 errors.append(invalid(f"{path}.containers[{index}].ports[{position}].hostPort", host, text))
 
 
-def check_pod_spec(errors: Errors, spec: Obj, path: str, is_pod: bool = False) -> None:
-    """Validate a defaulted PodSpec (ValidatePodSpec), in the server's order."""
-    volumes = check_volumes(errors, spec["volumes"], f"{path}.volumes") if spec.get("volumes") else {}
+def _claims(errors: Errors, claims: list[Obj], path: str, meta: Obj | None) -> None:
+    seen: set[str] = set()
+    for index, one in enumerate(claims):
+        where, name = f"{path}[{index}]", one.get("name", "")
+        if get(meta, "annotations", MIRROR) is not None:
+            errors.append(forbidden("", "static pods do not support resource claims"))
+            continue
+        if name and name in seen:
+            errors.append(duplicate(f"{where}.name", name))
+        else:
+            required_text(errors, f"{where}.name", name, dns_label)
+        seen.add(name)
+        sources = [key for key in ("resourceClaimName", "resourceClaimTemplateName") if key in one]
+        if len(sources) != 1:
+            text = "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"
+            text = text if sources else "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"
+            errors.append(invalid(where, internal("core/v1.PodResourceClaim", one), text))
+        for key in sources:
+            check_text(errors, f"{where}.{key}", one[key], dns_subdomain)
+
+
+def _pod_resources(errors: Errors, spec: Obj, path: str) -> None:
+    resources = spec["resources"]
+    if get(spec, "os", "name") == "windows":
+        errors.append(forbidden(path, "may not be set for a windows pod"))
+        return
+    if "claims" in resources:
+        errors.append(forbidden(f"{path}.claims", "claims may not be set for Resources at pod-level"))
+    claims: dict[str, None] = {one["name"]: None for one in spec.get("resourceClaims") or () if one.get("name")}
+    check_resources(errors, resources, path, claims, True)
+    for side in ("requests", "limits"):
+        for name, total in sum_of(spec, side).items():
+            own = get(resources, side, name)
+            if own is not None and (side == "requests" or name.startswith("hugepages-")) and compare(total, own) > 0:
+                text = f"must be greater than or equal to aggregate container {side} of {total}"
+                errors.append(invalid(f"{path}.{side}[{name}]", own, text))
+    for index, one in enumerate(spec.get("containers") or ()):
+        for name, amount in get(one, "resources", "limits", default={}).items():
+            own = get(resources, "limits", name)
+            if own is not None and compare(amount, own) > 0:
+                text = f"must be less than or equal to pod limits of {own}"
+                errors.append(invalid(f"{path}.containers[{index}][{name}].limits", amount, text))
+
+
+def check_pod_spec(errors: Errors, spec: Obj, path: str, meta: Obj | None = None) -> None:
+    """Validate a defaulted PodSpec (ValidatePodSpec), in the server's order. Templates have no ``meta``."""
+    name = meta.get("name", "") if meta else ""
+    volumes = check_volumes(errors, spec["volumes"], f"{path}.volumes", name) if spec.get("volumes") else {}
+    if "resourceClaims" in spec:
+        _claims(errors, spec["resourceClaims"], f"{path}.resourceClaims", meta)
     check_containers(errors, spec, path, volumes)
-    if spec.get("resources"):
-        check_resources(errors, spec["resources"], f"{path}.resources", {}, True)
+    if "resources" in spec:
+        _pod_resources(errors, spec, f"{path}.resources")
     if spec.get("hostNetwork"):
-        _host_network(errors, spec, path, is_pod)
+        _host_network(errors, spec, path, meta is not None)
     if spec.get("restartPolicy") not in _RESTART:
         errors.append(unsupported(f"{path}.restartPolicy", spec.get("restartPolicy", ""), _RESTART))
     if spec.get("dnsPolicy") not in _DNS:
         errors.append(unsupported(f"{path}.dnsPolicy", spec.get("dnsPolicy", ""), _DNS))
     check_labels(errors, spec.get("nodeSelector"), f"{path}.nodeSelector")
-    if spec.get("securityContext"):
-        _security(errors, spec, f"{path}.securityContext")
-    if spec.get("hostPID") and spec.get("shareProcessNamespace"):
-        text = "ShareProcessNamespace and HostPID cannot both be enabled"
-        errors.append(invalid(f"{path}.securityContext.shareProcessNamespace", True, text))
+    if spec.get("securityContext") or spec.get("hostPID"):
+        check_pod_context(errors, spec, f"{path}.securityContext")
     if spec.get("affinity"):
         check_affinity(errors, spec["affinity"], f"{path}.affinity")
     if "dnsConfig" in spec or spec.get("dnsPolicy") == "None":
@@ -148,6 +155,9 @@ def check_pod_spec(errors: Errors, spec: Obj, path: str, is_pod: bool = False) -
         _gates(errors, spec["schedulingGates"], f"{path}.schedulingGates")
     if "topologySpreadConstraints" in spec:
         check_spread(errors, spec["topologySpreadConstraints"], f"{path}.topologySpreadConstraints")
+    check_host_processes(errors, spec, path)
+    if spec.get("hostUsers") is False:
+        check_user_namespace(errors, spec, path)
     _scalars(errors, spec, path)
 
 
@@ -187,127 +197,74 @@ def _scalars(errors: Errors, spec: Obj, path: str) -> None:
         for position, host in enumerate(alias.get("hostnames") or ()):
             each_message(errors, f"{path}.hostAliases[{index}].hostnames[{position}]", host, dns_subdomain(host))
     for name, check in _NAMES[4:]:
-        if spec.get(name):
-            each_message(errors, f"{path}.{name}", spec[name], check(spec[name]))
-    policy = spec.get("preemptionPolicy")
-    if policy not in (None, "PreemptLowerPriority", "Never"):
-        errors.append(unsupported(f"{path}.preemptionPolicy", policy, ("PreemptLowerPriority", "Never")))
+        if name in spec:
+            check_text(errors, f"{path}.{name}", spec[name], check)
+    if "preemptionPolicy" in spec:
+        required_one_of(errors, f"{path}.preemptionPolicy", spec["preemptionPolicy"], ("PreemptLowerPriority", "Never"))
     if spec.get("overhead"):
         check_resources(errors, {"limits": spec["overhead"]}, f"{path}.overhead", {})
-    os = (spec.get("os") or {}).get("name", "")
-    if "os" in spec and not os:
-        errors.append(required(f"{path}.os.name", "cannot be empty"))
-    elif os not in ("", "linux", "windows"):
-        errors.append(unsupported(f"{path}.os", os, ("linux", "windows")))
+    if "os" in spec:
+        check_os(errors, spec, path)
+
+
+def check_pod_annotations(errors: Errors, notes: Obj, spec: Obj, path: str) -> None:
+    """Validate the annotations that mean something on a pod."""
+    if MIRROR in notes and not spec.get("nodeName"):
+        errors.append(
+            invalid(f"{path}[{MIRROR}]", notes[MIRROR], "must set spec.nodeName if mirror pod annotation is set")
+        )
+    cost = notes.get(_DELETION_COST)
+    if cost is not None and not (
+        re.fullmatch(r"0|(-[0-9]|[1-9])[0-9]{0,10}", cost) and -(2**31) <= int(cost) <= _MAX_INT32
+    ):
+        errors.append(invalid(f"{path}[{_DELETION_COST}]", cost, "must be a 32bit integer"))
+    check_profile_annotations(errors, notes, spec, path)
+
+
+def check_template_notes(errors: Errors, template: Obj, path: str) -> None:
+    """Validate the labels and annotations of a pod template."""
+    meta = template.get("metadata") or {}
+    check_labels(errors, meta.get("labels"), f"{path}.labels")
+    if notes := meta.get("annotations"):
+        check_annotations(errors, notes, f"{path}.annotations")
+        check_pod_annotations(errors, notes, template.get("spec") or {}, f"{path}.annotations")
 
 
 def check_template(errors: Errors, template: Obj, path: str) -> None:
     """Validate a PodTemplateSpec (ValidatePodTemplateSpec)."""
-    meta, spec = template.get("metadata") or {}, template.get("spec") or {}
-    check_labels(errors, meta.get("labels"), f"{path}.labels")
-    check_annotations(errors, meta.get("annotations"), f"{path}.annotations")
+    spec = template.get("spec") or {}
+    check_template_notes(errors, template, path)
     check_pod_spec(errors, spec, f"{path}.spec")
+    if notes := get(template, "metadata", "annotations"):
+        check_profiles_agree(errors, notes, spec, f"{path}.spec")
     if spec.get("ephemeralContainers"):
         errors.append(forbidden(f"{path}.spec.ephemeralContainers", "ephemeral containers not allowed in pod template"))
 
 
-def _pod_only(errors: Errors, spec: Obj) -> None:
+def check_any_pod(errors: Errors, pod: Obj) -> None:
+    """Validate what holds for new and changed pods alike (validatePodMetadataAndSpec)."""
+    meta, spec = pod.get("metadata") or {}, pod.get("spec") or {}
+    if notes := meta.get("annotations"):
+        check_pod_annotations(errors, notes, spec, "metadata.annotations")
+    check_pod_spec(errors, spec, "spec", meta)
+    for index, volume in enumerate(() if spec.get("serviceAccountName") else spec.get("volumes") or ()):
+        for position, source in enumerate(get(volume, "projected", "sources", default=())):
+            if "serviceAccountToken" in source:
+                where = f"spec.volumes[{index}].projected.sources[{position}].serviceAccountToken"
+                errors.append(forbidden(where, "must not be specified when serviceAccountName is not set"))
     for key in ("containers", "initContainers"):
         for index, one in enumerate(spec.get(key) or ()):
-            image = one.get("image", "")
-            if image != image.strip():
-                text = "must not have leading or trailing whitespace"
-                errors.append(invalid(f"spec.{key}[{index}].image", image, text))
+            trimmed_image(errors, one, f"spec.{key}[{index}]")
 
 
 def check_pod(errors: Errors, pod: Obj) -> None:
     """Validate a new pod, metadata aside (ValidatePodCreate)."""
     spec = pod.get("spec") or {}
-    check_pod_spec(errors, spec, "spec", True)
-    _pod_only(errors, spec)
+    check_any_pod(errors, pod)
     if spec.get("ephemeralContainers"):
         errors.append(forbidden("spec.ephemeralContainers", "cannot be set on create"))
     if spec.get("nodeName") and spec.get("schedulingGates"):
         text = "cannot be set until all schedulingGates have been cleared"
         errors.append(forbidden("spec.nodeName", text))
-
-
-def check_pod_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Reject changes to the immutable fields of a pod (ValidatePodUpdate)."""
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
-    if spec is before or spec == before:
-        return
-    check_pod_spec(errors, spec, "spec", True)
-    _pod_only(errors, spec)
-    for key in ("containers", "initContainers"):
-        if len(spec.get(key) or ()) != len(before.get(key) or ()):
-            errors.append(forbidden(f"spec.{key}", "pod updates may not add or remove containers"))
-            return
-        for index, one in enumerate(spec.get(key) or ()):
-            if not one.get("image"):
-                errors.append(required(f"spec.{key}[{index}].image"))
-    if not _deadline(errors, spec, before):
-        return
-    _tolerations(errors, spec.get("tolerations") or [], before.get("tolerations") or [])
-    had = [gate.get("name") for gate in before.get("schedulingGates") or ()]
-    for index, gate in enumerate(spec.get("schedulingGates") or ()):
-        if gate.get("name") not in had:
-            text = f"only deletion is allowed, but found new scheduling gate '{gate.get('name')}'"
-            errors.append(forbidden(f"spec.schedulingGates[{index}].name", text))
-    if _munged(spec, before) != before:
-        errors.append(forbidden("spec", f"pod updates may not change fields other than {_UPDATABLE}\n"))
-
-
-def _deadline(errors: Errors, spec: Obj, before: Obj) -> bool:
-    path, new, old = (
-        "spec.activeDeadlineSeconds",
-        spec.get("activeDeadlineSeconds"),
-        before.get("activeDeadlineSeconds"),
-    )
-    if new is None:
-        if old is not None:
-            errors.append(invalid(path, None, "must not update from a positive integer to nil value"))
-        return True
-    if not 0 <= new <= _MAX_INT32:
-        errors.append(invalid(path, new, range_error(0, _MAX_INT32)))
-        return False
-    if old is not None and old < new:
-        errors.append(invalid(path, new, "must be less than or equal to previous value"))
-        return False
-    return True
-
-
-def _tolerations(errors: Errors, new: list[Obj], old: list[Obj]) -> None:
-    def bare(one: Obj) -> Obj:
-        return {key: value for key, value in one.items() if key != "tolerationSeconds"}
-
-    kept = [bare(one) for one in new]
-    for one in old:
-        if bare(one) not in kept:
-            text = "existing toleration can not be modified except its tolerationSeconds"
-            errors.append(forbidden("spec.tolerations", text))
-            return
-    check_tolerations(errors, new, "spec.tolerations")
-
-
-def _munged(spec: Obj, before: Obj) -> Obj:
-    """Return ``spec`` with all mutable fields reset to their previous values."""
-    out: dict[str, Any] = dict(spec)
-    for key in ("containers", "initContainers"):
-        if out.get(key):
-            pairs = zip(out[key], before[key], strict=True)
-            out[key] = [{**one, "image": was.get("image", "")} for one, was in pairs]
-    kept = ["activeDeadlineSeconds", "schedulingGates", "tolerations"]
-    if before.get("terminationGracePeriodSeconds", 0) < 0 and out.get("terminationGracePeriodSeconds") == 1:
-        kept.append("terminationGracePeriodSeconds")
-    if before.get("schedulingGates"):
-        kept += ["nodeSelector", "affinity"]
-    for key in kept:
-        if key in before:
-            out[key] = before[key]
-        else:
-            out.pop(key, None)
-    return out
-
-
-__all__ = ["FieldError", "check_pod", "check_pod_spec", "check_pod_update", "check_template", "exact", "legacy_ip"]
+    if notes := get(pod, "metadata", "annotations"):
+        check_profiles_agree(errors, notes, spec, "spec")

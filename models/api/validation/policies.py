@@ -5,10 +5,19 @@ Source: pkg/apis/{policy,autoscaling,rbac,node}/validation/validation.go.
 
 from __future__ import annotations
 
+from kchaos.models.api.defaults_pod import without
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.container import check_resources
-from kchaos.models.api.validation.field import Errors, Text, forbidden, format_value, invalid, required, unsupported
+from kchaos.models.api.validation.container import check_resources, container_resource
+from kchaos.models.api.validation.field import (
+    Errors,
+    duplicate,
+    forbidden,
+    invalid,
+    required,
+    unsupported,
+)
+from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     check_labels,
     check_selector,
@@ -36,12 +45,8 @@ def check_pdb(errors: Errors, obj: Obj) -> None:
     spec = obj.get("spec") or {}
     low, high = spec.get("minAvailable"), spec.get("maxUnavailable")
     if low is not None and high is not None:
-        parts = ",".join(
-            f'"{name[0].upper()}{name[1:]}":{format_value(spec.get(name))}'
-            for name in ("minAvailable", "selector", "maxUnavailable", "unhealthyPodEvictionPolicy")
-        )
         text = "minAvailable and maxUnavailable cannot be both set"
-        errors.append(invalid("spec", Text("{" + parts + "}"), text))
+        errors.append(invalid("spec", internal("policy/v1.PodDisruptionBudgetSpec", spec), text))
     for name, value in (("minAvailable", low), ("maxUnavailable", high)):
         if value is not None:
             int_or_percent(errors, value, f"spec.{name}")
@@ -62,7 +67,7 @@ def _target_ref(errors: Errors, ref: Obj, path: str, core: bool) -> None:
     version = ref.get("apiVersion", "")
     if version.count("/") > 1:
         errors.append(invalid(f"{path}.apiVersion", version, f"unexpected GroupVersion string: {version}"))
-    elif "/" not in version and not core:
+    elif not version.rpartition("/")[0] and not core:
         errors.append(invalid(f"{path}.apiVersion", version, "apiVersion must specify API group"))
 
 
@@ -94,6 +99,8 @@ def _metric_source(errors: Errors, kind: str, source: Obj, path: str) -> None:
         if not source.get("name"):
             errors.append(required(f"{path}.name", "must specify a resource name"))
         if kind == "containerResource":
+            if source.get("name"):
+                container_resource(errors, source["name"], f"{path}.name")
             if not source.get("container"):
                 errors.append(required(f"{path}.container", "must specify a container"))
             else:
@@ -175,15 +182,13 @@ def check_autoscaler(errors: Errors, obj: Obj) -> None:
         errors.append(invalid("spec.maxReplicas", high, "must be greater than 0"))
     if low is not None and high < low:
         errors.append(invalid("spec.maxReplicas", high, "must be greater than or equal to `minReplicas`"))
-    target = spec.get("scaleTargetRef") or {}
-    _target_ref(
-        errors,
-        target,
-        "spec.scaleTargetRef",
-        core=(target.get("apiVersion"), target.get("kind")) == ("v1", "ReplicationController"),
-    )
-    for index, metric in enumerate(spec.get("metrics") or ()):
+    target, metrics = spec.get("scaleTargetRef") or {}, spec.get("metrics") or []
+    _target_ref(errors, target, "spec.scaleTargetRef", core=target.get("kind") == "ReplicationController")
+    for index, metric in enumerate(metrics):
         _metric(errors, metric, f"spec.metrics[{index}]")
+    if low == 0 and not any(one.get("type") in ("Object", "External") for one in metrics):
+        text = "must specify at least one Object or External metric to support scaling to zero replicas"
+        errors.append(forbidden("spec.metrics", text))
     behavior = spec.get("behavior") or {}
     for name in ("scaleUp", "scaleDown"):
         if behavior.get(name) is not None:
@@ -214,7 +219,10 @@ def check_role(errors: Errors, obj: Obj) -> None:
         text = "at least one clusterRoleSelector required if aggregationRule is non-nil"
         errors.append(required("aggregationRule.clusterRoleSelectors", text))
     for index, one in enumerate(selectors or ()):
-        check_selector(errors, one, f"aggregationRule.clusterRoleSelectors[{index}]")
+        path, before = f"aggregationRule.clusterRoleSelectors[{index}]", len(errors)
+        check_selector(errors, one, path)
+        if len(errors) > before:
+            errors.append(invalid(path, None, "invalid label selector."))
 
 
 def _subject(errors: Errors, subject: Obj, path: str, namespaced: bool) -> None:
@@ -254,12 +262,7 @@ def check_binding(errors: Errors, obj: Obj) -> None:
 def check_binding_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Add an error if the role has changed."""
     if new.get("roleRef") != old.get("roleRef"):
-        ref = new.get("roleRef") or {}
-        value = Text("{" + ",".join(f'"{key}":{format_value(ref.get(name, ""))}' for key, name in _REF) + "}")
-        errors.append(invalid("roleRef", value, "cannot change roleRef"))
-
-
-_REF = (("APIGroup", "apiGroup"), ("Kind", "kind"), ("Name", "name"))
+        errors.append(invalid("roleRef", internal("rbac/v1.RoleRef", new.get("roleRef")), "cannot change roleRef"))
 
 
 def check_runtimeclass(errors: Errors, obj: Obj) -> None:
@@ -270,7 +273,12 @@ def check_runtimeclass(errors: Errors, obj: Obj) -> None:
         check_resources(errors, {"limits": fixed}, "overhead", {})
     scheduling = obj.get("scheduling") or {}
     check_labels(errors, scheduling.get("nodeSelector"), "scheduling.nodeSelector")
-    check_tolerations(errors, scheduling.get("tolerations") or [], "scheduling.tolerations.tolerations")
+    tolerations = scheduling.get("tolerations") or []
+    check_tolerations(errors, tolerations, "scheduling.tolerations.tolerations")
+    bare = [without(one, "tolerationSeconds") for one in tolerations]
+    for index, one in enumerate(tolerations):
+        if bare[index] in bare[:index]:
+            errors.append(duplicate(f"scheduling.tolerations[{index}]", internal("core/v1.Toleration", one)))
 
 
 def check_runtimeclass_update(errors: Errors, new: Obj, old: Obj) -> None:

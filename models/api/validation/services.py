@@ -2,64 +2,40 @@
 
 from __future__ import annotations
 
-import ipaddress
-
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.pods import annotations_of
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.validation.addresses import endpoint_ip, family_of, is_ip, legacy_cidr, legacy_ip
 from kchaos.models.api.validation.container import port_or_name
 from kchaos.models.api.validation.field import (
     Errors,
-    Text,
     duplicate,
     forbidden,
-    format_value,
     invalid,
     required,
     unsupported,
 )
+from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     IMMUTABLE,
+    PROTOCOLS,
     check_labels,
+    check_text,
     dns_label,
     dns_subdomain,
     each_message,
-    is_ip,
+    not_repeated,
+    one_of,
     port_number,
     qualified_name,
-    unchanged,
 )
-from kchaos.models.api.validation.pod import legacy_ip
 
 _TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
-_PROTOCOLS = ("SCTP", "TCP", "UDP")
+
+HINTS_ANNOTATION = "service.kubernetes.io/topology-aware-hints"
+MODE_ANNOTATION = "service.kubernetes.io/topology-mode"
+_RANGES_ANNOTATION = "service.beta.kubernetes.io/load-balancer-source-ranges"
 _POLICIES = ("Cluster", "Local")
 _SPREADS = ("PreferClose", "PreferSameZone", "PreferSameNode")
-_CIDR = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
-
-
-def legacy_cidr(errors: Errors, text: str, path: str) -> None:
-    """Add an error unless ``text`` is a CIDR block."""
-    try:
-        if "/" not in text:
-            raise ValueError
-        ipaddress.ip_network(text, strict=False)
-    except ValueError:
-        errors.append(invalid(path, text, _CIDR))
-
-
-def endpoint_ip(errors: Errors, text: str, path: str) -> None:
-    """Add an error if an address can't be that of an endpoint (ValidateEndpointIP)."""
-    if not is_ip(text):
-        errors.append(invalid(path, text, "must be a valid IP address"))
-        return
-    address = ipaddress.ip_address(text)
-    if address.is_unspecified:
-        errors.append(invalid(path, text, f"may not be unspecified ({text})"))
-    if address.is_loopback:
-        errors.append(invalid(path, text, "may not be in the loopback range (127.0.0.0/8, ::1/128)"))
-    if address.is_link_local:
-        errors.append(invalid(path, text, "may not be in the link-local range (169.254.0.0/16, fe80::/10)"))
-    if address.is_multicast and str(address).startswith(("224.0.0.", "ff02")):
-        errors.append(invalid(path, text, "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)"))
 
 
 def _port(errors: Errors, port: Obj, path: str, many: bool, names: dict[str, None]) -> None:
@@ -73,8 +49,8 @@ def _port(errors: Errors, port: Obj, path: str, many: bool, names: dict[str, Non
         names[name] = None
     port_number(errors, f"{path}.port", port.get("port", 0))
     protocol = port.get("protocol", "")
-    if protocol not in _PROTOCOLS:
-        errors.append(unsupported(f"{path}.protocol", protocol, _PROTOCOLS))
+    if protocol not in PROTOCOLS:
+        errors.append(unsupported(f"{path}.protocol", protocol, PROTOCOLS))
     port_or_name(errors, port.get("targetPort", 0), f"{path}.targetPort")
     if port.get("appProtocol") is not None:
         each_message(errors, f"{path}.appProtocol", port["appProtocol"], qualified_name(port["appProtocol"]))
@@ -104,36 +80,6 @@ def _affinity(errors: Errors, spec: Obj) -> None:
             errors.append(invalid(path, seconds, "must be greater than 0 and less than 86400"))
 
 
-def _addresses(errors: Errors, spec: Obj) -> None:
-    if spec.get("type") == "ExternalName":
-        return
-    policy = spec.get("ipFamilyPolicy")
-    allowed = ("PreferDualStack", "RequireDualStack", "SingleStack")
-    if policy is not None and policy not in allowed:
-        errors.append(
-            invalid("spec.ipFamilyPolicy", policy, "supported values: " + ", ".join(f'"{one}"' for one in allowed))
-        )
-    families = spec.get("ipFamilies") or []
-    for index, family in enumerate(families):
-        if family not in ("IPv4", "IPv6"):
-            errors.append(unsupported(f"spec.ipFamilies[{index}]", family, ("IPv4", "IPv6")))
-        if family in families[:index]:
-            errors.append(duplicate(f"spec.ipFamilies[{index}]", family))
-    address = spec.get("clusterIP", "")
-    listed = spec.get("clusterIPs") or ([address] if address else [])
-    if spec.get("clusterIPs") and not address:
-        errors.append(invalid("spec.clusterIPs", listed, "must be empty when `clusterIP` is not specified"))
-    elif spec.get("clusterIPs") and listed[0] != address:
-        errors.append(invalid("spec.clusterIPs", spec["clusterIPs"], "first value must match `clusterIP`"))
-    for index, one in enumerate(listed):
-        if one == "None":
-            if len(listed) > 1:
-                text = "'None' must be the first and only value"
-                errors.append(invalid(f"spec.clusterIPs[{index}]", one, text))
-        elif not is_ip(one):
-            legacy_ip(errors, one, f"spec.clusterIPs[{index}]")
-
-
 def _unique_ports(errors: Errors, ports: list[Obj], kind: str) -> None:
     if kind == "ClusterIP":
         for index, port in enumerate(ports):
@@ -145,40 +91,98 @@ def _unique_ports(errors: Errors, ports: list[Obj], kind: str) -> None:
         for index, port in enumerate(ports):
             one = (port.get("protocol", ""), port.get(key, 0))
             if one in seen and (key == "port" or one[1]):
-                protocol = format_value(one[0])
-                shape = f'{{"Name":"","Protocol":{protocol},"AppProtocol":null,"Port":{one[1]},'
-                value = Text(shape + '"TargetPort":0,"NodePort":0}') if key == "port" else one[1]
+                value = internal("core/v1.ServicePort", {"protocol": one[0], key: one[1]}) if key == "port" else one[1]
                 errors.append(duplicate(f"spec.ports[{index}]" + ("" if key == "port" else ".nodePort"), value))
             seen[one] = None
 
 
-def _balancer(errors: Errors, spec: Obj, kind: str) -> None:
-    ranges = spec.get("loadBalancerSourceRanges") or []
-    path = "spec.LoadBalancerSourceRanges"
-    if ranges and kind != "LoadBalancer":
+def is_reached_from_outside(spec: Obj) -> bool:
+    """Return whether a Service has node ports or external addresses."""
+    kind = spec.get("type")
+    return kind in ("LoadBalancer", "NodePort") or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
+
+
+def needs_health_check(spec: Obj) -> bool:
+    """Return whether a Service has a healthCheckNodePort."""
+    return spec.get("type") == "LoadBalancer" and spec.get("externalTrafficPolicy") == "Local"
+
+
+def _cluster_ips(spec: Obj) -> list[str]:
+    return spec.get("clusterIPs") or ([spec["clusterIP"]] if spec.get("clusterIP") else [])
+
+
+def check_cluster_ips(errors: Errors, spec: Obj) -> None:
+    """Validate a Service's addresses and their families (ValidateServiceClusterIPsRelatedFields)."""
+    if spec.get("type") == "ExternalName":
+        return
+    listed, families, path = _cluster_ips(spec), spec.get("ipFamilies") or [], "spec.clusterIPs"
+    if listed and not spec.get("clusterIP"):
+        errors.append(invalid(path, listed, "must be empty when `clusterIP` is not specified"))
+    elif listed and listed[0] != spec["clusterIP"]:
+        errors.append(invalid(path, listed, "first value must match `clusterIP`"))
+    seen: set[str] = set()
+    for index, family in enumerate(families):
+        one_of(errors, f"spec.ipFamilies[{index}]", family, ("IPv4", "IPv6"))
+        not_repeated(errors, f"spec.ipFamilies[{index}]", family, seen)
+    one_of(
+        errors,
+        "spec.ipFamilyPolicy",
+        spec.get("ipFamilyPolicy"),
+        ("PreferDualStack", "RequireDualStack", "SingleStack"),
+    )
+    for index, one in enumerate(listed):
+        if index or one != "None":
+            legacy_ip(errors, one, f"{path}[{index}]")
+        elif len(listed) > 1:
+            errors.append(invalid(path, listed, "'None' must be the first and only value"))
+    if len(listed) > 2:
+        errors.append(invalid(path, listed, "may only hold up to 2 values"))
+    if not all(map(is_ip, listed)):
+        return
+    if len(listed) > 1 and len(set(map(family_of, listed))) < 2:
+        errors.append(invalid(path, listed, "may specify no more than one IP for each IP family"))
+    for index, (one, family) in enumerate(zip(listed, families, strict=False)):
+        if family in ("IPv4", "IPv6") and family != family_of(one):
+            text = f"expected an {family} value as indicated by `ipFamilies[{index}]`"
+            errors.append(invalid(f"{path}[{index}]", one, text))
+
+
+def _source_ranges(errors: Errors, obj: Obj, kind: str) -> None:
+    path, noted = "spec.LoadBalancerSourceRanges", annotations_of(obj).get(_RANGES_ANNOTATION)
+    blocks = [
+        (one, f"{path}[{index}]") for index, one in enumerate(get(obj, "spec", "loadBalancerSourceRanges", default=()))
+    ]
+    if not blocks:
+        if noted is None:
+            return
+        path = f"metadata.annotations[{_RANGES_ANNOTATION}]"
+        blocks = [(one, path) for one in noted.split(",") if noted.strip()]
+    if kind != "LoadBalancer":
         errors.append(forbidden(path, "may only be used when `type` is 'LoadBalancer'"))
-    for index, one in enumerate(ranges):
-        legacy_cidr(errors, one.strip(), f"{path}[{index}]")
-    for name in ("allocateLoadBalancerNodePorts", "loadBalancerClass"):
-        if spec.get(name) is not None and kind != "LoadBalancer":
-            text = "may only be used when `type` is 'LoadBalancer'"
-            errors.append(forbidden(f"spec.{name}", text))
-    chosen = spec.get("loadBalancerClass")
-    if chosen is not None and kind == "LoadBalancer":
-        each_message(errors, "spec.loadBalancerClass", chosen, qualified_name(chosen))
+    for one, where in blocks:
+        legacy_cidr(errors, one.strip(), where)
 
 
-def _traffic(errors: Errors, spec: Obj, kind: str) -> None:
-    outside = kind in ("LoadBalancer", "NodePort") or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
+def _balancer(errors: Errors, spec: Obj, kind: str, *names: str) -> None:
+    if kind == "LoadBalancer":
+        check_text(errors, "spec.loadBalancerClass", spec.get("loadBalancerClass"), qualified_name)
+    else:
+        text = "may only be used when `type` is 'LoadBalancer'"
+        errors.extend(forbidden(f"spec.{name}", text) for name in names if name in spec)
+
+
+def _traffic(errors: Errors, spec: Obj) -> None:
     policy = spec.get("externalTrafficPolicy", "")
-    if not outside:
+    if not is_reached_from_outside(spec):
         if policy:
             text = "may only be set for externally-accessible services"
             errors.append(invalid("spec.externalTrafficPolicy", policy, text))
     elif policy not in _POLICIES:
         errors.append(unsupported("spec.externalTrafficPolicy", policy, _POLICIES))
     health = spec.get("healthCheckNodePort")
-    if health and not (kind == "LoadBalancer" and policy == "Local"):
+    if health and needs_health_check(spec):
+        port_number(errors, "spec.healthCheckNodePort", health)
+    elif health:
         text = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
         errors.append(invalid("spec.healthCheckNodePort", health, text))
     inside = spec.get("internalTrafficPolicy")
@@ -193,6 +197,10 @@ def check_service(errors: Errors, obj: Obj) -> None:
     """Validate a Service, whether its addresses are allocated yet or not."""
     spec = obj.get("spec") or {}
     kind, ports, headless = spec.get("type", ""), spec.get("ports") or [], spec.get("clusterIP") == "None"
+    notes = annotations_of(obj)
+    if MODE_ANNOTATION in notes and notes.get(HINTS_ANNOTATION) not in (None, notes[MODE_ANNOTATION]):
+        text = f"must match annotations[{HINTS_ANNOTATION}] when both are specified"
+        errors.append(invalid(f"metadata.annotations[{MODE_ANNOTATION}]", notes[MODE_ANNOTATION], text))
     if not ports and not headless and kind != "ExternalName":
         errors.append(required("spec.ports"))
     if headless and kind in ("LoadBalancer", "NodePort"):
@@ -205,7 +213,7 @@ def check_service(errors: Errors, obj: Obj) -> None:
         _port(errors, port, f"spec.ports[{index}]", len(ports) > 1, names)
     check_labels(errors, spec.get("selector"), "spec.selector")
     _affinity(errors, spec)
-    _addresses(errors, spec)
+    check_cluster_ips(errors, spec)
     for index, one in enumerate(spec.get("externalIPs") or ()):
         if not is_ip(one):
             legacy_ip(errors, one, f"spec.externalIPs[{index}]")
@@ -214,28 +222,27 @@ def check_service(errors: Errors, obj: Obj) -> None:
     if kind not in _TYPES:
         errors.append(unsupported("spec.type", kind, _TYPES))
     _unique_ports(errors, ports, kind)
-    _balancer(errors, spec, kind)
-    _traffic(errors, spec, kind)
+    _source_ranges(errors, obj, kind)
+    _balancer(errors, spec, kind, "allocateLoadBalancerNodePorts", "loadBalancerClass")
+    _traffic(errors, spec)
 
 
 def check_service_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Reject changes to the immutable fields of a Service: its address, its family, its load balancer class."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
-    kinds = (before.get("type"), spec.get("type"))
+    kinds, text = (before.get("type"), spec.get("type")), "may not change once set"
     if "ExternalName" not in kinds:
         was, now = before.get("clusterIPs") or [], spec.get("clusterIPs") or []
-        if was and was[0] and (now[:1] != was[:1]):
-            errors.append(invalid("spec.clusterIPs[0]", now, "may not change once set"))
+        if was and was[0] and now[:1] != was[:1]:
+            errors.append(
+                invalid("spec.clusterIPs[0]", now or None, text if now else "primary clusterIP can not be unset")
+            )
         families, had = spec.get("ipFamilies") or [], before.get("ipFamilies") or []
-        if had and families[:1] != had[:1]:
-            errors.append(invalid("spec.ipFamilies[0]", families, "may not change once set"))
-    if kinds == ("LoadBalancer", "LoadBalancer"):
-        name, was_name = spec.get("loadBalancerClass"), before.get("loadBalancerClass")
-        if name != was_name:
-            errors.append(invalid("spec.loadBalancerClass", name, "may not change once set"))
-        health, was_health = spec.get("healthCheckNodePort"), before.get("healthCheckNodePort")
-        if health and was_health and health != was_health:
-            errors.append(forbidden("spec.healthCheckNodePort", IMMUTABLE))
-
-
-__all__ = ["check_service", "check_service_update", "endpoint_ip", "legacy_cidr", "unchanged"]
+        if ["None"] not in (was, now) and had and families and families[0] != had[0]:
+            errors.append(invalid("spec.ipFamilies[0]", families if len(families) == len(had) else now, text))
+    if kinds == ("LoadBalancer", "LoadBalancer") and spec.get("loadBalancerClass") != before.get("loadBalancerClass"):
+        errors.append(invalid("spec.loadBalancerClass", spec.get("loadBalancerClass"), text))
+    _balancer(errors, spec, spec.get("type", ""), "loadBalancerClass")
+    health, had_health = spec.get("healthCheckNodePort"), before.get("healthCheckNodePort")
+    if needs_health_check(spec) and health and had_health and health != had_health:
+        errors.append(forbidden("spec.healthCheckNodePort", IMMUTABLE))

@@ -2,24 +2,42 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
-
+from kchaos.models.api.gotext import quote
 from kchaos.models.api.quantity import exact
-from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, not_found, required, unsupported
+from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.validation.field import (
+    Errors,
+    duplicate,
+    forbidden,
+    invalid,
+    not_found,
+    required,
+    unsupported,
+)
+from kchaos.models.api.validation.metadata import check_template_metadata
 from kchaos.models.api.validation.names import (
+    check_text,
+    descending_path,
     dns_label,
     dns_subdomain,
-    each_message,
-    label_value,
-    no_backsteps,
+    driver_name,
+    one_of,
     qualified_name,
+    required_members,
+    required_text,
+    token_lifetime,
+)
+from kchaos.models.api.validation.sources import (
+    ISCSI_TOO_LONG,
+    SHARED_SOURCES,
+    SourceCheck,
+    check_one_source,
+    iscsi_too_long,
+    needs,
 )
 from kchaos.models.api.validation.storage import check_claim_spec
 
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
-_HOST_PATHS = ("", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket")
 _VOLUME_FIELDS = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
 CONTAINER_RESOURCES = (
     "limits.cpu",
@@ -29,30 +47,6 @@ CONTAINER_RESOURCES = (
     "requests.ephemeral-storage",
     "requests.memory",
 )
-_CLOUD = {
-    "gcePersistentDisk": ("persistentDisk", ("pdName",)),
-    "awsElasticBlockStore": ("awsElasticBlockStore", ("volumeID",)),
-    "glusterfs": ("glusterfs", ("endpoints", "path")),
-    "cinder": ("cinder", ("volumeID",)),
-    "vsphereVolume": ("vsphereVolume", ("volumePath",)),
-    "portworxVolume": ("portworxVolume", ("volumeID",)),
-    "photonPersistentDisk": ("photonPersistentDisk", ("pdID",)),
-    "cephfs": ("cephfs", ("monitors",)),
-    "rbd": ("rbd", ("monitors", "image")),
-    "quobyte": ("quobyte", ("registry", "volume")),
-    "azureFile": ("azureFile", ("secretName", "shareName")),
-    "azureDisk": ("azureDisk", ("diskName", "diskURI")),
-    "gitRepo": ("gitRepo", ("repository",)),
-    "persistentVolumeClaim": ("persistentVolumeClaim", ("claimName",)),
-    "flexVolume": ("flexVolume", ("driver",)),
-}
-
-
-def descending_path(errors: Errors, path: str, text: str) -> None:
-    """Add an error unless ``text`` is a relative path without ``..`` steps."""
-    if text.startswith("/"):
-        errors.append(invalid(path, text, "must be a relative path"))
-    no_backsteps(errors, path, text)
 
 
 def non_reserved_path(errors: Errors, path: str, text: str) -> None:
@@ -68,24 +62,15 @@ def _mode(errors: Errors, part: Obj, path: str, key: str) -> None:
         errors.append(invalid(f"{path}.{key}", mode, _MODE_TEXT))
 
 
+def _item(errors: Errors, item: Obj, path: str) -> None:
+    required_members(errors, item, path, "key", "path")
+    non_reserved_path(errors, f"{path}.path", item.get("path", ""))
+    _mode(errors, item, path, "mode")
+
+
 def _items(errors: Errors, part: Obj, path: str) -> None:
     for index, item in enumerate(part.get("items") or ()):
-        where = f"{path}.items[{index}]"
-        if not item.get("key"):
-            errors.append(required(f"{where}.key"))
-        if not item.get("path"):
-            errors.append(required(f"{where}.path"))
-        non_reserved_path(errors, f"{where}.path", item.get("path", ""))
-        _mode(errors, item, where, "mode")
-
-
-def _host_path(errors: Errors, source: Obj, path: str) -> None:
-    if not source.get("path"):
-        errors.append(required(f"{path}.path"))
-        return
-    no_backsteps(errors, f"{path}.path", source["path"])
-    if source.get("type", "") not in _HOST_PATHS:
-        errors.append(unsupported(f"{path}.type", source["type"], _HOST_PATHS))
+        _item(errors, item, f"{path}.items[{index}]")
 
 
 def _secret(errors: Errors, source: Obj, path: str) -> None:
@@ -102,15 +87,6 @@ def _config_map(errors: Errors, source: Obj, path: str) -> None:
     _items(errors, source, path)
 
 
-def _nfs(errors: Errors, source: Obj, path: str) -> None:
-    if not source.get("server"):
-        errors.append(required(f"{path}.server"))
-    if not source.get("path"):
-        errors.append(required(f"{path}.path"))
-    if not source.get("path", "").startswith("/"):
-        errors.append(invalid(f"{path}.path", source.get("path", ""), "must be an absolute path"))
-
-
 def _empty_dir(errors: Errors, source: Obj, path: str) -> None:
     if source.get("sizeLimit") is not None and exact(source["sizeLimit"]) < 0:
         errors.append(forbidden(f"{path}.sizeLimit", "SizeLimit field must be a valid resource quantity"))
@@ -122,11 +98,15 @@ def field_selector(errors: Errors, ref: Obj, path: str, allowed: tuple[str, ...]
     if not label:
         errors.append(required(f"{path}.fieldPath"))
         return
+    if ref.get("apiVersion", "v1") != "v1":
+        text = f"error converting fieldPath: unsupported pod version: {ref['apiVersion']}"
+        errors.append(invalid(f"{path}.fieldPath", label, text))
+        return
     head, bracket, rest = label.partition("['")
     if bracket and rest.endswith("']"):
         key = rest[:-2]
         if head in ("metadata.annotations", "metadata.labels"):
-            each_message(errors, path, key, qualified_name(key.lower() if head.endswith("annotations") else key))
+            check_text(errors, path, key.lower() if head.endswith("annotations") else key, qualified_name)
         else:
             text = f"error converting fieldPath: field label does not support subscript: {label}"
             errors.append(invalid(f"{path}.fieldPath", label, text))
@@ -143,13 +123,11 @@ def field_selector(errors: Errors, ref: Obj, path: str, allowed: tuple[str, ...]
         "status.podIP",
         "status.podIPs",
         "spec.host",
-        "spec.hostNetwork",
-        "status.nominatedNodeName",
     )
     if label not in known:
         text = f"error converting fieldPath: field label not supported: {label}"
         errors.append(invalid(f"{path}.fieldPath", label, text))
-    elif label not in allowed:
+    elif label.replace("spec.host", "spec.nodeName") not in allowed:
         errors.append(unsupported(f"{path}.fieldPath", label, sorted(allowed)))
 
 
@@ -163,14 +141,14 @@ def resource_selector(errors: Errors, ref: Obj, path: str, in_volume: bool) -> N
     elif name not in CONTAINER_RESOURCES and not name.startswith(("limits.hugepages-", "requests.hugepages-")):
         errors.append(unsupported(f"{path}.resource", name, CONTAINER_RESOURCES))
     divisor = str(ref.get("divisor", "0"))
-    if exact(divisor) == 0:
+    if exact(divisor) == 0 or (name not in CONTAINER_RESOURCES and ".hugepages-" not in name):
         return
     if name.endswith(".cpu"):
         if divisor not in ("1m", "1"):
             text = "only divisor's values 1m and 1 are supported with the cpu resource"
             errors.append(invalid(f"{path}.divisor", name, text))
     elif divisor not in ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"):
-        what = "memory" if name.endswith(".memory") else "local ephemeral storage"
+        what = "hugepages" if "hugepages" in name else "memory" if "memory" in name else "local ephemeral storage"
         text = (
             f"only divisor's values 1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, "
             f"1Ei are supported with the {what} resource"
@@ -200,89 +178,73 @@ def _downward(errors: Errors, source: Obj, path: str) -> None:
         _downward_file(errors, item, path)
 
 
-def _projection(errors: Errors, source: Obj, path: str) -> int:
-    count = 0
-    for key in ("secret", "configMap"):
-        part = source.get(key)
-        if part is not None:
-            count += 1
-            if not part.get("name"):
-                errors.append(required(f"{path}.{key}.name"))
-            _items(errors, part, f"{path}.{key}")
-    if source.get("downwardAPI") is not None:
-        count += 1
-        for item in source["downwardAPI"].get("items") or ():
-            _downward_file(errors, item, f"{path}.downwardAPI")
+def _projection(errors: Errors, source: Obj, path: str, index: int, taken: set[str]) -> None:
+    for key in ("secret", "configMap", "downwardAPI"):
+        part, where = source.get(key), f"{path}.sources[{index}].{key}"
+        if part is None:
+            continue
+        if key != "downwardAPI":
+            required_members(errors, part, where, "name")
+        for position, item in enumerate(part.get("items") or ()):
+            if key == "downwardAPI":
+                _downward_file(errors, item, where)
+            else:
+                _item(errors, item, f"{where}.items[{position}]")
+            file = item.get("path", "")
+            if file and file in taken:
+                shown = file if key == "downwardAPI" else part.get("name", "")
+                errors.append(invalid(path, shown, "conflicting duplicate paths"))
+            taken.add(file)
     token = source.get("serviceAccountToken")
     if token is not None:
-        count += 1
-        seconds, where = token.get("expirationSeconds", 3600), f"{path}.serviceAccountToken"
-        if seconds < 600:
-            errors.append(
-                invalid(f"{where}.expirationSeconds", seconds, "may not specify a duration less than 10 minutes")
-            )
-        if seconds > 1 << 32:
-            errors.append(
-                invalid(f"{where}.expirationSeconds", seconds, "may not specify a duration larger than 2^32 seconds")
-            )
-        if not token.get("path"):
-            errors.append(required(f"{where}.path"))
-        else:
-            non_reserved_path(errors, f"{where}.path", token["path"])
-    return count + (source.get("clusterTrustBundle") is not None) + (source.get("podCertificate") is not None)
+        where = f"{path}.sources[{index}].serviceAccountToken.expirationSeconds"
+        token_lifetime(errors, where, token.get("expirationSeconds", 3600))
+        required_members(errors, token, path, "path")
+        non_reserved_path(errors, f"{path}.path", token.get("path", ""))
+    if len(source) > 1:
+        errors.append(forbidden(f"{path}.sources[{index}]", "may not specify more than 1 volume type per source"))
 
 
 def _projected(errors: Errors, source: Obj, path: str) -> None:
     _mode(errors, source, path, "defaultMode")
+    taken: set[str] = set()
     for index, one in enumerate(source.get("sources") or ()):
-        where = f"{path}.sources[{index}]"
-        if _projection(errors, one, where) > 1:
-            errors.append(forbidden(where, "may not specify more than 1 volume type"))
+        _projection(errors, one, path, index, taken)
 
 
 def _csi(errors: Errors, source: Obj, path: str) -> None:
-    if not source.get("driver"):
-        errors.append(required(f"{path}.driver"))
-    elif len(source["driver"]) > 63:
-        errors.append(invalid(f"{path}.driver", source["driver"], "must be no more than 63 characters"))
-    else:
-        each_message(errors, f"{path}.driver", source["driver"], dns_subdomain(source["driver"].lower()))
+    driver_name(errors, f"{path}.driver", source.get("driver", ""))
+    if source.get("nodePublishSecretRef") is not None:
+        required_members(errors, source["nodePublishSecretRef"], f"{path}.nodePublishSecretRef", "name")
+        check_text(errors, f"{path}.name", source["nodePublishSecretRef"].get("name"), dns_subdomain)
+
+
+def _git(errors: Errors, source: Obj, path: str) -> None:
+    required_members(errors, source, path, "repository")
+    descending_path(errors, f"{path}.directory", source.get("directory", ""))
 
 
 def _ephemeral(errors: Errors, source: Obj, path: str) -> None:
-    claim = source.get("volumeClaimTemplate")
+    claim, where = source.get("volumeClaimTemplate"), f"{path}.volumeClaimTemplate"
     if claim is None:
-        errors.append(required(f"{path}.volumeClaimTemplate"))
+        errors.append(required(where))
     else:
-        check_claim_spec(errors, claim.get("spec") or {}, f"{path}.volumeClaimTemplate.spec")
+        check_template_metadata(errors, claim.get("metadata") or {}, f"{where}.metadata")
+        check_claim_spec(errors, claim.get("spec") or {}, f"{where}.spec")
 
 
-def _members(names: tuple[str, ...]) -> Callable[[Errors, Obj, str], None]:
-    def check(errors: Errors, source: Obj, path: str) -> None:
-        for name in names:
-            if not source.get(name):
-                errors.append(required(f"{path}.{name}"))
-
-    return check
-
-
-_CHECKS: dict[str, tuple[str, Callable[[Errors, Obj, str], None]]] = {
-    "emptyDir": ("emptyDir", _empty_dir),
-    "hostPath": ("hostPath", _host_path),
-    "secret": ("secret", _secret),
-    "configMap": ("configMap", _config_map),
-    "nfs": ("nfs", _nfs),
-    "downwardAPI": ("downwardAPI", _downward),
-    "projected": ("projected", _projected),
-    "csi": ("csi", _csi),
-    "ephemeral": ("ephemeral", _ephemeral),
-    "image": ("image", _members(("reference",))),
-    "iscsi": ("iscsi", _members(("targetPortal", "iqn"))),
-    "fc": ("fc", _members(())),
-    "flocker": ("flocker", _members(())),
-    "scaleIO": ("scaleIO", _members(("gateway", "system", "volumeName"))),
-    "storageos": ("storageos", _members(("volumeName",))),
-    **{key: (shown, _members(names)) for key, (shown, names) in _CLOUD.items()},
+_CHECKS: dict[str, SourceCheck] = {
+    **SHARED_SOURCES,
+    "emptyDir": _empty_dir,
+    "secret": _secret,
+    "configMap": _config_map,
+    "downwardAPI": _downward,
+    "projected": _projected,
+    "csi": _csi,
+    "ephemeral": _ephemeral,
+    "gitRepo": _git,
+    "image": needs("reference"),
+    "persistentVolumeClaim": needs("claimName"),
 }
 SOURCES = (
     "emptyDir",
@@ -318,84 +280,107 @@ SOURCES = (
 )
 
 
-def _source(errors: Errors, volume: Obj, path: str) -> None:
-    found = 0
-    for key in SOURCES if len(volume) > 2 else volume:
-        if key not in _CHECKS or volume.get(key) is None:
-            continue
-        if found:
-            errors.append(forbidden(f"{path}.{key}", "may not specify more than 1 volume type"))
-            continue
-        found = 1
-        shown, check = _CHECKS[key]
-        check(errors, volume[key], f"{path}.{shown}")
-    if not found:
-        errors.append(required(path, "must specify a volume type"))
-
-
-def check_volumes(errors: Errors, volumes: list[Obj], path: str) -> dict[str, Obj]:
-    """Validate a pod's volumes, and return the valid ones by name."""
+def check_volumes(errors: Errors, volumes: list[Obj], path: str, pod_name: str) -> dict[str, Obj]:
+    """Validate a pod's volumes, and return the valid ones by name. Templates have no ``pod_name``."""
     good: dict[str, Obj] = {}
+    made = {f"{pod_name}-{one.get('name', '')}" for one in volumes if pod_name and "ephemeral" in one}
     for index, volume in enumerate(volumes):
-        where, before = f"{path}[{index}]", len(errors)
-        _source(errors, volume, where)
-        name = volume.get("name", "")
-        if not name:
-            errors.append(required(f"{where}.name"))
-        else:
-            each_message(errors, f"{where}.name", name, dns_label(name))
+        where, before, name = f"{path}[{index}]", len(errors), volume.get("name", "")
+        check_one_source(errors, volume, where, SOURCES if len(volume) > 2 else volume, _CHECKS)
+        if iscsi_too_long(volume.get("iscsi"), name):
+            errors.append(invalid(f"{where}.name", name, ISCSI_TOO_LONG))
+        if name and made and "ephemeral" in volume and len(volume) == 2:
+            claim = f"{pod_name}-{name}"
+            errors.extend(
+                invalid(f"{where}.name", name, f"PVC name {quote(claim)}: {why}") for why in dns_subdomain(claim)
+            )
+        required_text(errors, f"{where}.name", name, dns_label)
         if name in good:
             errors.append(duplicate(f"{where}.name", name))
         if len(errors) == before:
             good[name] = volume
+        if made and (claim := get(volume, "persistentVolumeClaim", "claimName")) in made:
+            text = "must not reference a PVC that gets created for an ephemeral volume"
+            errors.append(invalid(f"{where}.persistentVolumeClaim.claimName", claim, text))
     return good
 
 
-def check_mounts(errors: Errors, container: Obj, volumes: dict[str, Obj], path: str) -> None:
-    """Validate volumeMounts and volumeDevices of a container."""
-    mounts: list[Any] = container.get("volumeMounts") or []
-    devices: list[Any] = container.get("volumeDevices") or []
-    seen: dict[str, None] = {}
-    for index, mount in enumerate(mounts):
-        name, target = mount.get("name", ""), mount.get("mountPath", "")
-        if not name:
-            errors.append(required(f"{path}.volumeMounts[{index}].name"))
-        if name not in volumes:
-            errors.append(not_found(f"{path}.volumeMounts[{index}].name", name))
-        if not target:
-            errors.append(required(f"{path}.volumeMounts[{index}].mountPath"))
-        if target in seen:
-            errors.append(invalid(f"{path}.volumeMounts[{index}].mountPath", target, "must be unique"))
-        seen[target] = None
-        if mount.get("subPath"):
-            descending_path(errors, f"{path}.volumeMounts.subPath", mount["subPath"])
-        if mount.get("subPathExpr"):
-            if mount.get("subPath"):
-                text = "subPathExpr and subPath are mutually exclusive"
-                errors.append(invalid(f"{path}.volumeMounts[{index}].subPathExpr", mount["subPathExpr"], text))
-            descending_path(errors, f"{path}.volumeMounts.subPathExpr", mount["subPathExpr"])
-        spread = mount.get("mountPropagation")
-        if spread is not None:
-            where = f"{path}.volumeMounts.mountPropagation"
-            if spread not in ("None", "HostToContainer", "Bidirectional"):
-                errors.append(unsupported(where, spread, ("Bidirectional", "HostToContainer", "None")))
-            elif spread == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
-                errors.append(
-                    forbidden(where, "Bidirectional mount propagation is available only to privileged containers")
-                )
+def _recursive_read_only(errors: Errors, mount: Obj, path: str) -> None:
+    one_of(errors, path, mount["recursiveReadOnly"], ("Disabled", "Enabled", "IfPossible"))
+    if mount["recursiveReadOnly"] in ("Enabled", "IfPossible"):
+        if not mount.get("readOnly"):
+            errors.append(forbidden(path, "may only be specified when readOnly is true"))
+        if mount.get("mountPropagation", "None") != "None":
+            errors.append(forbidden(path, "may only be specified when mountPropagation is None or not specified"))
+
+
+def _devices(errors: Errors, devices: list[Obj], mounts: list[Obj], volumes: dict[str, Obj], path: str) -> None:
+    mounted = {one.get("name", ""): one.get("mountPath", "") for one in mounts}
+    names, paths = set(), set()
     for index, device in enumerate(devices):
-        where, name = f"{path}.volumeDevices[{index}]", device.get("name", "")
-        if not name:
-            errors.append(required(f"{where}.name"))
+        where, name, target = f"{path}[{index}]", device.get("name", ""), device.get("devicePath", "")
+        required_members(errors, device, where, "name")
+        if name and name in names:
+            errors.append(invalid(f"{where}.name", name, "must be unique"))
+        names.add(name)
         if name not in volumes:
             errors.append(not_found(f"{where}.name", name))
         elif not {"persistentVolumeClaim", "ephemeral"} & volumes[name].keys():
             text = "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode"
             errors.append(invalid(f"{where}.name", name, text))
-        if not device.get("devicePath"):
-            errors.append(required(f"{where}.devicePath"))
-        if any(mount.get("name") == name for mount in mounts):
+        required_members(errors, device, where, "devicePath")
+        if target in paths:
+            errors.append(invalid(f"{where}.devicePath", target, "must be unique"))
+        if ".." in target.split("/"):
+            errors.append(invalid(f"{where}.devicePath", target, "can not contain backsteps ('..')"))
+        else:
+            paths.add(target)
+        if name in mounted:
             errors.append(invalid(f"{where}.name", name, "must not already exist in volumeMounts"))
+        if target in mounted.values():
+            errors.append(invalid(f"{where}.devicePath", target, "must not already exist as a path in volumeMounts"))
 
 
-__all__ = ["CONTAINER_RESOURCES", "check_mounts", "check_volumes", "field_selector", "label_value", "resource_selector"]
+def _sub_path(errors: Errors, mount: Obj, path: str, index: int) -> None:
+    descending_path(errors, f"{path}.subPath", mount.get("subPath", ""))
+    if mount.get("subPathExpr"):
+        if mount.get("subPath"):
+            text = "subPathExpr and subPath are mutually exclusive"
+            errors.append(invalid(f"{path}[{index}].subPathExpr", mount["subPathExpr"], text))
+        descending_path(errors, f"{path}.subPathExpr", mount["subPathExpr"])
+
+
+def check_mounts(errors: Errors, container: Obj, volumes: dict[str, Obj], path: str) -> None:
+    """Validate volumeMounts and volumeDevices of a container."""
+    mounts, devices = container.get("volumeMounts") or [], container.get("volumeDevices") or []
+    attached = {one.get("name", ""): one.get("devicePath", "") for one in devices}
+    seen: set[str] = set()
+    where = f"{path}.volumeMounts"
+    for index, mount in enumerate(mounts):
+        name, target = mount.get("name", ""), mount.get("mountPath", "")
+        if not name:
+            errors.append(required(f"{where}[{index}].name"))
+        if name not in volumes:
+            errors.append(not_found(f"{where}[{index}].name", name))
+        if not target:
+            errors.append(required(f"{where}[{index}].mountPath"))
+        if target in seen:
+            errors.append(invalid(f"{where}[{index}].mountPath", target, "must be unique"))
+        seen.add(target)
+        if name in attached:
+            errors.append(invalid(f"{where}[{index}].name", name, "must not already exist in volumeDevices"))
+        if target in attached.values():
+            text = "must not already exist as a path in volumeDevices"
+            errors.append(invalid(f"{where}[{index}].mountPath", target, text))
+        if "subPath" in mount or "subPathExpr" in mount:
+            _sub_path(errors, mount, where, index)
+        spread = mount.get("mountPropagation")
+        if spread is not None:
+            one_of(errors, f"{where}.mountPropagation", spread, ("Bidirectional", "HostToContainer", "None"))
+            if spread == "Bidirectional" and not get(container, "securityContext", "privileged"):
+                text = "Bidirectional mount propagation is available only to privileged containers"
+                errors.append(forbidden(f"{where}.mountPropagation", text))
+        if "recursiveReadOnly" in mount:
+            _recursive_read_only(errors, mount, f"{where}.recursiveReadOnly")
+    if devices:
+        _devices(errors, devices, mounts, volumes, f"{path}.volumeDevices")

@@ -7,10 +7,9 @@ from typing import Any
 
 from kchaos.models.api.selectors import compile_selector, from_map
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import Errors, Text, forbidden, format_value, invalid, required, unsupported
+from kchaos.models.api.validation.field import Errors, forbidden, invalid, required, unsupported
+from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
-    check_annotations,
-    check_labels,
     check_selector,
     dns_label,
     each_message,
@@ -19,7 +18,7 @@ from kchaos.models.api.validation.names import (
     regex_error,
     unchanged,
 )
-from kchaos.models.api.validation.pod import check_template
+from kchaos.models.api.validation.pod import check_template, check_template_notes
 from kchaos.models.api.validation.storage import check_claim_spec
 
 _PERCENT = regex_error(
@@ -55,13 +54,13 @@ def int_or_percent(errors: Errors, value: Any, path: str) -> None:
 def _number(value: Any) -> int:
     """Return the number or the percentage; 0 for anything else (getIntOrPercentValue)."""
     if isinstance(value, str):
-        return int(value[:-1]) if re.fullmatch(r"[0-9]+%", value) else 0
+        return int(value.rstrip("%")[:20]) if re.fullmatch(r"[0-9]+%|[+-]?[0-9]+", value) else 0
     return value or 0
 
 
 def not_over_100(errors: Errors, value: Any, path: str) -> None:
     """Add an error if ``value`` is a percentage over 100."""
-    if isinstance(value, str) and _number(value) > 100:
+    if isinstance(value, str) and value.endswith("%") and _number(value) > 100:
         errors.append(invalid(path, value, "must not be greater than 100%"))
 
 
@@ -107,10 +106,6 @@ def _usable(spec: Obj) -> bool:
     return _selector(probe, spec, "")
 
 
-def _strategy_text(strategy: Obj) -> Text:
-    return Text(f'{{"Type":{format_value(strategy.get("type", ""))},"RollingUpdate":null}}')
-
-
 def check_deployment(errors: Errors, obj: Obj) -> None:
     """Validate a Deployment's spec."""
     spec = obj.get("spec") or {}
@@ -133,7 +128,9 @@ def check_deployment(errors: Errors, obj: Obj) -> None:
             errors.append(invalid(where, unavailable, "may not be 0 when `maxSurge` is 0"))
         not_over_100(errors, unavailable, where)
     else:
-        errors.append(unsupported(path, _strategy_text(strategy), ("Recreate", "RollingUpdate")))
+        errors.append(
+            unsupported(path, internal("apps/v1.DeploymentStrategy", strategy), ("Recreate", "RollingUpdate"))
+        )
     members_not_negative(errors, spec, "spec", "minReadySeconds", "revisionHistoryLimit")
     deadline = spec.get("progressDeadlineSeconds")
     if deadline is not None:
@@ -180,7 +177,9 @@ def check_daemonset(errors: Errors, obj: Obj) -> None:
         elif not _number(unavailable) and not _number(surge):
             errors.append(required(f"{path}.rollingUpdate.maxUnavailable", "cannot be 0 when maxSurge is 0"))
     elif strategy.get("type") != "OnDelete":
-        errors.append(unsupported(path, _strategy_text(strategy), ("RollingUpdate", "OnDelete")))
+        errors.append(
+            unsupported(path, internal("apps/v1.DaemonSetUpdateStrategy", strategy), ("RollingUpdate", "OnDelete"))
+        )
     members_not_negative(errors, spec, "spec", "revisionHistoryLimit")
 
 
@@ -189,15 +188,12 @@ def _update_strategy(errors: Errors, spec: Obj) -> None:
     kind, rolling = strategy.get("type", ""), strategy.get("rollingUpdate")
     if kind == "OnDelete":
         if rolling is not None:
-            value = Text(
-                f'{{"Partition":{rolling.get("partition", 0)},'
-                f'"MaxUnavailable":{format_value(rolling.get("maxUnavailable"))}}}'
-            )
+            value = internal("apps/v1.RollingUpdateStatefulSetStrategy", rolling)
             text = "only allowed for updateStrategy 'RollingUpdate'"
             errors.append(invalid(f"{path}.rollingUpdate", value, text))
     elif kind != "RollingUpdate":
         text = "must be 'RollingUpdate' or 'OnDelete'"
-        errors.append(invalid(path, _strategy_text(strategy), text))
+        errors.append(invalid(path, internal("apps/v1.StatefulSetUpdateStrategy", strategy), text))
     elif rolling:
         members_not_negative(errors, rolling, f"{path}.rollingUpdate", "partition")
         value = rolling.get("maxUnavailable")
@@ -239,11 +235,10 @@ def check_statefulset(errors: Errors, obj: Obj, updating: bool = False) -> None:
     members_not_negative(errors, spec.get("ordinals") or {}, "spec.ordinals", "start")
     if not updating and spec.get("serviceName"):
         each_message(errors, "spec.serviceName", spec["serviceName"], dns_label(spec["serviceName"]))
-    if spec.get("template"):
-        _template(errors, {**spec, "template": _with_claims(spec["template"], spec)}, "statefulset", "")
-        meta = spec["template"].get("metadata") or {}
-        check_labels(errors, meta.get("labels"), "spec.template.labels")
-        check_annotations(errors, meta.get("annotations"), "spec.template.annotations")
+    template = _with_claims(spec.get("template") or {}, spec)
+    _template(errors, {**spec, "template": template}, "statefulset", "")
+    if _usable(spec):
+        check_template_notes(errors, template, "spec.template")
     _always(errors, spec, "StatefulSet")
 
 
@@ -271,7 +266,8 @@ def check_selector_kept(errors: Errors, new: Obj, old: Obj) -> None:
 
 
 def check_statefulset_update(errors: Errors, new: Obj, old: Obj) -> None:
-    """Add an error if an immutable field of a StatefulSet's spec has changed."""
+    """Validate a changed StatefulSet, and add an error if an immutable field of its spec has changed."""
+    check_statefulset(errors, new, updating=True)
     one = {key: value for key, value in (new.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
     two = {key: value for key, value in (old.get("spec") or {}).items() if key not in _STATEFULSET_MUTABLE}
     if one != two:
