@@ -44,6 +44,8 @@ class Machinery:
         source, target = self.catalog.of_table(table, obj["apiVersion"]), self.catalog.of_table(table, api_version)
         if source is None or target is None:
             return None
+        if target.definition is not None:  # the real field manager converts without pruning
+            return {**obj, "apiVersion": api_version}
         return self.catalog.strategy(target).from_stored(self.catalog.strategy(source).to_stored(obj))
 
 

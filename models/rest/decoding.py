@@ -12,6 +12,7 @@ from kchaos.models.api.gotext import quote
 from kchaos.models.api.request import USER
 from kchaos.models.api.resources import REMOVED
 from kchaos.models.api.tree import Obj, drop, put
+from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.openapi.schemas import definition_name
 from kchaos.models.openapi.typed import DecodeError, decode_typed
 from kchaos.models.rest.call import Call
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from kchaos.models.crd.strategy import CustomStrategy
 
 MAX_STRICT_ERRORS = 100
+_IN_EVERY_GROUP = ("Status", "DeleteOptions", "ListOptions", "WatchEvent")
 _OWN_SCHEME = ("apiextensions.k8s.io", "apiregistration.k8s.io")
 """These groups are served by other parts of the real server, which know no other kinds."""
 
@@ -46,6 +48,10 @@ class Type(NamedTuple):
         """Return the name of the Go type into which all versions are converted."""
         package = {"": "core", "events.k8s.io": "core"}.get(self.group) or self.group.partition(".")[0]
         return f"{package}.{self.kind}"
+
+
+_OLD_EVICTION = Type("policy/v1beta1", "Eviction")
+"""Still accepted."""
 
 
 def expected_type(call: Call) -> Type:
@@ -93,13 +99,22 @@ def decode(call: Call, tree: Any, raw: str = "") -> tuple[Obj, list[str]]:
     stated = stated_type(tree, expected)
     if stated == expected:
         return decode_typed(*expected, tree)
-    known = definition_name(*stated) is not None
-    if (not known and stated not in REMOVED and stated != ("v1", "List")) or _scheme(stated) != _scheme(expected):
+    if not _is_registered(stated) or _scheme(stated) != _scheme(expected):
         raise DecodeError(not_registered(*stated))
-    decoded = decode_typed(*stated, tree) if known else ({**tree, "apiVersion": stated.api_version}, [])
     if stated.internal != expected.internal and (stated.group, stated.kind) != ("extensions", expected.kind):
+        if definition_name(*stated) is not None and not stated.kind.endswith("List"):
+            decode_typed(*stated, tree)
         raise DecodeError(f"converting ({stated.version}.{stated.kind}) to ({expected.internal}): unknown conversion")
-    return decoded
+    obj, unknown = decode_typed(*expected, tree)
+    return {**obj, "apiVersion": stated.api_version}, unknown
+
+
+def _is_registered(of: Type) -> bool:
+    """Return whether Go's decoder knows a type. It still knows the versions that are no longer served."""
+    item = Type(of.api_version, of.kind.removesuffix("List"))
+    if definition_name(*item) is not None or item in REMOVED or of == ("v1", "List"):
+        return True
+    return of.kind in _IN_EVERY_GROUP and any(of.api_version == kind.api_version for kind in builtin_kinds())
 
 
 def _scheme(of: Type) -> str:
@@ -132,7 +147,7 @@ def decoded_body(call: Call) -> Obj:
     body, expected = call.request.body, expected_type(call)
     if isinstance(body, ApiError):
         raise body
-    if not call.outside:
+    if not call.outside or (expected.kind == "Eviction" and stated_type(body, expected) == _OLD_EVICTION):
         body = {**body, "apiVersion": expected.api_version, "kind": expected.kind}
     if needs_decoding(call):
         body = _typed(call, body, expected)
@@ -155,11 +170,11 @@ def _typed(call: Call, body: Any, expected: Type) -> Obj:
         what = f"the object provided is unrecognized (must be of type {expected.kind})"
         raise bad_request(f"{what}: {error} ({summary})") from None
     found = obj.get("apiVersion", "")
-    if found != expected.api_version and (found, expected.kind) != ("policy/v1beta1", "Eviction"):
+    if found != expected.api_version:
         raise bad_request(
             f"the API version in the data ({found}) does not match the expected API version ({expected.api_version})"
         )
-    return obj if found == expected.api_version else _typed(call, {**body, "apiVersion": "policy/v1"}, expected)
+    return obj
 
 
 def in_namespace(call: Call, obj: Obj) -> Obj:

@@ -88,7 +88,7 @@ class Lists:
     def page(self, strategy: Strategy, selection: Selection, cached: Mapping[Key, Obj] | None, cached_at: int) -> Obj:
         """Return a list. If it may be stale, ``cached`` has the objects at revision ``cached_at``. Raises ApiError."""
         kind, options = strategy.kind, selection.options
-        revision, start = self._position(options._replace(token="") if selection.key else options)
+        revision, start = self._position(options)
         if cached is None or options.token:
             snapshot = self._snapshot(kind.table, selection, revision, start)
         else:

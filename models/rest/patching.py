@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from kchaos.models.api.errors import ApiError, bad_request
-from kchaos.models.api.gotext import plain, quote
+from kchaos.models.api.errors import ApiError, bad_request, internal_error
+from kchaos.models.api.gotext import plain
 from kchaos.models.api.patch import check_patch, json_patch, merge_patch, strategic_merge_patch
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.field import invalid
 from kchaos.models.fields.manager import undecodable
-from kchaos.models.openapi.typed import DecodeError, decode_typed
+from kchaos.models.openapi.typed import DecodeError, decode_metadata, decode_typed
 from kchaos.models.rest.call import Call
 from kchaos.models.rest.decoding import (
     check_name,
@@ -22,12 +23,11 @@ from kchaos.models.rest.decoding import (
     in_namespace,
     is_custom,
     needs_decoding,
-    stated_type,
     unknown_errors,
     with_defaults,
 )
 from kchaos.models.rest.options import invalid_object
-from kchaos.models.rest.quoting import patched_json
+from kchaos.models.rest.quoting import as_written, json_text
 from kchaos.models.rest.writing import Change, admitted, managed
 
 _CUSTOM_TYPES = "application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml"
@@ -58,7 +58,7 @@ def _patched(call: Call, how: str, old: Obj | None) -> Obj:
         new = _applied(call, old)
     else:
         assert old is not None
-        new = managed(call, with_defaults(call, _edited(call, how, old)), old)
+        new = _edited(call, how, old)
     if old is None and (uid := new["metadata"].get("uid")):
         raise call.conflict(f"uid mismatch: the provided object specified uid {uid}, and no existing object was found")
     new = in_namespace(call, new)
@@ -70,7 +70,10 @@ def _applied(call: Call, old: Obj | None) -> Obj:
     manager, options = call.machinery.field_manager(call.kind, call.request.subresource), call.options
     merged = manager.apply(old, call.request.body, options.manager, options.force, call.now)
     try:
-        new = decode(call, merged)[0]
+        if is_custom(call):  # it is not pruned, so a null is left for validation to refuse
+            new = {**merged, "metadata": decode_metadata(merged.get("metadata") or {})[0]}
+        else:
+            new = decode(call, merged)[0]
     except DecodeError as error:
         raise undecodable(call.request.body, str(error)) from None
     if duplicates := duplicate_errors(call):
@@ -91,25 +94,37 @@ def _edited(call: Call, how: str, old: Obj) -> Obj:
             errors = [f"json patch {error}" if how == "json" else error for error in errors] + check_patch(how, patch)
         patched = json_patch(old, patch) if how == "json" else merge_patch(old, patch)
     if not needs_decoding(call):
-        trusted: Obj = patched
-        return trusted
+        return managed(call, with_defaults(call, patched), old, None)
     try:
         if how == "strategic":
             new, unknown = decode_typed(*expected_type(call), patched, unstructured=True)
         else:
-            new, unknown = _decoded_into(call, patched, old, how)
+            new, unknown = _decoded_in_order(call, patched, old, how == "merge")
         check_strictly(call, errors + unknown_errors(unknown))
     except DecodeError as error:
-        shown = plain(patch) if how == "strategic" else patched_json(patched, old, how == "merge")
+        shown = plain(patch) if how == "strategic" else json_text(as_written(patched, old, how == "merge"))
         raise invalid_object("", "", "", [invalid("patch", shown, str(error))]) from None
-    return new
+    return managed(call, with_defaults(call, new), old, patched)
 
 
-def _decoded_into(call: Call, patched: Any, old: Obj, how: str) -> tuple[Obj, list[str]]:
+def _decoded_in_order(call: Call, patched: Any, old: Obj, merged: bool) -> tuple[Obj, list[str]]:
+    """Decode. Only if something is wrong, the order of the keys matters: it decides what is said first."""
+    with suppress(DecodeError):
+        new, unknown = _decoded(call, patched)
+        if len(unknown) < 2:
+            return new, unknown
+    return _decoded(call, as_written(patched, old, merged))
+
+
+def _decoded(call: Call, patched: Any) -> tuple[Obj, list[str]]:
     expected = expected_type(call)
-    if is_custom(call) and not (isinstance(patched, dict) and patched.get("kind")):
-        return decode(call, patched, patched_json(patched, old, how == "merge"))
+    if is_custom(call):
+        new, unknown = decode(call, patched, "" if get(patched, "kind") else json_text(patched))
+        if not new.get("apiVersion"):
+            raise internal_error("Object 'apiVersion' is missing in 'object has no apiVersion field'")
+        return new, unknown
+    if isinstance(patched, dict) and not patched.get("apiVersion"):  # Go takes it for the internal type
+        empty = {"apiVersion": expected.api_version, "kind": expected.kind}
+        return empty, sorted(patched.keys() - empty.keys())
     new, unknown = decode(call, patched)
-    if not is_custom(call) and (stated := stated_type(patched, expected)) != expected:
-        raise DecodeError(f"the apiVersion {quote(stated.api_version)} is not that of the URL")
-    return new, unknown
+    return {**new, "apiVersion": expected.api_version}, unknown

@@ -1,4 +1,4 @@
-"""The result of a patch, as the real server quotes it when it cannot be decoded."""
+"""The result of a patch, as the real server decodes it, and quotes it when that fails."""
 
 from __future__ import annotations
 
@@ -11,14 +11,18 @@ from kchaos.models.api.tree import Obj
 _ESCAPES = str.maketrans({character: f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"})
 
 
-def patched_json(patched: Any, current: Obj, merged: bool) -> str:
+def as_written(patched: Any, current: Obj, merged: bool) -> Any:
     """Return the result of a JSON patch, or of a merge patch, in the order in which Go's library writes it.
 
     The library takes apart only the objects on the way to a change, and sorts their keys. The rest stays as the
     server had written it, in the order of Go's fields, or as the client had.
     """
     struct = struct_of(current["apiVersion"], current["kind"])
-    tree = _rewritten(patched, _in_go_order(current, f"{struct}{{}}" if struct else ""), merged, True)
+    return _rewritten(patched, _in_go_order(current, f"{struct}{{}}" if struct else ""), merged, True)
+
+
+def json_text(tree: Any) -> str:
+    """Return a tree as Go's JSON, with its keys in their order."""
     return json.dumps(tree, ensure_ascii=False, separators=(",", ":")).translate(_ESCAPES)
 
 

@@ -128,4 +128,5 @@ def _change(call: Call) -> Obj:
     change, uid = (patching(call, how), None) if how else replacement(call)
     if call.request.subresource == "scale":
         return update_scale(call, change, uid)
-    return update(call, change, uid, how == "apply" if how else call.strategy.create_on_update)
+    may_create = how == "apply" and not call.request.subresource if how else call.strategy.create_on_update
+    return update(call, change, uid, may_create)

@@ -25,7 +25,7 @@ COMPONENTS = ("controller-manager", "scheduler", "etcd-0")
 
 def review(call: Call) -> Obj:
     """Answer a review of access or of a token."""
-    body = managed(call, wiped(decoded_body(call)), None)
+    body = managed(call, wiped(decoded_body(call)), None, call.request.body)
     answer = call.machinery.security.review(replace(call.request, body=body), call.now_s)
     call.answer_with(201)
     return answer

@@ -9,10 +9,11 @@ import math
 from operator import itemgetter
 
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, merge
 from kchaos.models.api.wire import normalise
 from kchaos.models.apiserver.server import BOOKMARK_S, ApiServer
 from kchaos.models.apiserver.store import Event, key_of
+from kchaos.models.apiserver.strategy import DAEMON_GENERATION
 from kchaos.models.apiserver.watchcache import Change, Watcher
 from kchaos.models.rest.call import Call
 from kchaos.models.rest.catalog import DEFINITIONS, Catalog
@@ -23,6 +24,11 @@ from kchaos.models.strategies.base import Strategy
 
 LAST_BOOKMARK_S = 2.0
 """So long before its timeout, a watch gets a bookmark."""
+_CONVERTED_ZEROS: dict[str, Obj] = {
+    **{table: {"spec": {"replicas": 0}} for table in ("deployments", "replicasets", "statefulsets")},
+    "daemonsets": {"metadata": {"annotations": {DAEMON_GENERATION: "0"}}},
+}
+"""A bookmark is an empty object of the internal type. Converting that sets these fields."""
 
 
 class _OutsideWatcher(Watcher):
@@ -153,7 +159,8 @@ class Watches:
     def _bookmark(self, watcher: _OutsideWatcher, meta: Obj) -> Change:
         kind, watcher.told = watcher.strategy.kind, self._server.cache.applied
         meta = {"resourceVersion": str(watcher.told), **meta}
-        return "BOOKMARK", normalise({"kind": kind.resource.kind, "apiVersion": kind.api_version, "metadata": meta})
+        empty = {"kind": kind.resource.kind, "apiVersion": kind.api_version, "metadata": meta}
+        return "BOOKMARK", normalise(merge(empty, _CONVERTED_ZEROS.get(kind.table, {})))
 
     def _plan_bookmark(self, watcher: _OutsideWatcher, last_s: float) -> None:
         if (left_s := last_s - self._rt.now()) > 1e-6:

@@ -14,7 +14,7 @@ from kchaos.models.api.errors import STALE, ApiError, already_exists, plain_erro
 from kchaos.models.api.gotext import same_json
 from kchaos.models.api.hash import rand_suffix
 from kchaos.models.api.tree import Obj, drop, put
-from kchaos.models.api.validation.field import Errors, invalid, status_error
+from kchaos.models.api.validation.field import Errors, invalid
 from kchaos.models.apiserver.deletion import can_be_removed
 from kchaos.models.fields.manager import keep_times
 from kchaos.models.rest.call import Call, new_uid
@@ -65,15 +65,16 @@ def admitted(call: Call, new: Obj, old: Obj | None) -> Obj:
     return _unique_owners(call, call.mutate(new, old), " after mutating admission happens")
 
 
-def managed(call: Call, new: Obj, old: Obj | None) -> Obj:
-    """Return an object whose managedFields say that the requester has made the changes."""
+def managed(call: Call, new: Obj, old: Obj | None, sent: object) -> Obj:
+    """Return an object whose managedFields have the requester's changes. ``sent`` is what ``new`` was decoded from."""
     manager = call.machinery.field_manager(call.kind, call.request.subresource)
-    return manager.update(old, new, call.options.manager, call.now)
+    return manager.update(old, new, call.options.manager, call.now, sent=sent)
 
 
 def _check(call: Call, obj: Obj, errors: Errors) -> None:
     if errors:
-        raise ApiError.from_status(status_error(call.kind.resource, obj["metadata"].get("name", ""), errors))
+        group = obj["apiVersion"].rpartition("/")[0]  # a custom resource may state any
+        raise invalid_object(group, obj["kind"], obj["metadata"].get("name", ""), errors)
 
 
 def _revision(obj: Obj) -> int:
@@ -84,8 +85,12 @@ def _revision(obj: Obj) -> int:
 
 
 def _fitting(call: Call, stored: Obj) -> Obj:
-    """Return an object that etcd would take, if need be without its managedFields. Raises 500."""
-    if call.options.dry_run or not call.outside or len(msgspec.json.encode(stored)) <= MAX_STORED_BYTES:
+    """Return an object as etcd would take it, if need be without its managedFields. Raises 500."""
+    if call.options.dry_run:
+        return stored
+    if "selfLink" in stored["metadata"]:
+        stored = drop(stored, "metadata", "selfLink")
+    if not call.outside or len(msgspec.json.encode(stored)) <= MAX_STORED_BYTES:
         return stored
     smaller = drop(stored, "metadata", "managedFields")
     if call.request.options.get("patch_type") == "apply" or len(msgspec.json.encode(smaller)) > MAX_STORED_BYTES:
@@ -102,7 +107,7 @@ def create(call: Call) -> Obj:
     if not call.outside:
         obj = drop(obj, "metadata", "resourceVersion")
     call.name(obj["metadata"].get("name", ""))
-    obj = admitted(call, managed(call, _unique_owners(call, obj), None), None)
+    obj = admitted(call, managed(call, _unique_owners(call, obj), None, call.request.body), None)
     meta = obj["metadata"]
     call.name(meta.get("name") or (_free_name(call, meta["generateName"]) if meta.get("generateName") else ""))
     obj = _prepared(call, obj)
@@ -160,7 +165,8 @@ def replacement(call: Call) -> tuple[Change, str | None]:
     body = decoded_body(call)
     check_name(call, body)
     body = _unique_owners(call, body)
-    return lambda old: admitted(call, managed(call, body, old), old), body["metadata"].get("uid") or None
+    uid = body["metadata"].get("uid") or None
+    return lambda old: admitted(call, managed(call, body, old, call.request.body), old), uid
 
 
 def update(
@@ -168,7 +174,7 @@ def update(
 ) -> Obj:
     """Change the object, and return it. ``view`` returns what validating admission sees of an object."""
     stored = call.store.get(call.kind.table, call.key)
-    if stored is None and (not may_create or call.request.subresource):
+    if stored is None and not may_create:
         raise call.not_found()
     if uid is not None:
         call.check_preconditions(stored, uid)
@@ -185,9 +191,9 @@ def update(
     if "deletionTimestamp" in old["metadata"] and can_be_removed(call.kind.resource, new):
         call.remove(stored)
         return new
-    changed = call.strategy.to_stored(new)
+    changed = _fitting(call, call.strategy.to_stored(new))
     same = changed == stored and (call.kind.definition is None or same_json(changed, stored))
-    return old if same else call.put(_fitting(call, changed))
+    return old if same else call.put(changed)
 
 
 def _create_on_update(call: Call, obj: Obj) -> Obj:
@@ -216,7 +222,6 @@ def _prepared_update(call: Call, new: Obj, old: Obj) -> Obj:
     subresource = "" if call.request.subresource == "scale" else call.request.subresource
     meta = {**new["metadata"]}
     meta.pop("generation", None)
-    meta.pop("selfLink", None)
     for name in ("resourceVersion", "generation", "creationTimestamp", "deletionTimestamp"):
         if name in before:
             meta[name] = before[name]
