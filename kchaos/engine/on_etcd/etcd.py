@@ -50,9 +50,13 @@ FINAL_KEYS = 2000
 
 
 class RealEtcd:
-    """An ``Etcd`` for one session. It starts in the background at once, and must be closed."""
+    """An ``Etcd`` for one session. It starts in the background at once, and must be closed.
 
-    def __init__(self, options: EtcdOptions, interrupts: Sequence[KeyboardInterrupt] = ()) -> None:
+    One that is not ``judged`` does nothing that only its history needs.
+    """
+
+    def __init__(self, options: EtcdOptions, interrupts: Sequence[KeyboardInterrupt] = (), judged: bool = True) -> None:
+        self._judged = judged
         self.options = options
         self.cluster = cluster_of(
             options.backend, options.members, binary=options.binary, image=options.image, clients=options.links()
@@ -67,7 +71,7 @@ class RealEtcd:
         self._linked: dict[str, dict[str, Client]] = {}
         self._connections: dict[str, RealConnection] = {}
         self._observed: dict[str, int] = {}
-        self.deploying = True
+        self.deploying = judged
         self._starter = ThreadPoolExecutor(1, "etcd-start")
         self._started = self._starter.submit(self.cluster.start)
 
@@ -97,11 +101,11 @@ class RealEtcd:
         calls = RecordedCalls(recorder, self._workload, self._patience, has_reliable_progress(cluster.versions["etcd"]))
         self._shared = Shared(bridge, calls, journal, self.options.speed, self._target.called)
         never = asyncio.Event()
-        for work in (freeze_gc(never), self.poller.run(never), self.members.monitor(never), self._record_clock()):
+        for work in (self.poller.run(never), self.members.monitor(never), *map(self._observe, cluster.members)):
             bridge.spawn(work)
-        for member in cluster.members:
-            bridge.spawn(self._observe(member))
-            bridge.spawn(self._sample(member))
+        if self._judged:
+            for work in (freeze_gc(never), self._record_clock(), *map(self._sample, cluster.members)):
+                bridge.spawn(work)
 
     def _patience(self) -> float:
         return PATIENCE_IN_FAULT_S if self.bridge.faults else PATIENCE_S

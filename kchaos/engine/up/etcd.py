@@ -38,12 +38,11 @@ def boot_on_etcd(
     application: Application, port: int, image: Image | None, options: EtcdOptions, stack: ExitStack
 ) -> Booted:
     """Start etcd, and return a cluster on it. Raises HarnessError or InvalidScenario if etcd cannot start."""
-    etcd = stack.enter_context(closing(RealEtcd(options)))
+    etcd = stack.enter_context(closing(RealEtcd(options, judged=False)))
     loop = PacedLoop(etcd.bridge, 1.0, math.inf)  # type: ignore[abstract]  # as SimLoop
     loop.skip_to(image.at_s if image is not None else 0.0)
     world = stack.enter_context(closing(new_world(image, loop)))
     etcd.bridge.cluster_time = loop.time
-    etcd.deploying = False
 
     def control_plane(
         world: World, masters: int, constants: Constants, events: EventSink, mark: Callable[..., None]

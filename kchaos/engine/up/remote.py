@@ -34,7 +34,7 @@ class Remote:
             self._url = str(cluster["server"])
             parts = urlsplit(self._url)
             self._connection = HTTPSConnection(
-                parts.hostname or "", parts.port, timeout=TIMEOUT_S, context=_context(cluster, user)
+                parts.hostname or "", parts.port, timeout=TIMEOUT_S, context=tls_context(cluster, user)
             )
         except (KeyError, TypeError, ValueError, ssl.SSLError, HTTPException) as error:
             text = f"it has no cluster and user named {NAME} with their address and certificates"
@@ -64,7 +64,8 @@ class Remote:
         raise HarnessError(f"{self._url} takes no faults: {answer.get('message') or response.reason}")
 
 
-def _context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext:
+def tls_context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext:
+    """Return the TLS settings for the entries of a kubeconfig. Raises KeyError, ValueError or SSLError."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
     with tempfile.TemporaryDirectory() as folder:  # ``ssl`` reads keys only from files

@@ -1,0 +1,113 @@
+"""The controllers that only a served cluster has."""
+
+from __future__ import annotations
+
+import base64
+
+from kchaos.models.api.pods import owner_reference
+from kchaos.models.api.tree import Obj
+from tests.models.served.harness import CA, WIDGETS, Harness, deployment, pod
+
+TABLE = "widgets.example.com"
+
+
+def _of(api_version: str, kind: str, name: str, meta: Obj | None = None, **fields: object) -> Obj:
+    return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, **(meta or {})}, **fields}
+
+
+def _widget(served: Harness, name: str, **meta: object) -> Obj:
+    if not served.store.table("customresourcedefinitions"):
+        served.create(WIDGETS)
+        served.run(1)
+    return served.create(_of("example.com/v1", "Widget", name, meta))
+
+
+def test_garbage_is_collected_across_custom_and_rare_kinds(served: Harness) -> None:
+    parent = _widget(served, "parent")
+    child = _widget(served, "child", ownerReferences=[owner_reference(parent)])
+    served.create(_of("coordination.k8s.io/v1", "Lease", "lock", {"ownerReferences": [owner_reference(child)]}))
+    served.run(1)
+    assert served.get("leases", "lock")
+    served.delete(TABLE, "parent", propagation_policy="Foreground")
+    served.run(1)
+    assert not served.store.table(TABLE)
+    assert "default/lock" not in served.store.table("leases")
+
+
+def test_a_deleted_definition_takes_the_dependents_along_and_may_come_back(served: Harness) -> None:
+    for _ in range(2):
+        served.create(_of("v1", "ConfigMap", "owned", {"ownerReferences": [owner_reference(_widget(served, "w"))]}))
+        served.run(1)
+        served.delete("customresourcedefinitions", TABLE, "")
+        served.run(2)
+        assert "default/owned" not in served.store.table("configmaps")
+
+
+def test_a_namespace_is_emptied_of_every_kind(served: Harness) -> None:
+    served.create(_of("v1", "Namespace", "gone"))
+    served.run(1)
+    _widget(served, "w", namespace="gone")
+    served.create(_of("coordination.k8s.io/v1", "Lease", "lock", {"namespace": "gone"}))
+    served.create({**pod("p"), "metadata": {"name": "p", "namespace": "gone"}})
+    served.run(3)
+    served.delete("namespaces", "gone", "")
+    served.run(60)
+    assert [key for table in served.store.image().tables.values() for key in table if key.startswith("gone")] == []
+
+
+def test_a_service_gets_endpoints_and_an_address(served: Harness) -> None:
+    served.create(deployment("web", 2))
+    spec = {"type": "LoadBalancer", "selector": {"app": "web"}, "ports": [{"port": 80, "targetPort": 8080}]}
+    served.create(_of("v1", "Service", "web", spec=spec))
+    served.run(3)
+    (subset,) = served.get("endpoints", "web")["subsets"]
+    assert (len(subset["addresses"]), subset["ports"]) == (2, [{"port": 8080, "protocol": "TCP"}])
+    assert served.get("services", "web")["status"]["loadBalancer"]["ingress"][0]["ip"] == "198.18.0.1"
+    revision = served.get("endpoints", "web")["metadata"]["resourceVersion"]
+    served.run(60)
+    assert served.get("endpoints", "web")["metadata"]["resourceVersion"] == revision
+    served.delete("services", "web")
+    served.run(1)
+    assert list(served.store.table("endpoints")) == ["default/kubernetes"]
+
+
+def test_a_token_secret_is_filled_and_goes_with_its_account(served: Harness) -> None:
+    served.create(_of("v1", "ServiceAccount", "robot"))
+    notes = {"annotations": {"kubernetes.io/service-account.name": "robot"}}
+    served.create(_of("v1", "Secret", "robot", notes, type="kubernetes.io/service-account-token"))
+    served.run(1)
+    data = served.get("secrets", "robot")["data"]
+    assert base64.b64decode(data["ca.crt"]).decode() == CA
+    assert base64.b64decode(data["token"]).count(b".") == 2
+    served.delete("serviceaccounts", "robot")
+    served.run(1)
+    assert not served.store.table("secrets")
+
+
+def test_a_claim_is_bound_by_the_default_class(served: Harness) -> None:
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    served.create(_of("v1", "PersistentVolumeClaim", "data", spec=spec))
+    served.create(pod("db", volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]))
+    served.run(30)
+    assert served.get("pods", "db")["status"]["phase"] == "Running"
+
+
+def test_an_autoscaler_sees_idle_pods_and_scales_down(served: Harness) -> None:
+    web = deployment("web", 3)
+    web["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "500m"}}
+    served.create(web)
+    spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}, "maxReplicas": 5}
+    served.create(_of("autoscaling/v2", "HorizontalPodAutoscaler", "web", spec=spec))
+    served.run(420)
+    assert served.get("horizontalpodautoscalers", "web")["status"]["currentMetrics"][0]["resource"]["name"] == "cpu"
+    assert served.get("deployments", "web")["spec"]["replicas"] == 1
+
+
+def test_an_event_that_was_deleted_is_written_again(served: Harness) -> None:
+    node = served.store.table("nodes")["node-1"]
+    served.cluster.record_event("tester", node, "Normal", "Tested", "once more")
+    served.run(0.1)
+    served.delete("events", served.events("node-1")["Tested"]["metadata"]["name"])
+    served.cluster.record_event("tester", node, "Normal", "Tested", "once more")
+    served.run(0.1)
+    assert served.events("node-1")["Tested"]["count"] == 2

@@ -1,0 +1,51 @@
+"""A small client of a running `kchaos up`."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable
+from http.client import HTTPSConnection
+from pathlib import Path
+from typing import Any, TypeVar
+from urllib.parse import urlsplit
+
+from kchaos.engine.up.kubeconfig import NAME, entries, read
+from kchaos.engine.up.remote import tls_context
+
+T = TypeVar("T")
+PODS = "/api/v1/namespaces/default/pods"
+CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
+
+
+class Api:
+    """Keeps what the kubeconfig says now, even if the file changes."""
+
+    def __init__(self, kubeconfig: Path) -> None:
+        config = read(kubeconfig)
+        cluster = entries(config, "cluster")[NAME]
+        self._address = urlsplit(cluster["server"]).netloc
+        self._context = tls_context(cluster, entries(config, "user")[NAME])
+
+    def send(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
+        connection = HTTPSConnection(self._address, context=self._context, timeout=60)
+        try:
+            connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/json"})
+            response = connection.getresponse()
+            return response.status, json.loads(response.read())
+        finally:
+            connection.close()
+
+    def __call__(self, path: str, method: str = "GET", body: Any = None) -> Any:
+        status, answer = self.send(method, path, body)
+        assert status < 300, answer
+        return answer
+
+
+def eventually(look: Callable[[], T]) -> T:
+    """Return the first true result."""
+    for _ in range(1200):
+        if found := look():
+            return found
+        time.sleep(0.05)
+    raise AssertionError("it did not happen within a minute")

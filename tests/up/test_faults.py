@@ -1,0 +1,114 @@
+"""The endpoint for faults."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from kchaos.engine.up.faults import Faults
+from kchaos.engine.up.live import Live
+from kchaos.engine.up.remote import PATH
+from kchaos.models.api.errors import ApiError
+from kchaos.models.api.pods import is_true
+from kchaos.models.faults.catalog import catalog
+from kchaos.models.security.authentication import Bearer
+from tests.models.served.harness import deployment, pod
+from tests.up.conftest import Start
+
+ROOT = Bearer("root")
+TARGETS = {
+    "node": "node-2",
+    "client": "node-2",
+    "zone": "zone-b",
+    "workload": "Deployment/default/web",
+    "object": "Deployment/default/web",
+    "component": "kube-scheduler",
+    "master": "master-0",
+    "actor": "replicaset-controller",
+    "webhook": "*",
+    "resource": "pods",
+    "cluster": "cluster",
+}
+ARGUMENTS: dict[str, dict[str, Any]] = {
+    "apply": {"object": {**deployment("web", 3), "metadata": {"name": "web", "namespace": "default"}}},
+    "patch": {"patch": {"spec": {"replicas": 1}}},
+    "taint": {"target": "Node//node-2", "key": "x"},
+    "scale": {"replicas": 3},
+}
+
+
+def _post(faults: Faults, fault: str, for_s: float | None = None, **args: Any) -> Any:
+    body = json.dumps({"fault": fault, "args": args, "for_s": for_s}).encode()
+    return faults.answer("POST", PATH, ROOT, body)["faults"][0]
+
+
+def _pass(live: Live, seconds: float) -> None:
+    live.control.world.run(live.control.world.loop.time() + seconds)
+
+
+def test_a_fault_lasts_until_its_time_is_over(start: Start) -> None:
+    live, booted = start()
+    faults = Faults(live, booted)
+    assert _post(faults, "node-power-loss", 120, target="zone(b)")["targets"] == ["node-2"]
+    _pass(live, 100)
+    assert not is_true(live.control.store.table("nodes")["node-2"], "Ready")
+    assert [one["fault"] for one in faults.answer("GET", PATH, ROOT, b"")["faults"]] == ["node-power-loss"]
+    _pass(live, 40)
+    assert is_true(live.control.store.table("nodes")["node-2"], "Ready")
+    assert faults.answer("GET", PATH, ROOT, b"") == {"faults": []}
+
+
+@pytest.mark.parametrize(("credential", "code"), [(None, 403), (Bearer("alice"), 403), (Bearer("wrong"), 401)])
+def test_only_administrators_inject(start: Start, credential: Bearer | None, code: int) -> None:
+    with pytest.raises(ApiError) as refused:
+        Faults(*start()).answer("GET", PATH, credential, b"")
+    assert refused.value.code == code
+
+
+def test_mistakes_are_explained(start: Start) -> None:
+    faults = Faults(*start())
+    for fault, args, words in [
+        ("node-powerloss", {"target": "node-1"}, "did you mean node-power-loss"),
+        ("node-power-loss", {"target": "node-9"}, "no node node-9 in this cluster"),
+        ("node-power-loss", {}, "needs a target"),
+        ("scale", {"target": "Deployment/default/web"}, "write for example replicas="),
+        ("etcd-kill", {"target": "m1"}, "needs a real etcd"),
+    ]:
+        with pytest.raises(ApiError) as refused:
+            _post(faults, fault, **args)
+        assert refused.value.code == 400 and words in str(refused.value.status())
+    for body in (b"", b"[", b"\xff", b'{"fault": 1}', b'{"fault": "drain", "for_s": -1}'):
+        with pytest.raises(ApiError) as refused:
+            faults.answer("POST", PATH, ROOT, body)
+        assert refused.value.code == 400
+
+
+def test_a_job_that_a_client_has_created_runs_again(start: Start) -> None:
+    live, booted = start()
+    template = {"spec": pod("x", "true", restartPolicy="Never")["spec"]}
+    job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "once"}, "spec": {"template": template}}
+    first = live.control.create(job)
+    _post(Faults(live, booted), "run-job", target="Job/default/once")
+    _pass(live, 20)
+    again = live.control.store.table("jobs")["default/once"]
+    assert again["metadata"]["uid"] != first["metadata"]["uid"] and is_true(again, "Complete")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [kind.name for kind in catalog() if kind.target in TARGETS])
+def test_every_fault_can_be_injected_and_undone(start: Start, caplog: pytest.LogCaptureFixture, name: str) -> None:
+    live, booted = start(masters=3)
+    faults = Faults(live, booted)
+    live.control.create(deployment("web", 2))
+    service = {"selector": {"app": "web"}, "ports": [{"port": 80}]}
+    live.control.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": service})
+    _pass(live, 8)
+    args = {"target": TARGETS[catalog().get(name).target], **ARGUMENTS.get(name, {})}
+    assert _post(faults, name, **args)["targets"]
+    _pass(live, 20)
+    faults.answer("DELETE", PATH, ROOT, b"")
+    _pass(live, 10)
+    assert faults.answer("GET", PATH, ROOT, b"") == {"faults": []}
+    assert not caplog.text
