@@ -260,11 +260,16 @@ class Containers:
         return Shell(around, lambda: self._real_time(self.wall_s()), tty).run(argv)
 
     def attach(self, target: Target, stdin: bool, tty: bool) -> Process | Log:
-        """Return the container's own command if it waits for this client's input, else its log from now on."""
+        """Return the container's own command if it waits for this client's input, else its log from now on.
+
+        A command that ends by itself is shown from its start: it does not take the time that lets real clients attach.
+        """
         pod = self._stored(target.state.pod)
-        if stdin and self._course(pod, target.spec, self.wall_s()).reads:
+        own = self._course(pod, target.spec, self.wall_s())
+        if stdin and own.reads:
             return self.execute(target, command_of(target.spec, self._surroundings(pod, target.spec)), tty)
-        return self._log(pod, target.container.name, LogOptions(follow=True, tail_lines=0))
+        tail = 0 if own.code is None else None
+        return self._log(pod, target.container.name, LogOptions(follow=True, tail_lines=tail))
 
     def end(self, target: Target, code: int) -> None:
         """End a container whose own command has exited."""

@@ -14,7 +14,7 @@ from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.selector_text import parse_fields, parse_labels
 from kchaos.models.api.times import stamp
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, drop
 from kchaos.models.api.validation.field import Errors, forbidden, invalid, required, status_error
 from kchaos.models.security.attributes import AUTHORIZATION, VIRTUAL, Attributes
 from kchaos.models.security.authentication import (
@@ -195,7 +195,7 @@ def review(
     if plural == "selfsubjectrulesreviews":
         return {**out, "metadata": {}, "spec": {}, "status": _rules(rbac, identity, spec)}
     if errors := _errors(request, spec, meta):
-        raise ApiError.from_status(status_error(_NAMELESS, "", errors))
+        raise ApiError.from_status(drop(status_error(_NAMELESS, "", errors), "details", "kind"))
     if plural == "localsubjectaccessreviews":
         out["metadata"] = {**meta, "namespace": request.namespace}
     if plural != "selfsubjectaccessreviews":
