@@ -56,6 +56,9 @@ class Request:
     resource_version (for reads; "0" may be stale), label_selector, field_selector, limit, continue and patch_type
     (merge|strategic|json).
 
+    A request that came by HTTP has api_version and the raw query instead, and may have user_agent, duplicates, raw,
+    warnings and reply (which the server adds to), authorise_only and path. Its body is unchecked, or an ApiError.
+
     ``identity`` was authenticated when the connection was opened. A ``credential``
     (kchaos.models.security.authentication) overrides it, and a credential of None means anonymous.
     """
@@ -70,6 +73,21 @@ class Request:
     identity: Identity = USER
     credential: Any = AS_CONNECTED
     impersonate: Impersonation | None = None
+
+    def changed(self, name: str, identity: Identity) -> Request:
+        """Return a copy with another name and identity. ``dataclasses.replace`` takes five times as long."""
+        return Request(
+            self.verb,
+            self.resource,
+            self.namespace,
+            name,
+            self.subresource,
+            self.body,
+            self.options,
+            identity,
+            self.credential,
+            self.impersonate,
+        )
 
     def describe(self) -> str:
         """Return ``create pods/eviction default/web-0`` for logs and stories."""

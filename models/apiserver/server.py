@@ -34,6 +34,8 @@ from real servers.
 """
 CACHE_LAG_S = 0.003
 """How far a healthy watch cache trails the store."""
+GATHER_S, MAX_GATHER_S = 0.00005, 0.1
+"""A served cluster gathers changes for so long for each busy watch: a message costs more than a change in it."""
 MAX_WEBHOOK_WAIT_S = 9.0
 """The longest time that webhooks delay a request.
 
@@ -132,6 +134,7 @@ class ApiServer:
         self._freezes = 0
         self._hooks = hooks
         self._due = False
+        self._gather_s = 0.0
         store.subscribe(self._committed)
         rt.listen(self._receive)
         rt.call_later(BOOKMARK_S, self._bookmarks, background=True)
@@ -153,8 +156,6 @@ class ApiServer:
     def execute(self, request: Request) -> Obj:
         """Execute one request and return the object or list. Raises ApiError."""
         stage, security = "authentication", self._security
-        if request.credential is not AS_CONNECTED:
-            request = with_identity(request, ANONYMOUS)
         try:
             identity: Identity = security.authenticate(request, self._rt.wall())
             request = with_identity(request, identity)
@@ -166,6 +167,8 @@ class ApiServer:
             stage = "admission"
             response = self._admitted(request)
         except ApiError as error:
+            if stage == "authentication" and request.credential is not AS_CONNECTED:
+                request = with_identity(request, ANONYMOUS)
             if self._hooks.on_audit and security.ordinary(request.identity):
                 for hook in self._hooks.on_audit:
                     hook(request, stage, error.code)
@@ -343,7 +346,7 @@ class ApiServer:
             self.extension.committed(event)
         if not self._due and not self.frozen:
             self._due = True
-            self._rt.call_later(self.cache_lag_s, self._update_cache, background=True)
+            self._rt.call_later(max(self.cache_lag_s, self._gather_s), self._update_cache, background=True)
 
     def _update_cache(self) -> None:
         self._due = False
@@ -359,11 +362,12 @@ class ApiServer:
         if self.cache.applied + 1 < self._store.log_start:  # it has fallen behind the log, and starts again
             self.close_watches()
             self.cache = WatchCache(self._store)
-        for watcher in self.cache.apply():
+        for watcher in (fed := self.cache.apply()):
             batch: list[Change] = watcher.pending
             watcher.pending = []
             self._send_new(watcher, batch)
         if self.extension is not None:
+            self._gather_s = min(len(fed) * GATHER_S, MAX_GATHER_S)
             self.extension.cache_updated()
 
     def _send_new(self, watcher: Watcher, batch: list[Change]) -> None:

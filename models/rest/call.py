@@ -51,7 +51,7 @@ class Machinery:
 
 def new_uid(rt: Runtime) -> str:
     """Return a random UUID of version 4."""
-    bits = f"{rt.random('uid').getrandbits(128):032x}"
+    bits = rt.random("uid").randbytes(16).hex()
     return f"{bits[:8]}-{bits[8:12]}-4{bits[13:16]}-{'89ab'[ord(bits[16]) & 3]}{bits[17:20]}-{bits[20:]}"
 
 
@@ -79,11 +79,8 @@ class Call:
 
     def name(self, name: str) -> None:
         """Go on with the object of this name."""
-        old = self.request
-        if name != old.name:  # replace() would take as long as storing the object
-            self.request = Request(
-                old.verb, old.resource, old.namespace, name, old.subresource, old.body, old.options, old.identity
-            )
+        if name != self.request.name:
+            self.request = self.request.changed(name, self.request.identity)
 
     def warn(self, warnings: Iterable[str]) -> None:
         """Add to the Warning headers."""

@@ -12,6 +12,7 @@ from kchaos.models.api.gotext import quote
 from kchaos.models.api.request import USER
 from kchaos.models.api.resources import REMOVED
 from kchaos.models.api.tree import Obj, drop, put
+from kchaos.models.api.wire import normalise
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.openapi.schemas import definition_name
 from kchaos.models.openapi.typed import DecodeError, decode_typed
@@ -76,7 +77,7 @@ def with_defaults(call: Call, obj: Obj) -> Obj:
     if "metadata" not in obj:
         obj = {**obj, "metadata": {}}
     other_kind = call.request.subresource in ("scale", "binding", "eviction", "token")
-    return obj if other_kind else call.strategy.default(obj)
+    return normalise(obj) if other_kind else call.strategy.default(obj)
 
 
 def stated_type(tree: Any, expected: Type) -> Type:

@@ -73,7 +73,7 @@ def _applied(call: Call, old: Obj | None) -> Obj:
         if is_custom(call):  # it is not pruned, so a null is left for validation to refuse
             new = {**merged, "metadata": decode_metadata(merged.get("metadata") or {})[0]}
         else:
-            new = decode(call, merged)[0]
+            new = decode_typed(*expected_type(call), merged, unstructured=True)[0]
     except DecodeError as error:
         raise undecodable(call.request.body, str(error)) from None
     if duplicates := duplicate_errors(call):

@@ -34,13 +34,13 @@ class CompleteRegistry:
 
     def __init__(self, rt: Runtime, store: Store, security: Security) -> None:
         self._store = store
-        self.catalog = Catalog(store.table)
-        self._machinery = Machinery(rt, self.catalog, security)
+        catalog = Catalog(store.table)
+        self._machinery = Machinery(rt, catalog, security)
         self._lists = Lists(store)
 
     def call(self, store: StoreView, request: Request) -> Call:
         """Begin to serve a request. Raises 404 or 405 if there is no such thing."""
-        catalog, version = self.catalog, request.options.get("api_version")
+        catalog, version = self._machinery.catalog, request.options.get("api_version")
         if version is not None:
             kind = catalog.of_table(request.resource, version)
         else:

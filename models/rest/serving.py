@@ -34,7 +34,7 @@ class Served:
         self._rt, self._store, security, _ = server.parts
         self._controllers = controllers
         self._registry = CompleteRegistry(self._rt, self._store, security)
-        self._watches = Watches(server, self._registry.catalog)
+        self._watches = Watches(server)
         self._revisions: deque[int] = deque(maxlen=round(EVENT_TTL_S / EXPIRY_S) + 1)
         """Of the last hour."""
         if not isinstance(self._store, Replica):  # in etcd, Events have leases

@@ -16,7 +16,7 @@ from kchaos.models.apiserver.store import Event, key_of
 from kchaos.models.apiserver.strategy import DAEMON_GENERATION
 from kchaos.models.apiserver.watchcache import Change, Watcher
 from kchaos.models.rest.call import Call
-from kchaos.models.rest.catalog import DEFINITIONS, Catalog
+from kchaos.models.rest.catalog import DEFINITIONS
 from kchaos.models.rest.listing import too_large
 from kchaos.models.rest.options import wanted_revision
 from kchaos.models.rest.selection import Selection, selection_of
@@ -34,12 +34,14 @@ _CONVERTED_ZEROS: dict[str, Obj] = {
 class _OutsideWatcher(Watcher):
     """What goes wrong with its selector or its version ends this watch alone."""
 
-    __slots__ = ("failure", "fields", "request", "strategy", "told")
+    __slots__ = ("converts", "failure", "fields", "request", "strategy", "told")
 
     def __init__(self, address: str, key: int, call: Call, selection: Selection) -> None:
         super().__init__(address, key, call.kind.table, "", "", "", False)
         self.request = call.request
         self.strategy = call.strategy
+        stored = call.machinery.catalog.of_table(call.kind.table)
+        self.converts = call.kind.definition is not None or call.kind is not stored
         self.namespace, self.node, self.labels = selection.prefix, selection.node, selection.labels
         self.fields = selection.fields
         self.other = None if selection.fields is None else self._matches
@@ -59,10 +61,9 @@ class _OutsideWatcher(Watcher):
 class Watches:
     """The outside watches of one server."""
 
-    def __init__(self, server: ApiServer, catalog: Catalog) -> None:
+    def __init__(self, server: ApiServer) -> None:
         self._server = server
         self._rt, self._store, _, self._hooks = server.parts
-        self._catalog = catalog
         self._defined_at: dict[str, int] = {}
         """The revision at which each custom kind began. Older ones are too old for its watches."""
         self._definitions_changed = False
@@ -115,13 +116,12 @@ class Watches:
         if not isinstance(watcher, _OutsideWatcher) or not batch:
             return batch
         watcher.told = max(watcher.told, int(batch[-1][1]["metadata"]["resourceVersion"]))
-        strategy = watcher.strategy
         if watcher.failure is not None:
             return []
-        if strategy.kind.definition is None and strategy.kind is self._catalog.of_table(watcher.resource):
+        if not watcher.converts:
             return batch
         try:
-            return [(change, self._convert(strategy, obj)) for change, obj in batch]
+            return [(change, self._convert(watcher.strategy, obj)) for change, obj in batch]
         except Exception as error:
             watcher.failure, self._fallible[watcher] = error, None
             return []
