@@ -5,12 +5,13 @@ Source: k8s.io/apimachinery/pkg/util/strategicpatch/{patch,meta}.go.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Hashable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
 from kchaos.models.api.errors import ApiError, bad_request, plain_error
-from kchaos.models.api.gotext import marshal, plain, type_name
+from kchaos.models.api.gotext import marshal, plain, quote, type_name
 from kchaos.models.api.gotypes import members
 from kchaos.models.api.tree import Obj
 
@@ -18,6 +19,7 @@ REJECTED = "the server rejected our request due to an error in our request"
 _PATCH, _RETAIN, _ORDER, _DELETE = "$patch", "$retainKeys", "$setElementOrder", "$deleteFromPrimitiveList"
 _OPAQUE = ("RawExtension{}", "FieldsV1{}", ".JSON{}", "OrBool{}", "OrArray{}", "OrStringArray{}")
 """Go types whose JSON has other members than they have fields."""
+_INSERTION_SORT_LIMIT = 20
 
 
 class _Rule(NamedTuple):
@@ -73,6 +75,8 @@ class StrategicMerge:
         name = _target(directive, _ORDER, "setElementOrder list")
         before, items = _as_list(out.get(name, [])), _as_list(patch.get(name, []))
         rule = _rule(go_type, name, True)
+        if not rule.go_type:
+            raise _no_field(go_type, name)
         _check_order(items, order, rule.key)
         if name not in patch:
             if name not in out:
@@ -166,12 +170,15 @@ def _check_order(items: list[Any], order: list[Any], key: str) -> None:
     """Raise unless the items of a patch come in the order that it asks for."""
     if not items or not order:
         return
-    wanted = iter(order)
-    for one in [_as_map(one) for one in items] if key else items:
-        if not _is_directive(one) and not any(_key(one, key) == _key(other, key) for other in wanted):
-            raise plain_error(
-                f"The order in patch list:\n{plain(items)}\n doesn't match {_ORDER} list:\n{plain(order)}\n"
-            )
+    place = 0
+    for one in [one for one in items if _as_map(one).get(_PATCH) != "delete"] if key else items:
+        if not _is_directive(one):
+            while place < len(order) and _key(one, key) != _key(order[place], key):
+                place += 1
+        if place == len(order):
+            listed = f"{plain(items)}\n doesn't match {_ORDER} list:\n{plain(order)}\n"
+            raise plain_error(f"The order in patch list:\n{listed}")
+        place += not _is_directive(one)
 
 
 def _arranged(merged: list[Any], order: list[Any], known: list[Any], key: str, item_type: type) -> list[Any]:
@@ -182,9 +189,7 @@ def _arranged(merged: list[Any], order: list[Any], known: list[Any], key: str, i
     wanted = {found: place for place, found in reversed(list(enumerate(_key(one, key) for one in order)))}
     had = _places(known, key)
     named = sorted((pair for pair in keyed if pair[0] in wanted), key=lambda pair: wanted[pair[0]])
-    others = sorted((pair for pair in keyed if pair[0] not in wanted), key=lambda pair: had.get(pair[0], -1))
-    new = sum(found not in had for found, _ in others)
-    others[:new] = reversed(others[:new])  # Go's sort moves each unknown item to the very front
+    others = _as_before([pair for pair in keyed if pair[0] not in wanted], had)
     out, taken = [], 0
     for found, one in named:
         while taken < len(others) and 0 <= had.get(others[taken][0], -1) < had.get(found, -1):
@@ -192,6 +197,19 @@ def _arranged(merged: list[Any], order: list[Any], known: list[Any], key: str, i
             taken += 1
         out.append(one)
     return out + [one for _, one in others[taken:]]
+
+
+def _as_before(pairs: list[tuple[Hashable, Any]], had: dict[Hashable, int]) -> list[tuple[Hashable, Any]]:
+    """Return keyed items in their old order. Go's insertion sort takes any item past one that had no place."""
+    if len(pairs) > _INSERTION_SORT_LIMIT:
+        return sorted(pairs, key=lambda pair: had.get(pair[0], -1))
+    out: list[tuple[Hashable, Any]] = []
+    for pair in pairs:
+        place = len(out)
+        while place and had.get(pair[0], -1) < had.get(out[place - 1][0], math.inf):
+            place -= 1
+        out.insert(place, pair)
+    return out
 
 
 def _places(items: list[Any], key: str) -> dict[Hashable, int]:
@@ -234,8 +252,7 @@ def _rule(go_type: str, name: str, is_list: bool) -> _Rule:
     field = members(go_type.removesuffix("{}")).get(name) if go_type else None
     if field is None:
         if go_type.endswith(_OPAQUE):
-            struct = go_type.removesuffix("{}").rpartition(".")[2]
-            raise plain_error(f'unable to find api field in struct {struct} for the json field "{name}"')
+            raise _no_field(go_type, name)
         return _Rule("", "", "")
     found = _underlying(field.type)
     if is_list and not found.startswith("[]") and not field.type.startswith("*"):
@@ -278,6 +295,11 @@ def _as_map(value: Any) -> Obj:
 def _wrong_type(wanted: Any, value: Any) -> ApiError:
     found = "%!s(<nil>)" if value is None else type_name(value)
     return plain_error(f"expected a {type_name(wanted)}, but received a {found}")
+
+
+def _no_field(go_type: str, name: str) -> ApiError:
+    struct = go_type.removesuffix("{}").rpartition(".")[2]
+    return plain_error(f"unable to find api field in struct {struct} for the json field {quote(name)}")
 
 
 def _no_key(item: Any, key: str) -> ApiError:

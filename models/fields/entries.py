@@ -51,6 +51,11 @@ def entries_of(obj: Obj) -> list[Obj]:
     return found
 
 
+def distinct(entries: list[Obj]) -> list[Obj]:
+    """Return the last entry of each owner."""
+    return list({identity(one): one for one in entries}.values()) if len(entries) > 1 else entries
+
+
 def fields_of(one: Obj) -> Fields:
     """Return the set of an entry."""
     return one.get("fieldsV1") or None
@@ -74,7 +79,7 @@ def _place(one: Obj) -> tuple[str, ...]:
 
 def decode(sent: Iterable[Any]) -> list[Obj]:
     """Return entries from outside in the server's spelling, the last for each owner. Raises ValueError."""
-    out: dict[Identity, Obj] = {}
+    out = []
     for index, one in enumerate(sent):
         if get(one, "operation") not in (APPLY, UPDATE):
             raise ValueError("operation must be `Apply` or `Update`")
@@ -89,9 +94,8 @@ def decode(sent: Iterable[Any]) -> list[Obj]:
         except ValueError as error:
             raise ValueError(f"error decoding set in managed fields entry {index}: {error}") from error
         manager, subresource = one.get("manager") or "", one.get("subresource") or ""
-        made = entry(manager, one["operation"], one["apiVersion"], subresource, one.get("time"), fields or {})
-        out[identity(made)] = made
-    return list(out.values())
+        out.append(entry(manager, one["operation"], one["apiVersion"], subresource, one.get("time"), fields or {}))
+    return distinct(out)
 
 
 def capped(entries: list[Obj]) -> list[Obj]:

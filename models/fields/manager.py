@@ -12,7 +12,7 @@ from typing import Any
 
 from kchaos.models.api.errors import ApiError, bad_request, plain_error
 from kchaos.models.api.gotext import json_type, same_json
-from kchaos.models.api.tree import Obj, get, put
+from kchaos.models.api.tree import Obj, get, leaves, put
 from kchaos.models.api.wire import normalise
 from kchaos.models.fields import lastapplied, shapes
 from kchaos.models.fields.compare import Change, Comparer
@@ -23,6 +23,7 @@ from kchaos.models.fields.entries import (
     capped,
     conflict_error,
     decode,
+    distinct,
     entries_of,
     entry,
     fields_of,
@@ -30,7 +31,7 @@ from kchaos.models.fields.entries import (
     with_entries,
 )
 from kchaos.models.fields.scale import SCALE_VERSION
-from kchaos.models.fields.sets import ANY, Fields, difference, intersection, matching, of_paths, outside, union
+from kchaos.models.fields.sets import Fields, difference, intersection, of_paths, outside, union
 from kchaos.models.fields.shapes import SchemaError, Shape
 from kchaos.models.fields.values import field_set, merge, reconcile, remove, with_parents
 from kchaos.models.openapi.kind import Kind
@@ -46,22 +47,14 @@ _NEVER_OWNED = of_paths(
     ("metadata",),
     *(("metadata", name) for name in (*_SERVERS_OWN, "clusterName", "managedFields")),
 )
-_POD_SUBRESOURCES = {
-    "ephemeralcontainers": (("spec", "ephemeralContainers"),),
-    "resize": tuple(
-        ("spec", group, ANY, name)
-        for group in ("containers", "initContainers")
-        for name in ("resources", "resizePolicy")
-    ),
-}
-"""All that these subresources can come to own."""
+_NO_SUCH_VERSION = "request to convert CR to an invalid group/version: "
 
 
 class FieldManager:
     """Tracks the writes to one kind, or to one of its subresources. Objects are in the kind's version.
 
     For the subresource ``scale`` they are Scale objects. ``reset_fields`` are paths that these writes cannot change.
-    Without ``convert``, the entries of other API versions are dropped.
+    Without ``convert``, a built-in kind drops the entries of its other API versions.
     """
 
     def __init__(
@@ -74,25 +67,31 @@ class FieldManager:
         scale = subresource == "scale"
         self._version, self._kind = (SCALE_VERSION, "Scale") if scale else (kind.api_version, kind.resource.kind)
         self._definition = None if scale else kind.definition
+        self._custom_scale = scale and kind.definition is not None
         self._subresource = subresource
         self._reset = of_paths(*reset_fields)
-        self._only = of_paths(*_POD_SUBRESOURCES.get(subresource, ())) if kind.table == "pods" else None
         self._convert = convert
         self._comparer = Comparer() if self._definition is None else Comparer(same_json)
         self._shapes: dict[str, Shape] = {}
         self._latest: tuple[Fields, Fields, Fields] = (None, None, None)
         """What the last update changed, could change, and came to own. Writes of one form come in long runs."""
 
-    def update(self, old: Obj | None, new: Obj, manager: str, now: str) -> Obj:
+    def update(self, old: Obj | None, new: Obj, manager: str, now: str, sent: Any = None) -> Obj:
         """Return ``new`` with ``manager`` as the owner of all that differs from ``old``.
 
         As in the real server, an object whose entries were cleared is not tracked until somebody applies to it, and
-        one that does not fit its schema loses its entries.
+        one that does not fit its schema loses its entries. ``sent`` is ``new`` before it was decoded, when an empty
+        list was still different from none.
         """
-        entries = self._entries_for_update(old, new)
+        compared = new
+        if sent is not None:
+            for path in self._lost_when_empty:
+                if get(sent, *path) == []:
+                    compared = put(compared, [], *path)
+        entries = self._entries_for_update(old, compared)
         if entries or old is None or not get(old, "metadata", "uid"):
             try:
-                entries = self._updated(self._empty if old is None else old, new, entries, manager or "unknown", now)
+                entries = self._updated(old or self._empty, compared, entries, manager or "unknown", now)
             except SchemaError:
                 entries = []
         return with_entries(new, entries)
@@ -111,14 +110,14 @@ class FieldManager:
         try:
             merged = self._applied(live, patch, manager or "unknown", force, now)
         except SchemaError as error:
-            raise plain_error(f"failed to convert between the versions of {_describe(live)}: {error}") from error
+            raise plain_error(str(error)) from error
         return lastapplied.kept_current(merged, patch) if manager == lastapplied.KUBECTL else merged
 
     # -- updates -------------------------------------------------------------------------------------------------------
 
     def _entries_for_update(self, old: Obj | None, new: Obj) -> list[Obj]:
         """Return the entries to begin with: those that the client sent, if they are valid, else the stored ones."""
-        stored = [] if old is None else entries_of(old)
+        stored = [] if old is None else distinct(entries_of(old))
         sent = None if self._subresource else get(new, "metadata", "managedFields")
         if sent is None or sent is stored or sent == stored:
             return stored
@@ -156,8 +155,6 @@ class FieldManager:
         return self._writable(changed, version), self._writable(removed, version)
 
     def _writable(self, fields: Fields, version: str) -> Fields:
-        if self._only is not None:
-            return matching(fields, self._only)
         return outside(fields, self._reset) if self._definition is None or version == self._version else fields
 
     def _released(
@@ -212,6 +209,11 @@ class FieldManager:
         return config
 
     def _applied(self, live: Obj, config: Obj, manager: str, force: bool, now: str) -> Obj:
+        if self._custom_scale and not entries_of(live):  # the real server, too, needs an owner of the replicas
+            raise plain_error(
+                "failed to create manager for existing fields: failed to convert live object"
+                f" ({_describe(self._empty)}) to proper version: {_NO_SUCH_VERSION}{self._version}"
+            )
         entries = entries_of(live) or self._updated(self._empty, live, [], "before-first-apply", now)
         me = (manager, APPLY, "", self._subresource)
         others = {identity(one): one for one in self._reconciled(entries)}
@@ -273,6 +275,12 @@ class FieldManager:
         return normalise(head) if self._definition is None else head
 
     @cached_property
+    def _lost_when_empty(self) -> tuple[tuple[str, ...], ...]:
+        """The lists that Go compares as ``[]`` if they were sent so, but stores as null or not at all."""
+        nulls = (tuple(path.split(".")) for path, value in leaves(self._empty) if value is None)
+        return (("metadata", "managedFields"), *nulls)
+
+    @cached_property
     def _shape(self) -> Shape:
         return self._shape_in(self._version)
 
@@ -295,18 +303,26 @@ class FieldManager:
     def _knows(self, version: str) -> bool:
         if self._definition is not None:
             return version in self._custom_versions
-        return definition_name(version, self._kind) is not None
+        # The two groups of Events do not know each other's owners.
+        same_group = version.rpartition("/")[0] == self._version.rpartition("/")[0]
+        return same_group and definition_name(version, self._kind) is not None
 
     def _in_version(self, obj: Obj, version: str) -> Obj | None:
-        """Return an object, which may lack required fields, in another version; None if there is no such version."""
+        """Return an object, which may lack required fields, in another version. Raises SchemaError.
+
+        A built-in kind gives None for a version that it does not have. A custom one fails, as in the real server.
+        """
         if obj["apiVersion"] == version:
             return obj
-        if not self._knows(version):
-            return None
         if self._definition is None:
-            return self._convert(normalise(obj), version) if self._convert is not None else None
-        converted = self._convert(obj, version) if self._convert is not None else None
-        return converted or {**obj, "apiVersion": version}  # a version that is no longer served still has its owners
+            converted = self._convert(normalise(obj), version) if self._convert and self._knows(version) else None
+        elif self._knows(version):
+            converted = {**obj, "apiVersion": version}
+        else:
+            raise SchemaError(_NO_SUCH_VERSION + version)
+        if converted is not None:
+            shapes.validate(self._shape_in(version), converted)
+        return converted
 
 
 def _type_of(obj: Obj) -> str:

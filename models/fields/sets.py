@@ -20,8 +20,6 @@ Path = tuple[str, ...]
 MEMBER: Final[Obj] = {}
 """The node of a member with nothing below it."""
 SELF = "."
-ANY = "*"
-"""In a pattern: every path element."""
 
 
 def node(below: Obj, member: bool = False) -> Fields:
@@ -43,12 +41,12 @@ def is_member(tree: Fields) -> bool:
 
 
 def of_paths(*paths: tuple[str, ...]) -> Fields:
-    """Return the set of paths that consist of field names, or of ``ANY``."""
+    """Return the set of paths that consist of field names."""
     out: Fields = None
     for path in paths:
         tree = MEMBER
         for name in reversed(path):
-            tree = {name if name == ANY else f"f:{name}": tree}
+            tree = {f"f:{name}": tree}
         out = union(out, tree)
     return out
 
@@ -119,19 +117,6 @@ def outside(tree: Fields, roots: Fields) -> Fields:
             if rest is None:
                 del out[key]
     return tree if out is tree else _trimmed(out)
-
-
-def matching(tree: Fields, pattern: Fields) -> Fields:
-    """Return the paths that lead to a member of ``pattern`` or begin with one."""
-    if tree is None or pattern is None:
-        return None
-    if not pattern or not tree:
-        return tree
-    kept = (
-        (key, below if key == SELF else matching(below, pattern.get(key, pattern.get(ANY))))
-        for key, below in tree.items()
-    )
-    return _trimmed({key: below for key, below in kept if below is not None})
 
 
 def paths(tree: Fields, prefix: Path = ()) -> Iterator[Path]:

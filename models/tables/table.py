@@ -10,7 +10,7 @@ from importlib import resources
 
 import msgspec
 
-from kchaos.models.api.tree import Obj, get
+from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.strategies.builtin import builtin_strategy
 from kchaos.models.tables import cluster, network, storage, workloads
@@ -21,6 +21,11 @@ from kchaos.models.tables.pods import row_conditions
 META = "meta.k8s.io/v1"
 _PRINTERS = {**cluster.PRINTERS, **network.PRINTERS, **storage.PRINTERS, **workloads.PRINTERS}
 _PRINTED_AS_STORED = (("autoscaling/v1", "HorizontalPodAutoscaler"), ("events.k8s.io/v1", "Event"))
+_FIELDS_IN_ANNOTATIONS = {
+    ("apps/v1", "DaemonSet"): "deprecated.daemonset.template.generation",
+    ("autoscaling/v1", "HorizontalPodAutoscaler"): "autoscaling.alpha.kubernetes.io/",
+}
+"""What these annotations stand for is a field inside the real server, so the metadata alone does not have them."""
 
 
 def as_table(
@@ -53,7 +58,12 @@ def as_table(
 
 def as_metadata(obj: Obj, version: str = META) -> Obj:
     """Return an object as PartialObjectMetadata."""
-    return {"kind": "PartialObjectMetadata", "apiVersion": version, "metadata": obj.get("metadata") or {}}
+    metadata = obj.get("metadata") or {}
+    prefix = _FIELDS_IN_ANNOTATIONS.get((obj.get("apiVersion", ""), obj.get("kind", "")))
+    if prefix and "annotations" in metadata:
+        kept = {key: value for key, value in metadata["annotations"].items() if not key.startswith(prefix)}
+        metadata = put(metadata, kept, "annotations") if kept else drop(metadata, "annotations")
+    return {"kind": "PartialObjectMetadata", "apiVersion": version, "metadata": metadata}
 
 
 @cache

@@ -114,6 +114,7 @@ def test_merge_patch_removes_nulls_also_inside_lists():
         ({"containers": named("d")}, "dabc"),
         ({"containers": named("ca")}, "bca"),
         ({"containers": named("d"), "$setElementOrder/containers": named("abcd")}, "abcd"),
+        ({"containers": named("d"), "$setElementOrder/containers": []}, "abcd"),
         ({"$setElementOrder/containers": named("cb")}, "acb"),
         ({"containers": [{"name": "b", "$patch": "delete"}]}, "ac"),
         ({"containers": [*named("d"), {"$patch": "replace"}]}, "d"),
@@ -151,6 +152,7 @@ def test_directives():
         ({"$patch": "x"}, 500, "unknown patch type: x in map: map[$patch:x]"),
         ({"$retainKeys": ["a"], "b": 1}, 400, "invalid patch format of retainKeys"),
         ({"$setElementOrder": []}, 400, "invalid patch format of setElementOrder list"),
+        ({"$setElementOrder/x": []}, 500, 'unable to find api field in struct PodSpec for the json field "x"'),
         ({"$setElementOrder/containers": 1}, 500, "expected a []interface {}, but received a int64"),
         (
             {"containers": named("ab"), "$setElementOrder/containers": named("ba")},

@@ -11,6 +11,7 @@ from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import get, put
 from kchaos.models.fields.manager import FieldManager
 from kchaos.models.fields.scale import to_parent, to_scale
+from kchaos.models.strategies.builtin import builtin_strategy
 from tests.models.fields.kinds import T0, T1, builtin, owners, widget, widgets
 
 WIDGETS = FieldManager(widgets())
@@ -158,15 +159,31 @@ def test_kubectl_takes_over_from_its_annotation_and_keeps_it_current():
 
 
 def test_owners_are_followed_across_versions():
-    def convert(obj, version):
-        old, new = ("labels", "free") if version == "a.io/v2" else ("free", "labels")
-        spec = {new if name == old else name: value for name, value in (obj.get("spec") or {}).items()}
-        return {**obj, "apiVersion": version, "spec": spec}
+    kinds = {version: builtin("HorizontalPodAutoscaler", version) for version in ("autoscaling/v1", "autoscaling/v2")}
 
-    second = FieldManager(widgets("v2"), convert=convert)
-    live = convert(WIDGETS.apply(None, widget(replicas=1, labels={"a": "1"}), "x", False, T0), "a.io/v2")
-    assert refusal(live, widget("v2", free={"a": "2"}), "y", manager=second).message.endswith(".spec.labels.a")
-    assert second.apply(live, widget("v2", replicas=1), "x", False, T1)["spec"] == {"replicas": 1}
+    def convert(obj, version):
+        return builtin_strategy(kinds[version]).from_stored(builtin_strategy(kinds[obj["apiVersion"]]).to_stored(obj))
+
+    def autoscaler(version, **spec):
+        head = {"apiVersion": f"autoscaling/{version}", "kind": "HorizontalPodAutoscaler", "metadata": {"name": "a"}}
+        return {**head, "spec": {"maxReplicas": 5, **spec}}
+
+    first, second = (FieldManager(kind, convert=convert) for kind in kinds.values())
+    config = autoscaler("v1", targetCPUUtilizationPercentage=50)
+    live = first.apply(None, put(config, {"a": "b"}, "metadata", "labels"), "x", False, T0)
+    live = convert(live, "autoscaling/v2")
+    metric = put(live["spec"]["metrics"][0], 60, "resource", "target", "averageUtilization")
+    error = refusal(live, autoscaler("v2", metrics=[metric]), "y", manager=second)
+    assert error.message.endswith('"x": .spec.targetCPUUtilizationPercentage')
+    assert "labels" not in second.apply(live, autoscaler("v2"), "x", False, T1)["metadata"]
+
+
+def test_a_custom_resource_needs_the_versions_of_its_owners():
+    live = FieldManager(widgets("v2")).apply(None, widget("v2", replicas=1), "x", False, T0)
+    live = {**live, "apiVersion": "a.io/v1"}
+    assert refusal(live, widget(replicas=2), "y").code == 409
+    live = put(live, [{**live["metadata"]["managedFields"][0], "apiVersion": "a.io/v0"}], "metadata", "managedFields")
+    assert refusal(live, widget(), "y").message == "request to convert CR to an invalid group/version: a.io/v0"
 
 
 def test_the_scale_shares_the_owners_of_the_replicas():
@@ -183,3 +200,4 @@ def test_the_scale_shares_the_owners_of_the_replicas():
     scaled = to_parent(parent, manager.update(live, wanted, "hpa", T1), kind)
     assert owners(scaled) == {"x": {".spec.args"}, "hpa": {".spec.replicas"}}
     assert scaled["metadata"]["managedFields"][1].items() >= {"apiVersion": "a.io/v1", "subresource": "scale"}.items()
+    assert "time" not in scaled["metadata"]["managedFields"][1]

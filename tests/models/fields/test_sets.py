@@ -38,12 +38,6 @@ def test_a_tree_lists_its_paths_and_is_read_back(paths):
     assert sets.parse(tree(paths)) == tree(paths)
 
 
-def test_a_pattern_keeps_what_leads_to_it_and_what_is_below_it():
-    fields = tree({("a",), ("a", "x"), ("a", "x", "b", "c"), ("a", "x", "d"), ("e",)})
-    pattern = sets.of_paths(("a", sets.ANY, "b"))
-    assert sets.matching(fields, pattern) == tree({("a",), ("a", "x"), ("a", "x", "b", "c")})
-
-
 def test_paths_are_listed_by_value_with_members_first():
     fields = {"f:a": {'k:{"port":443}': {}, 'k:{"port":80}': {}}, "f:b": {".": {}, 'v:"x"': {}}}
     listed = ["".join(map(sets.describe, path)) for path in sets.paths(fields)]

@@ -64,13 +64,19 @@ def test_duplicates_are_owned_as_one():
     assert {path for path in owners(created)["m"] if "A" in path} == {'.spec.containers[name="c"].env[name="A"]'}
 
 
-def test_resize_owns_only_resources():
+def test_a_subresource_neither_owns_nor_takes_what_it_cannot_change():
     old = FieldManager(builtin("Pod")).update(None, pod(), "m", T0)
-    new = FieldManager(builtin("Pod"), "resize").update(
-        old, pod(image="j", resources={"limits": {"cpu": "1"}}), "r", T1
-    )
-    assert owners(new)["r"] == {f'.spec.containers[name="c"].resources.limits{end}' for end in ("", ".cpu")}
-    assert new["metadata"]["managedFields"][1]["subresource"] == "resize"
+    status = FieldManager(builtin("Pod"), "status", [("spec",)])
+    new = status.update(old, put(pod(image="j"), "x", "status", "reason"), "k", T1)
+    assert owners(new) == {**owners(old), "k": {".status.reason"}}
+    assert new["metadata"]["managedFields"][1]["subresource"] == "status"
+
+
+def test_the_two_groups_of_events_drop_each_others_entries():
+    old = FieldManager(builtin("Event", "v1")).update(None, {"apiVersion": "v1", "reason": "r"}, "m", T0)
+    old = {**old, "apiVersion": "events.k8s.io/v1"}
+    newer = FieldManager(builtin("Event", "events.k8s.io/v1"), convert=lambda obj, version: obj)
+    assert owners(newer.update(old, {**old, "note": "n"}, "k", T1)) == {"k": {".note"}}
 
 
 @pytest.mark.parametrize("sent", [[], [{}]])
@@ -81,6 +87,14 @@ def test_cleared_entries_stay_away_until_an_apply(sent):
     assert WIDGETS.update(cleared, widget(replicas=3), "m", T0) == widget(replicas=3)
     applied = WIDGETS.apply(cleared, widget(args=["a"]), "m", False, T1)
     assert owners(applied) == {"before-first-apply": {".spec", ".spec.replicas"}, "m": {".spec.args"}}
+
+
+def test_empty_lists_count_although_decoding_loses_them():
+    role = normalise({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"uid": "1"}})
+    manager = FieldManager(builtin("Role"))
+    created = manager.update(None, role, "m", T0, {"rules": []})
+    assert (owners(created), created["rules"]) == ({"m": {".rules"}}, None)
+    assert manager.update(created, role, "m", T0, {"metadata": {"managedFields": []}}) == role
 
 
 def test_clients_may_set_valid_entries_but_not_through_a_subresource():
