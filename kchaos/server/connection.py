@@ -34,6 +34,12 @@ log = logging.getLogger("kchaos.server")
 Handler = Callable[[Exchange], Awaitable[None]]
 _METHOD = re.compile(rb"[A-Za-z]{1,32}(?= /)")
 _ABSOLUTE = re.compile(r"https?://[^/?]*")
+_COMMON_HEADERS = {
+    name.encode(): name.lower()
+    for name in ("Host", "User-Agent", "Accept", "Accept-Encoding", "Authorization", "Content-Type", "Content-Length")
+}
+_MOST_REPEATS = 1000
+"""Of header names in one request. Joining their values takes the square of their number."""
 _DISCARDED_BYTES = 64 * 1024 * 1024
 """A body that is too large is read to its end up to here, because most clients look at the answer only then."""
 
@@ -81,6 +87,7 @@ class Connection(HttpToolsProtocol):
         self._other_method = ""
         self._in_message = False
         self._message_bytes = 0
+        self._repeats = 0
         self._held_bytes = 0
         self._arriving: Exchange | None = None
         self._body = bytearray()
@@ -157,7 +164,7 @@ class Connection(HttpToolsProtocol):
         self.url = b""
         self._fields = {}
         self._in_message = True
-        self._message_bytes = 0
+        self._message_bytes = self._repeats = 0
         if self._current is None:
             self.read_by_s = self.site.now_s + self.site.limits.head_s
 
@@ -165,18 +172,26 @@ class Connection(HttpToolsProtocol):
         """Note a header. Trailers are left out: they must not change who is asking."""
         if self._arriving is not None:
             return
-        key, text = name.decode().lower(), value.decode(errors="replace").rstrip(" \t")
+        key, text = _COMMON_HEADERS.get(name), value.decode("utf-8", "replace").rstrip(" \t")
+        if key is None:
+            key = name.decode().lower()
+            if key.startswith("impersonate-"):
+                if self._impersonation is None:
+                    self._impersonation = []
+                self._impersonation.append((key, text))
         fields = self._fields
-        fields[key] = f"{fields[key]}, {text}" if key in fields else text
-        if key.startswith("impersonate-"):
-            if self._impersonation is None:
-                self._impersonation = []
-            self._impersonation.append((key, text))
+        if key not in fields:
+            fields[key] = text
+        elif self._repeats < _MOST_REPEATS:
+            self._repeats += 1
+            fields[key] = f"{fields[key]}, {text}"
+        else:
+            raise _BadRequestError
 
     def on_headers_complete(self) -> None:
         """Make the exchange, and wait for its body."""
         parser, fields = self.parser, self._fields
-        target = self.url.decode(errors="replace")
+        target = self.url.decode("utf-8", "replace")
         if not target.startswith("/") and (absolute := _ABSOLUTE.match(target)):
             target = target[absolute.end() :] or "/"
         if "%" in target and BAD_ESCAPE.search(target.partition("?")[0]):

@@ -150,7 +150,9 @@ class Exchange:
         if not self.keep_alive:
             length += "Connection: close\r\n"
         common = self.link.common_headers(self.headers.get("audit-id"))
-        return f"HTTP/1.1 {code} {_PHRASES.get(code, '')}\r\n{common}{self._extra}{length}\r\n".encode(errors="replace")
+        return f"HTTP/1.1 {code} {_PHRASES.get(code, '')}\r\n{common}{self._extra}{length}\r\n".encode(
+            "utf-8", "replace"
+        )
 
     def _send(self, data: bytes) -> None:
         transport = self.link.transport

@@ -30,7 +30,9 @@ _DEFAULT_TIMEOUT_S = 1800.0
 """A watch without ``timeoutSeconds`` lasts between this and twice as long."""
 _LONGEST_TIMEOUT_S = 10**8
 _TURN_S = 0.005
-"""How long events are written before the rest of the server gets as much time."""
+"""How long events are written before the rest of the server gets its turn."""
+_MANY, _REST_S = 50, 0.015
+"""While so many watchers wait, writing rests so long between turns: then fewer writes carry more events."""
 _WRITE_BYTES = 128 * 1024
 _CACHED_BYTES = 16 * 1024 * 1024
 
@@ -95,7 +97,7 @@ class Watches:
         while self._due:
             self._due.popleft().take_turn()
             if time.perf_counter() > until_s:
-                asyncio.get_running_loop().call_later(_TURN_S, self._write)
+                asyncio.get_running_loop().call_later(_REST_S if len(self._due) > _MANY else 0, self._write)
                 return
         self._writing = False
 

@@ -7,10 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import statistics
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import closing
+from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 import psutil
 
@@ -73,12 +76,17 @@ def _measure(measure: Callable[[Bench], Awaitable[list[Figure]]], *arguments: st
 
 
 def up_starts() -> list[Figure]:
+    """The first start is not counted: it compiles the modules, which pip does when it installs them."""
     times_s = []
-    for _ in range(5):
-        began = time.perf_counter()
-        with running():
-            times_s.append(time.perf_counter() - began)
-    return [Figure("up: ready, with 3 nodes", statistics.median(times_s), 0.5, "s")]
+    with (
+        TemporaryDirectory() as compiled,
+        patch.dict(os.environ, PYTHONPYCACHEPREFIX=compiled, PYTHONDONTWRITEBYTECODE=""),
+    ):
+        for _ in range(6):
+            began = time.perf_counter()
+            with running():
+                times_s.append(time.perf_counter() - began)
+    return [Figure("up: ready, with 3 nodes", statistics.median(times_s[1:]), 0.5, "s")]
 
 
 def up_creates() -> list[Figure]:
