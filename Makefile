@@ -30,7 +30,7 @@ help:
 	@echo "make mutants     run all mutation tests, and write docs/mutants.md"
 	@echo "make screenshots retake docs/pictures (needs Chromium)"
 	@echo "make tools       install Chromium, kubectl, helm, etcd, Toxiproxy and Docker (Debian)"
-	@echo "                 with ALSO=kube-apiserver build that too, for make soak"
+	@echo "                 with ALSO='kube-apiserver schemathesis' those too, for make soak"
 	@echo "                 with ETCD='3.5.16 3.6.4' build those versions of etcd and etcdutl too"
 
 venv: $(STAMP)
@@ -98,7 +98,8 @@ screenshots: venv
 
 tools: venv
 	ETCD="$(ETCD)" bash tools/install.sh
-	$(if $(ALSO),bash tools/servers.sh "$(ALSO)")
+	$(if $(filter-out schemathesis,$(ALSO)),bash tools/servers.sh "$(filter-out schemathesis,$(ALSO))")
+	$(if $(filter schemathesis,$(ALSO)),bash tools/schemathesis.sh)
 
 clean:
 	rm -rf .venv build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .import_linter_cache

@@ -36,8 +36,8 @@ SETUPTOOLS = 77
 SLOW_TOOLS = ("browser", "docker", "etcd", "images", "toxiproxy")
 """Tests that need these wait in real time, so all of them count as slow."""
 PREFIX = "not run: needs "
-ON_REQUEST = ("kube-apiserver",)
-"""These take too long to build for a plain `make tools`, so only soak tests may need them."""
+ON_REQUEST = ("kube-apiserver", "schemathesis")
+"""These take too long to install for a plain `make tools`, so only soak tests may need them."""
 
 # Property tests are seeded, so that a correct change always passes. `make soak` searches freely.
 hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None, max_examples=100)

@@ -35,7 +35,7 @@ kubectl:
     - ["kubectl get cm web -o go-template={{.data.colour}}", blue]
     - ["kubectl get deploy -o custom-columns=N:.metadata.name,R:.spec.replicas", N R web 2]
     - [kubectl get pods --chunk-size=1 --field-selector=status.phase=Running --sort-by=.metadata.name, web- … web-]
-    - [kubectl get deploy web --subresource=scale, DESIRED AVAILABLE web 2 2]
+    - [kubectl get deploy web --subresource=scale, DESIRED AVAILABLE AGE web 2 2]
     - [kubectl get pods --watch --output-watch-events --request-timeout=1s, ADDED web-]
     - [kubectl get endpointslices -l app=web, IPv4 8080]
     - [kubectl describe deploy web, 2 available … Scaled up replica set]

@@ -1,6 +1,5 @@
 """client-go's informers and controller-runtime's envtest work on `kchaos up`. Compiling them takes minutes."""
 
-import os
 import subprocess
 
 import pytest
@@ -22,11 +21,7 @@ def program(tmp_path_factory):
 @pytest.mark.parametrize("streaming_lists", ["true", "false"])
 @pytest.mark.parametrize("name", ["TestInformers", "TestEnvtest"])
 def test_go(name, streaming_lists, program, up):
-    env = {
-        "KUBECONFIG": str(up.kubeconfig),
-        "USE_EXISTING_CLUSTER": "true",
-        "KUBE_FEATURE_WatchListClient": streaming_lists,
-    }
+    env = {**up.env, "USE_EXISTING_CLUSTER": "true", "KUBE_FEATURE_WatchListClient": streaming_lists}
     command = [program, "-test.v", "-test.timeout=3m", f"-test.run={name}"]
-    done = subprocess.run(command, cwd=HERE / "go", env=os.environ | env, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, cwd=HERE / "go", env=env, capture_output=True, text=True, check=False)
     assert done.returncode == 0 and f"--- PASS: {name}" in done.stdout, done.stdout + done.stderr

@@ -1,6 +1,5 @@
 """Python's client libraries work on `kchaos up`, unmodified."""
 
-import os
 import subprocess
 import sys
 
@@ -13,20 +12,17 @@ from tests.conftest import tool
 @pytest.mark.parametrize("client", ["official", "kr8s", "lightkube"])
 def test_library(client, up):
     """Each runs in a process of its own, because they start threads and keep global settings."""
-    env = {**os.environ, "KUBECONFIG": str(up.kubeconfig)}
     command = [sys.executable, "-m", f"tests.clients.with_{client}"]
     done = subprocess.run(
-        command, env=env, cwd=HERE.parent.parent, capture_output=True, timeout=3 * WITHIN_S, check=False
+        command, env=up.env, cwd=HERE.parent.parent, capture_output=True, timeout=3 * WITHIN_S, check=False
     )
     assert done.returncode == 0, done.stderr.decode()
 
 
 @pytest.mark.needs("kubectl")
 def test_a_kopf_operator(up):
-    env = {**os.environ, "KUBECONFIG": str(up.kubeconfig)}
-
     def kubectl(*words):
-        return subprocess.check_output([tool("kubectl"), *words], env=env, cwd=HERE, text=True)
+        return subprocess.check_output([tool("kubectl"), *words], env=up.env, cwd=HERE, text=True)
 
     def ready():
         return kubectl("get", "deploy", "-o", "jsonpath={..readyReplicas}")
@@ -34,14 +30,14 @@ def test_a_kopf_operator(up):
     kubectl("apply", "-f", "charts/widgets/crds")
     kubectl("wait", "crd/widgets.example.com", "--for=condition=Established")
     command = [sys.executable, "-m", "kopf", "run", "--all-namespaces", "--standalone", "files/widget_operator.py"]
-    with subprocess.Popen(command, env=env, cwd=HERE) as operator:
+    with subprocess.Popen(command, env=up.env, cwd=HERE) as operator:
         try:
             kubectl("apply", "-f", "files/widget.yaml")
             soon(lambda: ready() == "1")
             soon(lambda: kubectl("get", "widget", "first", "-o", "jsonpath={.status.created}") == "made")
             kubectl("scale", "widget", "first", "--replicas=3")
             soon(lambda: ready() == "3")
-            soon(lambda: "Handler 'created' succeeded" in kubectl("get", "events"))
+            soon(lambda: "made its parts" in kubectl("get", "events"))
             kubectl("delete", "widget", "first", f"--timeout={WITHIN_S}s")
             assert kubectl("get", "cm", "first-farewell", "-o", "name")
             soon(lambda: not kubectl("get", "deploy,pods", "-o", "name"))

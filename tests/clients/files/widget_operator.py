@@ -7,12 +7,13 @@ config.load_kube_config()
 
 
 @kopf.on.create("widgets")
-def created(name, namespace, spec, **_):
+def created(body, name, namespace, spec, **_):
     labels = {"widget": name}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "part", "image": "part:1"}]}}
     deployment = {"spec": {"replicas": spec["size"], "selector": {"matchLabels": labels}, "template": template}}
     kopf.adopt(deployment, strict=True)
     client.AppsV1Api().create_namespaced_deployment(namespace, deployment)
+    kopf.info(body, reason="Made", message="made its parts")
     return "made"
 
 

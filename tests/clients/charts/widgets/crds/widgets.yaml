@@ -19,7 +19,7 @@ spec:
           properties:
             spec:
               type: object
-              default: {}
+              default: {size: 1}
               properties:
                 size: {type: integer, default: 1, description: How many parts it has.}
               x-kubernetes-validations: [{rule: self.size <= 10, message: at most ten parts}]
