@@ -1,5 +1,5 @@
 // Command gotypes prints, as JSON, the Go structs behind the built-in Kubernetes kinds: fields in order, Go type as the spew
-// library prints it, JSON name, patch tags and protobuf number. Its output is models/api/types.json; run it with `make types`.
+// library prints it, JSON name, patch tags and protobuf number. In this folder: go run . > ../../models/api/types.json
 package main
 
 import (
