@@ -7,7 +7,7 @@ plugin/policy/generic/policy_dispatcher.go, plugin/webhook/matchconditions/match
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from kchaos.models.admission.policy_scope import Expression, Expressions, Variables, request_scope
@@ -18,7 +18,7 @@ from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import StoreView
 from kchaos.models.cel.evaluate import Scope
 from kchaos.models.cel.programs import as_message
-from kchaos.models.cel.values import CALL_LIMIT, REQUEST_LIMIT, CelError, Meter, TooCostly
+from kchaos.models.cel.values import CALL_LIMIT, OUT_OF_BUDGET, REQUEST_LIMIT, CelError, Meter, TooCostly
 from kchaos.models.crd.kinds import kinds_of
 from kchaos.models.crd.strategy import CustomStrategy
 from kchaos.models.openapi.builtin import builtin_kinds
@@ -31,7 +31,6 @@ from kchaos.models.strategies.builtin import builtin_strategy
 
 POLICIES, BINDINGS = "validatingadmissionpolicies", "validatingadmissionpolicybindings"
 _CODES = {**CODES, "RequestEntityTooLarge": 413}
-_OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
 
 
 class _Failed(Exception):
@@ -56,7 +55,7 @@ class _Evaluation:
     def value(self, expression: Expression) -> Any:
         """Return an expression's value. Raises _Failed."""
         if self._budget < 0:
-            raise _Failed(_OUT_OF_BUDGET)
+            raise _Failed(OUT_OF_BUDGET)
         meter = Meter()
         try:
             return expression.program.run(self.scope, meter)
@@ -179,8 +178,10 @@ def check_policies(
     """Add the warnings of the policies that apply to a write. Raises ApiError for the first that denies it."""
     if kind.table in (POLICIES, BINDINGS) or kind.table in VIRTUAL:
         return
+    if request.verb == "deletecollection":
+        request = replace(request, name="")
     attempt = _Attempt(store, request, kind, new, old, operation, security)
-    denials = []
+    denials: list[_Violation] = []
     for binding in store.table(BINDINGS).values():
         policy = store.get(POLICIES, binding["spec"]["policyName"])
         if policy is not None and (matched := attempt.matched(policy["spec"]["matchConstraints"])) is not None:

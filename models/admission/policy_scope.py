@@ -40,7 +40,6 @@ _REQUEST = _object(
 )
 _COMMON = (("object", DYN), ("oldObject", DYN), ("namespaceObject", DYN), ("request", _REQUEST))
 _AUTHORIZER = tuple((name, Shape(Authorizer.cel_name)) for name in ("authorizer", "authorizer.requestResource"))
-_UNTYPED = {"object", "oldObject", "params"}
 
 
 class Expression(NamedTuple):
@@ -55,17 +54,19 @@ class Expression(NamedTuple):
         """Return why it is invalid, or an empty string. A field of an object has no known type, and so a wrong one."""
         program, gives = self.program, self.program.result.name
         if program.error:
-            return f"compilation failed: {program.error}"
+            return program.error
         if program.unchecked or not self.wanted or gives in self.wanted:
             return ""
-        if gives == "dyn" and not (program.bare and program.reads <= _UNTYPED):
+        if gives == "dyn" and program.vague:
             return ""  # Kubernetes' compiler may know more about the type than ours
         wanted = self.wanted[0] if len(self.wanted) == 1 else f"one of [{' '.join(self.wanted)}]"
         return f"must evaluate to {wanted} but got {_shown(program.result)}"
 
 
-def _expression(source: str, declared: Declared, wanted: tuple[str, ...]) -> Expression:
-    return Expression(source, compiled(source, declared) if source.strip() else Program(), wanted)
+def _expression(source: str, declared: Declared, wanted: tuple[str, ...], vague: set[str]) -> Expression:
+    """Compile an expression. ``vague`` are the variables whose types we know less exactly than Kubernetes does."""
+    program = compiled(source, declared) if source.strip() else Program()
+    return Expression(source, program._replace(vague=True) if program.reads & vague else program, wanted)
 
 
 def _shown(shape: Shape) -> str:
@@ -77,17 +78,20 @@ class Expressions:
 
     def __init__(self, spec: Obj) -> None:
         common = (*_COMMON, ("params", DYN)) if "paramKind" in spec else _COMMON
+        vague = {"namespaceObject"}
 
         def each(member: str, key: str, declared: Declared, *wanted: str) -> list[Expression]:
-            return [_expression(one.get(key, ""), common + declared, wanted) for one in spec.get(member) or ()]
+            return [_expression(one.get(key, ""), common + declared, wanted, vague) for one in spec.get(member) or ()]
 
         self.conditions = each("matchConditions", "expression", _AUTHORIZER, "bool")
         self.variables: list[tuple[str, Expression]] = []
         types: dict[str, Shape] = {}
         for one in spec.get("variables") or ():
             declared = (*common, *_AUTHORIZER, ("variables", _object(**types)))
-            name, expression = one.get("name", ""), _expression(one.get("expression", ""), declared, ())
+            name, expression = one.get("name", ""), _expression(one.get("expression", ""), declared, (), vague)
             self.variables.append((name, expression))
+            if expression.program.vague or any(part.parts for part in expression.program.result.parts):
+                vague.add("variables")
             if name.isidentifier() and name.isascii():
                 types[name] = expression.program.result
         own = (("variables", _object(**types)),) if self.variables else ()

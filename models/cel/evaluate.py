@@ -20,6 +20,8 @@ from kchaos.models.cel.values import NO_OVERLOAD, CelError, Meter, Optional, Rec
 
 Scope = dict[str, Any]
 Run = Callable[[Scope, Meter], Any]
+_COMPARISONS = ("_==_", "_!=_", "_<_", "_<=_", "_>_", "_>=_", "startsWith", "endsWith")
+"""They read no further than the shorter string goes."""
 _ACCUMULATORS = ("@result", "__result__")
 
 
@@ -79,9 +81,8 @@ def _test(operand: Run, name: str) -> Run:
     def run(scope: Scope, meter: Meter) -> bool:
         meter.left -= 1
         value = operand(scope, meter)
-        if isinstance(value, Optional):
-            value = value.value
-        return value.has(name) if isinstance(value, Record) else isinstance(value, dict) and name in value
+        owner: object = value.value if isinstance(value, Optional) else value
+        return owner.has(name) if isinstance(owner, Record) else isinstance(owner, dict) and name in owner
 
     return run
 
@@ -229,15 +230,13 @@ def _call(node: Node, parts: list[Run]) -> Run:
         return _append(*parts)
     if name not in functions():
         raise Unsupported(f"kchaos lacks the function {name}")
+    measure: Callable[[list[int]], int] = min if name in _COMPARISONS else sum
 
     def run(scope: Scope, meter: Meter) -> Any:
         arguments = [part(scope, meter) for part in parts]
         found = _overload(name, *map(type_name, arguments))
-        size = 0
-        for one in arguments:
-            if type(one) is str or type(one) is bytes:
-                size += len(one)
-        meter.charge(1 if name == "size" else 1 + size // 20)
+        sizes = [len(one) for one in arguments if type(one) is str or type(one) is bytes]
+        meter.charge(1 + measure(sizes) // 20 if sizes and name != "size" else 1)
         try:
             return found.run(meter, *arguments) if found.metered else found.run(*arguments)
         except (ValueError, OverflowError) as error:  # a bad pattern or time zone, or a number out of range

@@ -16,7 +16,7 @@ from kchaos.models.cel.descriptors import ADDRESS, Messages
 from kchaos.models.cel.evaluate import Run, Scope, Unsupported, functions, runner
 from kchaos.models.cel.schemas import DYN, Shape, parse_shape
 from kchaos.models.cel.tree import Node, Tree, read
-from kchaos.models.cel.values import CelError, Duration, Meter, Timestamp, TooCostly
+from kchaos.models.cel.values import CelError, Duration, Meter, Timestamp, TooCostly, type_name
 
 NOT_INSTALLED = "the CEL library is not installed; install kchaos with the extra [cel], or: pip install cel-expr-python"
 _LONGEST_MESSAGE = 5 * 1024
@@ -32,6 +32,15 @@ _PLAIN = {name: name.upper() for name in ("bool", "int", "uint", "double", "stri
     Timestamp.cel_name: "TIMESTAMP",
     "null_type": "NULL",
 }
+_FAILED = "compilation failed: "
+_GO_WORDS = {
+    r" not found in struct '[^']*'": "",
+    r"(?<=[ (])null_type(?=[,)])": "null",
+    r"has\(\) argument must be a field selection": "invalid argument to has() macro",
+    r"expression of (type '[^']*') cannot be the operand of a select operation": r"\1 does not support field selection",
+}
+_VAGUE = ("format.named", "validate", "optional.unwrap", "unwrapOpt")
+"""Functions on optional values, which we can declare only as giving any type."""
 _ONE_TYPE = ("net.CIDR", "net.IP")
 """The library can add ``string()`` for one message type only. A mix-up of these two shows when the rule runs."""
 
@@ -45,8 +54,9 @@ class Program(NamedTuple):
     result: Shape = DYN
     reads: frozenset[str] = frozenset()
     """The variables that it names."""
-    bare: bool = False
-    """Whether it only reads a field or an element."""
+    vague: bool = False
+    """Whether Kubernetes' compiler may know the result's type where ours says ``dyn``."""
+    root: Node | None = None
     error: str = ""
     unchecked: str = ""
 
@@ -103,16 +113,17 @@ def _type(shape: Shape, messages: Messages) -> Any:
 def _declarations() -> tuple[list[Any], Any]:
     """Return our own functions, and an extension with our overloads of the library's functions."""
     cel, none = _library(), Messages()
-    own, added = [], []
+    own: list[Any] = []
+    added: list[Any] = []
     for name, known in functions().items():
         signatures = dict.fromkeys(
-            (one.member, *(parse_shape(text.replace(*_ONE_TYPE)) for text in (one.result, *one.parameters)))
+            (one.member, tuple(parse_shape(text.replace(*_ONE_TYPE)) for text in (one.result, *one.parameters)))
             for one in known
             if one.result
         )
         ours = [
             cel.Overload(f"kchaos_{name}_{at}", _type(result, none), [_type(one, none) for one in taken], member)
-            for at, (member, result, *taken) in enumerate(signatures)
+            for at, (member, (result, *taken)) in enumerate(signatures)
         ]
         if ours:
             (own if all(one.result for one in known) else added).append(cel.FunctionDecl(name, ours))
@@ -139,14 +150,16 @@ def compiled(source: str, variables: Declared) -> Program:
         if problems := _bad_literals(source, tree, nodes):
             return Program(error=problems)
         reads = names.intersection(one.text for one in nodes if one.kind == "name")
-        bare = (tree.root.kind in ("name", "select") and not tree.root.tests) or tree.root.text == "_[_]"
-        return Program(runner(tree.root, names), _result(checked.return_type().name()), reads, bare)
+        vague = any(one.kind == "call" and one.text in _VAGUE for one in nodes)
+        gives = checked.return_type().name()
+        result = _result(gives)
+        return Program(runner(tree.root, names), result, reads, vague or (result == DYN and gives != "DYN"), tree.root)
     except Unsupported as error:
         return Program(unchecked=str(error))
     except RuntimeError as error:  # also RecursionError
         if "ERROR: <input>:" not in str(error):
             return Program(unchecked=f"the CEL library cannot compile it: {str(error).splitlines()[0]}")
-        return Program(error=_as_in_go(str(error)))
+        return Program(error=_as_in_go(source, str(error)))
 
 
 def _result(name: str) -> Shape:
@@ -164,31 +177,52 @@ def _nodes(root: Node) -> Iterator[Node]:
         waiting += reversed(node.children)
 
 
+def _located(source: str, offset: int, problem: str) -> str:
+    above = source[:offset].split("\n")
+    line, column = source.split("\n")[len(above) - 1], len(above[-1])
+    return f"ERROR: <input>:{len(above)}:{column + 1}: {problem}\n | {line}\n | {'.' * column}^"
+
+
 def _bad_literals(source: str, tree: Tree, nodes: list[Node]) -> str:
-    """Return the errors for constant patterns, durations and timestamps that do not parse."""
+    """Return the error for constants that do not parse, and for lists of constants with different types."""
     found = []
+    formatted = {one.id for call in nodes if call.kind == "call" and call.text == "format" for one in _nodes(call)}
     for node in nodes:
-        if node.kind != "call" or not node.children or node.children[-1].type != "text":
-            continue
-        literal = node.children[-1]
-        parse = {"duration": times.go_duration, "timestamp": times.instant, "matches": _pattern}.get(node.text)
-        if parse is not None and parse(literal.text) is None:
-            above = source[: tree.positions.get(literal.id, 0)].split("\n")
-            line, column = source.split("\n")[len(above) - 1], len(above[-1])
-            where = f"ERROR: <input>:{len(above)}:{column + 1}"
-            found.append(f"{where}: invalid {node.text} argument\n | {line}\n | {'.' * column}^")
-    return "\n".join(found)
+        if node.kind == "list" and node.id not in formatted and all(one.type for one in node.children):
+            names = [type_name(one.value) for one in node.children]
+            odd = next((at for at, name in enumerate(names) if name != names[0]), None)
+            if odd is not None:
+                found.append((node.children[odd], f"expected type '{names[0]}' but found '{names[odd]}'"))
+        elif node.kind == "call" and node.children and (literal := node.children[-1]).type == "text":
+            parse = {"duration": times.go_duration, "timestamp": times.instant}.get(node.text)
+            problem = _pattern_problem(literal.text) if node.text in ("matches", "find", "findAll") else ""
+            if problem and node.text != "matches":
+                return f"program instantiation failed: {problem}"
+            if problem or (parse is not None and parse(literal.text) is None):
+                found.append((literal, f"invalid {node.text} argument"))
+    errors = [_located(source, tree.positions.get(node.id, 0), problem) for node, problem in found]
+    return _FAILED + "\n".join(errors) if errors else ""
 
 
-def _pattern(text: str) -> Any:
+def _pattern_problem(text: str) -> str:
     try:
-        return regex.compiled(text)
-    except ValueError:
-        return None
+        regex.compiled(text)
+    except ValueError as error:
+        return str(error)
+    return ""
 
 
-def _as_in_go(output: str) -> str:
+def _as_in_go(source: str, output: str) -> str:
+    """Return the library's errors in cel-go's words. That names only the first part of an unknown ``a.b``."""
+    lines = source.split("\n")
+
+    def unknown(found: re.Match[str]) -> str:
+        end = sum(len(one) + 1 for one in lines[: int(found[1]) - 1]) + int(found[2])
+        start = max(source.rfind(found[3] + found[4].rpartition(".")[0], 0, end), 0)
+        return _located(source, start, f"undeclared reference to '{found[3]}' (in container '')")
+
     text = output[output.index("ERROR: <input>:") :].removesuffix(" [INVALID_ARGUMENT]")
-    text = re.sub(r" not found in struct '[^']*'", "", text)
-    text = re.sub(r"(?<=undeclared reference to ')([^.']+)[^']*", r"\1", text)
-    return text
+    text = re.sub(r"ERROR: <input>:(\d+):(\d+): undeclared reference to '(\w+)(\.[^']+)'.*\n.*\n.*", unknown, text)
+    for ours, theirs in _GO_WORDS.items():
+        text = re.sub(ours, theirs, text)
+    return _FAILED + text

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from functools import lru_cache
 from typing import Any
 
@@ -32,8 +31,8 @@ def compiled(pattern: str) -> Any:
         return re2.compile(_utf8(pattern), options)
     except re2.error as error:
         what, _, where = error.args[0].decode("utf-8", "replace").partition(": ")
-        if what == "invalid perl operator" and where == "(?<":
-            what, where = "invalid named capture", re.sub(r".*?(?=\(\?<[=!])", "", pattern, count=1)
+        if what == "invalid perl operator" and where in ("(?<=", "(?<!"):
+            what, where = "invalid named capture", pattern[pattern.index(where) :]
         raise ValueError(f"error parsing regexp: {_GO_WORDS.get(what, what)}: `{where}`") from error
 
 
@@ -47,13 +46,14 @@ def matches(pattern: str, text: str) -> bool:
 
 
 def find_all(pattern: str, text: str, limit: int) -> list[str]:
-    """Return up to ``limit`` successive matches, or all for a negative limit."""
+    """Return up to ``limit`` successive matches."""
     found: list[str] = []
-    end = -1
-    for match in compiled(pattern).finditer(_utf8(text)):
+    data, end = _utf8(text), -1
+    for match in compiled(pattern).finditer(data):
         if len(found) == limit:
             break
-        if match.end() != end:  # Go ignores an empty match right after another match
+        inside = b"\x80" <= data[match.end() : match.end() + 1] < b"\xc0"
+        if match.end() != end and not inside:  # Go has no empty match right after another, or within a character
             found.append(match.group().decode("utf-8", "replace"))
         end = match.end()
     return found

@@ -52,7 +52,7 @@ def property_name(identifier: str) -> str:
     return word[1] if word else re.sub(f"__({'|'.join(_ESCAPES)})__", lambda found: _ESCAPES[found[1]], identifier)
 
 
-def _properties(schema: Obj) -> Obj:
+def properties_of(schema: Obj) -> Obj:
     """Return the properties that expressions see. Of a resource's metadata, these are only the names."""
     known: Obj = schema.get("properties", {})
     if not schema.get("x-kubernetes-embedded-resource"):
@@ -74,7 +74,7 @@ def shape_of(schema: Obj, words: Collection[str]) -> Shape | None:
         inner = shape_of(values, words)
         return inner and Shape("map", (Shape("string"), inner))
     if kind == "object":
-        known = _properties(schema)
+        known = properties_of(schema)
         named = {word: shape_of(known[property_name(word)], words) for word in words if property_name(word) in known}
         seen = {word: shape for word, shape in named.items() if shape}
         return Shape("object", tuple(seen.values()), tuple(seen))
@@ -90,7 +90,7 @@ class _Object(Record):
 
     def __init__(self, tree: Obj, schema: Obj) -> None:
         self._tree = tree
-        self._properties = _properties(schema)
+        self._properties = properties_of(schema)
         self._read: Obj = {}
 
     def has(self, name: str) -> bool:
@@ -122,6 +122,8 @@ def typed(value: Any, schema: Obj) -> Any:
         return unordered
     if isinstance(value, str) and schema.get("format") in _FORMATS and schema.get("type") == "string":
         return _formatted(value, schema["format"])
+    if type(value) is float and schema.get("type") == "integer":
+        return int(value)
     return float(value) if type(value) is int and schema.get("type") == "number" else value
 
 

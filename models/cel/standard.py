@@ -130,8 +130,8 @@ def index(meter: Meter, container: Any, key: Any) -> Any:
 
 
 def _contains(meter: Meter, value: Any, values: list[Any]) -> bool:
-    meter.charge(len(values))
-    return any(equal(value, one, meter) for one in values)
+    meter.charge(len(values) // 10)
+    return value in values if isinstance(value, str) else any(equal(value, one, meter) for one in values)
 
 
 def _joined(meter: Meter, left: list[Any], right: list[Any]) -> list[Any]:

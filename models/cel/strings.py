@@ -29,6 +29,16 @@ def _within(text: str, at: int) -> int:
     return at
 
 
+def _offset(at: int) -> int:
+    return at if at >= 0 else _within("", at)
+
+
+def _last_index(text: str, part: str, at: int) -> int:
+    if not part:
+        return min(_offset(at), len(text))
+    return text.rfind(part, 0, at + len(part)) if _offset(at) < len(text) else -1
+
+
 def _substring(text: str, start: int, end: int | None = None) -> str:
     start, end = _within(text, start), _within(text, len(text) if end is None else end)
     if start > end:
@@ -65,7 +75,7 @@ def _matches(meter: Meter, text: str, pattern: str) -> bool:
 def _find_all(meter: Meter, text: str, pattern: str, limit: int = -1) -> list[str]:
     meter.charge(len(text) // 10 * (len(pattern) // 4))
     try:
-        found = regex.find_all(pattern, text, limit)
+        found = regex.find_all(pattern, text, meter.left + 1 if limit < 0 else min(limit, meter.left + 1))
     except ValueError as error:
         raise CelError(f"Illegal regex: {error}") from error
     meter.charge(len(found))
@@ -171,9 +181,9 @@ def strings() -> list[Overload]:
         "string:endsWith(string)": str.endswith,
         "string:charAt(int)": lambda text, at: text[_within(text, at) : at + 1],
         "string:indexOf(string)": str.find,
-        "string:indexOf(string, int)": lambda text, part, at: text.find(part, _within(text, at)),
+        "string:indexOf(string, int)": lambda text, part, at: text.find(part, _offset(at)),
         "string:lastIndexOf(string)": str.rfind,
-        "string:lastIndexOf(string, int)": lambda text, part, at: text.rfind(part, 0, _within(text, at) + len(part)),
+        "string:lastIndexOf(string, int)": _last_index,
         "string:lowerAscii()": lambda text: text.translate(_LOWER),
         "string:upperAscii()": lambda text: text.translate(_UPPER),
         "string:split(string)": _split,

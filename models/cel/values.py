@@ -17,6 +17,7 @@ CALL_LIMIT = 1_000_000
 """What one expression may cost."""
 REQUEST_LIMIT = 10_000_000
 """What the rules of one object, or the expressions of one policy, may cost together."""
+OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
 NO_OVERLOAD = "no such overload"
 
 

@@ -38,31 +38,30 @@ _VERSION_PRIORITIES = {"v1.": 1, "v2.autoscaling": 30, "v1.resource.k8s.io": 21,
 LOCAL = state("Available", True, "Local", "Local APIServices are always available")
 
 
-def _local(group: str, version: str, priorities: tuple[int, int], managed: str, now: str) -> Obj:
+def _local(group: str, version: str, priorities: tuple[int, int], managed: str) -> Obj:
     spec = {"group": group, "version": version, "groupPriorityMinimum": priorities[0], "versionPriority": priorities[1]}
     return {
         "apiVersion": "apiregistration.k8s.io/v1",
         "kind": "APIService",
         "metadata": {"name": f"{version}.{group}", "labels": {MANAGED: managed}},
         "spec": {key: value for key, value in spec.items() if value},
-        "status": {"conditions": [{**LOCAL, "lastTransitionTime": now}]},
     }
 
 
-def local_apiservices(kinds: Iterable[Kind], now: str) -> list[Obj]:
+def local_apiservices(kinds: Iterable[Kind]) -> list[Obj]:
     """Return an APIService for each built-in group version."""
     versions = dict.fromkeys((one.resource.group, one.resource.version) for one in kinds)
     return [
-        _local(group, name, (_GROUP_PRIORITIES[group], _VERSION_PRIORITIES.get(f"{name}.{group}", 15)), "onstart", now)
+        _local(group, name, (_GROUP_PRIORITIES[group], _VERSION_PRIORITIES.get(f"{name}.{group}", 15)), "onstart")
         for group, name in versions
         if group in _GROUP_PRIORITIES
     ]
 
 
-def custom_apiservice(name: str, now: str) -> Obj:
+def custom_apiservice(name: str) -> Obj:
     """Return the APIService with a name such as ``v1.example.com``, for custom resources."""
     version, _, group = name.partition(".")
-    return _local(group, version, (1000, 100), "true", now)
+    return _local(group, version, (1000, 100), "true")
 
 
 def availability(target: Obj, service: Obj | None, slices: list[Obj]) -> Obj:

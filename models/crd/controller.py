@@ -127,7 +127,7 @@ class ApiServiceController(_InServer):
         self.apiservices.add_index("service", _target)
         self.services, self.slices = ctx.informer("services"), ctx.informer("endpointslices")
         self.slices.add_index("backed", _backed)
-        self._at_start = {one["metadata"]["name"]: one for one in local_apiservices(builtin_kinds(), ctx.now())}
+        self._at_start = {one["metadata"]["name"]: one for one in local_apiservices(builtin_kinds())}
         self.apiservices.add_handler(lambda old, new: self.queue.add((new or old or {})["metadata"]["name"]))
         self.definitions.add_handler(self._defined)
         self.services.add_handler(self._service_changed)
@@ -158,9 +158,7 @@ class ApiServiceController(_InServer):
         served = any(one["name"] == version and one.get("served") for one in versions)
         if found is None:
             if served or name in self._at_start:
-                await self.api.create(
-                    APISERVICES, "", self._at_start.get(name) or custom_apiservice(name, self.ctx.now())
-                )
+                await self.api.create(APISERVICES, "", self._at_start.get(name) or custom_apiservice(name))
             return
         self._at_start.pop(name, None)
         if not served and get(found, "metadata", "labels", MANAGED) == "true":

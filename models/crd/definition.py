@@ -8,10 +8,11 @@ from __future__ import annotations
 from kchaos.models.api.defaults import with_defaults
 from kchaos.models.api.gotext import same_json
 from kchaos.models.api.times import stamp
-from kchaos.models.api.tree import Obj, get, put
+from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.validation.field import Errors
 from kchaos.models.crd.conditions import CLEANUP, state
 from kchaos.models.crd.kinds import storage_version, with_condition
+from kchaos.models.crd.pruning import as_written
 from kchaos.models.strategies.base import Strategy
 
 _FIRST_STATUS = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}, "storedVersions": None}
@@ -27,8 +28,13 @@ class DefinitionStrategy(Strategy):
 
     def default(self, obj: Obj) -> Obj:
         """Return the definition with its derived names, its conversion and its first stored version."""
-        obj = with_defaults(obj)
-        obj = {**obj, "status": {**_FIRST_STATUS, **(obj.get("status") or {})}}
+        versions, obj = get(obj, "spec", "versions"), with_defaults(obj)
+        spec = as_written(obj["spec"])
+        if versions == []:  # errors quote it as it was sent
+            spec["versions"] = []
+        if all(one is None for one in get(spec, "conversion", "webhook", default={}).values()):
+            spec = drop(spec, "conversion", "webhook")
+        obj = {**obj, "spec": spec, "status": {**_FIRST_STATUS, **(obj.get("status") or {})}}
         return obj if obj["status"]["storedVersions"] else _with_stored_version(obj)
 
     def prepare_create(self, obj: Obj, now_s: float) -> Obj:

@@ -62,7 +62,7 @@ def definition_warnings(new: Obj, old: Obj | None) -> list[str]:
     out = [f"unrecognized format {quote(one)}" for one in _unknown_formats(new) if one not in known]
     rules = [compile_rule(spec, one) for one in _schemas(new) for spec in one.get(RULES, ())]
     for why in dict.fromkeys(rule.test.unchecked for rule in rules if rule.test.unchecked):
-        sources = [" ".join(rule.spec["rule"].split()) for rule in rules if rule.test.unchecked == why]
+        sources = [rule.line for rule in rules if rule.test.unchecked == why]
         more = f" and {len(sources) - 1} more" if len(sources) > 1 else ""
         out.append(f'the rule "{sources[0]}"{more} will not be checked: {why}')
     return out

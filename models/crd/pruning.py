@@ -20,8 +20,6 @@ def pruned(value: Any, schema: Obj, path: str, unknown: list[str], preserve: boo
     if isinstance(value, list):
         items, preserve = schema.get("items", NONE), preserve or PRESERVE in schema
         return [pruned(one, items, f"{path}[{index}]", unknown, preserve) for index, one in enumerate(value)]
-    if type(value) is float and value.is_integer() and abs(value) < 2**63:  # Go writes 1.0 as 1
-        return int(value)
     return value
 
 
@@ -39,6 +37,15 @@ def _pruned_object(value: Obj, schema: Obj, path: str, unknown: list[str], prese
         elif one is not None or inner is None or inner.get("nullable") or "default" in inner:
             out[name] = one if type(one) is str else pruned(one, inner or _ANYTHING, child(path, name), unknown)
     return out
+
+
+def as_written(value: Any) -> Any:
+    """Return a value as Go writes it: 1.0 as 1."""
+    if isinstance(value, dict):
+        return {name: one if type(one) is str else as_written(one) for name, one in value.items()}
+    if isinstance(value, list):
+        return [as_written(one) for one in value]
+    return int(value) if type(value) is float and value.is_integer() and abs(value) < 2**63 else value
 
 
 def defaulted(value: Any, schema: Obj) -> Any:

@@ -11,9 +11,20 @@ from typing import Any, NamedTuple
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.field import Errors, FieldError, duplicate, forbidden, invalid, required
+from kchaos.models.cel.evaluate import Scope
 from kchaos.models.cel.programs import Program, as_message, compiled, words_of
 from kchaos.models.cel.schemas import DYN, Shape, shape_of, typed
-from kchaos.models.cel.values import CALL_LIMIT, NO_OVERLOAD, NONE, REQUEST_LIMIT, CelError, Meter, Optional, TooCostly
+from kchaos.models.cel.values import (
+    CALL_LIMIT,
+    NO_OVERLOAD,
+    NONE,
+    OUT_OF_BUDGET,
+    REQUEST_LIMIT,
+    CelError,
+    Meter,
+    Optional,
+    TooCostly,
+)
 from kchaos.models.crd.structure import (
     NOTHING,
     RULES,
@@ -26,7 +37,8 @@ from kchaos.models.crd.structure import (
 )
 from kchaos.models.crd.values import NO_PATH
 
-_OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
+_TOO_COSTLY = "no further validation rules will be run due to call cost exceeds limit for rule"
+_MISMATCH = "call arguments did not match a supported operator, function or macro signature for rule"
 
 
 class Rule(NamedTuple):
@@ -40,6 +52,11 @@ class Rule(NamedTuple):
     def transition(self) -> bool:
         """Return whether it compares with the old value."""
         return "oldSelf" in self.test.reads
+
+    @property
+    def line(self) -> str:
+        """Return its source on one line."""
+        return " ".join(self.spec["rule"].split())
 
     @property
     def title(self) -> str:
@@ -96,8 +113,18 @@ class Verdict:
         """Check a value and its parts. ``kept``: it is part of a list that has not changed."""
         if value is None or self.budget < 0:
             return
-        for rule in rules.own():
-            self._rule(rule, rules.schema, value, old, path, kept)
+        if rules.own():
+            seen = {"self": _typed(value, rules.schema)}
+            if old is not NOTHING and old is not None and any(rule.transition for rule in rules.own()):
+                seen["oldSelf"] = _typed(old, rules.schema)
+            for rule in rules.own():
+                failure = self._broken(rule, rules.schema, seen, path)
+                if failure is None:
+                    continue
+                if self.ratchet and not rule.transition and (kept or unchanged(value, old, rules.schema)):
+                    self.warnings.append(failure.message())
+                else:
+                    self.errors.append(failure)
         if isinstance(value, dict):
             for name, one in value.items():
                 if inner := rules.properties.get(name, rules.elements):
@@ -108,37 +135,31 @@ class Verdict:
             for index, one in enumerate(value):
                 self.check(rules.elements, one, find(one), f"{path}[{index}]", kept)
 
-    def _rule(self, rule: Rule, schema: Obj, value: Any, old: Any, path: str, kept: bool) -> None:
-        has_old, optional = old is not NOTHING and old is not None, rule.spec.get("optionalOldSelf")
-        if self.budget < 0 or (rule.transition and not has_old and not optional):
-            return
-        if rule.test.function is None:
-            why = rule.test.unchecked or rule.test.error.partition("\n")[0]
-            self.warnings.append(f'the rule "{" ".join(rule.spec["rule"].split())}" was not checked: {why}')
-            return
-        scope = {"self": _typed(value, schema)}
-        if has_old or optional:
-            before = _typed(old, schema) if has_old else None
-            scope["oldSelf"] = before if not optional else Optional(before) if has_old else NONE
-        meter, problem, holds = Meter(), "", True
+    def _broken(self, rule: Rule, schema: Obj, scope: Scope, path: str) -> FieldError | None:
+        """Return the error of a rule that is false. If it cannot be evaluated, add an error or a warning instead."""
+        optional, meter = rule.spec.get("optionalOldSelf"), Meter()
+        if self.budget < 0 or (rule.transition and "oldSelf" not in scope and not optional):
+            return None
+        if rule.test.unchecked:
+            self.warnings.append(f'the rule "{rule.line}" was not checked: {rule.test.unchecked}')
+            return None
+        if optional:
+            scope = {**scope, "oldSelf": Optional(scope["oldSelf"]) if "oldSelf" in scope else NONE}
+        failure, problem = None, ""
         try:
-            holds = rule.test.run(scope, meter) is True
+            if rule.test.error:
+                problem = f"rule compile error: {rule.test.error}"
+            elif rule.test.run(scope, meter) is not True:
+                failure = _failure(rule, schema, path, as_message(rule.message, scope, meter))
         except TooCostly as error:
-            problem = f"'{error}': no further validation rules will be run due to call cost exceeds limit for rule"
-            self.budget = -1
+            problem, self.budget = f"'{error}': {_TOO_COSTLY}: {rule.title}", -1
         except CelError as error:
-            mismatch = f"'{error}': call arguments did not match a supported operator, function or macro signature for"
-            problem = f"{mismatch} rule" if str(error).startswith(NO_OVERLOAD) else f"{error} evaluating rule"
-        if not holds:
-            failure = _failure(rule, schema, path, as_message(rule.message, scope, meter))
-            if not rule.transition and self.ratchet and (kept or unchanged(value, old, schema)):
-                self.warnings.append(failure.message())
-            else:
-                self.errors.append(failure)
+            said = f"'{error}': {_MISMATCH}" if str(error) == NO_OVERLOAD else f"{error} evaluating rule"
+            problem = f"{said}: {rule.title}"
         self.budget -= CALL_LIMIT - meter.left
         if problem or self.budget < 0:
-            detail = f"{problem}: {rule.title}" if problem else _OUT_OF_BUDGET
-            self.errors.append(invalid(path or NO_PATH, schema.get("type", ""), detail))
+            self.errors.append(invalid(path or NO_PATH, schema.get("type", ""), problem or OUT_OF_BUDGET))
+        return failure
 
 
 def _typed(value: Any, schema: Obj) -> Any:

@@ -1,7 +1,7 @@
-"""Validates the schema of a CustomResourceDefinition: its keywords, its defaults and its rules.
+"""Validates the schema of a CustomResourceDefinition: its keywords and its defaults.
 
 Sources: k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/validation/validation.go,
-pkg/apiserver/schema/defaulting/validation.go. The cost of rules is bounded when they run, not estimated here.
+pkg/apiserver/schema/defaulting/validation.go.
 """
 
 from __future__ import annotations
@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from kchaos.models.api.tree import Obj
-from kchaos.models.api.validation.field import OMITTED, Errors, forbidden, invalid, joined, required, unsupported
-from kchaos.models.cel.schemas import shape_of
+from kchaos.models.api.validation.field import Errors, forbidden, invalid, joined, required, unsupported
 from kchaos.models.crd.embedded import check_embedded, decoded
-from kchaos.models.crd.internal import items_text, rule_text, schema_text
+from kchaos.models.crd.internal import items_text, schema_text
 from kchaos.models.crd.pruning import pruned
-from kchaos.models.crd.rules import Rules, Verdict, compile_rule
+from kchaos.models.crd.rule_checks import Costs, check_compiled, check_rule_fields
+from kchaos.models.crd.rules import Rules, Verdict
 from kchaos.models.crd.structural import check_type, structural_errors, unsupported_use
 from kchaos.models.crd.structure import (
     EMBEDDED,
@@ -28,26 +28,26 @@ from kchaos.models.crd.structure import (
     RESOURCE_FIELDS,
     RULES,
     alternatives,
-    field_path,
 )
 from kchaos.models.crd.values import check_value, shown
 
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _UNSUPPORTED = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
-_REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
 _BESIDE_STATUS = (
     "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern "
     "MaxItems MinItems UniqueItems MultipleOf Required Items Properties ExternalDocs Example XPreserveUnknownFields "
     "XValidations"
 )
-_NO_TYPE = "unable to convert structural schema to CEL declarations"
 _IF_STATUS = "at the root of the schema if the status subresource is enabled"
 
 
 class _Place(NamedTuple):
     """What holds for a part of a schema because of the parts around it."""
 
-    compile: bool
+    costs: Costs | None
+    """Collects the costs of rules; None if these are not compiled."""
+    times: int | None = 1
+    """How often it can occur in an object; None without a bound."""
     root: bool = False
     in_metadata: bool = False
     no_defaults: str = ""
@@ -67,8 +67,10 @@ def check_schema(errors: Errors, root: Obj, path: str, has_status: bool) -> None
     found = [] if unreadable else structural_errors(root, path)
     if not unreadable and not found:
         _defaults(found, {**root, EMBEDDED: True}, path, ())
-    own, compiling = _part(root, path, _Place(compile=not unreadable and not found, root=True))
+    costs = Costs()
+    own, compiling = _part(root, path, _Place(None if unreadable or found else costs, root=True))
     errors += found + own + compiling
+    costs.check_total(errors, path)
     if unreadable and len(errors) == before:
         errors.append(invalid(path, "", unreadable))
 
@@ -135,15 +137,21 @@ def _part(schema: Obj, path: str, place: _Place) -> tuple[Errors, Errors]:
     errors: Errors = []
     compiling: Errors = []
     _keywords(errors, schema, path, place)
-    for one, where, inner in _inner(schema, path, place._replace(root=False) if place.root else place, place.root):
+    if schema.get("type") == "array" or "additionalProperties" in schema:
+        most = schema.get("maxItems" if schema.get("type") == "array" else "maxProperties")
+        within = place._replace(times=None if most is None or place.times is None else max(most, 0) * place.times)
+    else:
+        within = place
+    for one, where, inner in _inner(schema, path, within._replace(root=False) if place.root else within, place.root):
         own, rules = _part(one, where, inner)
         errors += own
         compiling += rules
     _extensions(errors, schema, path)
     for index, rule in enumerate(schema.get(RULES, ())):
-        _rule_fields(errors, rule, schema, f"{path}.{RULES}[{index}]")
-    if RULES in schema and not errors and place.compile:
-        _compile(compiling, {**schema, EMBEDDED: True} if place.root else schema, path, place.no_old)
+        check_rule_fields(errors, rule, schema, f"{path}.{RULES}[{index}]")
+    if RULES in schema and not errors and place.costs is not None:
+        typed = {**schema, EMBEDDED: True} if place.root else schema
+        check_compiled(compiling, typed, path, place.no_old, place.costs, place.times)
     return errors, compiling
 
 
@@ -157,7 +165,7 @@ def _inner(schema: Obj, path: str, place: _Place, root: bool) -> Iterator[tuple[
             inner = place._replace(in_metadata=True, no_defaults=f"in top-level {name}" if root else place.no_defaults)
         yield one, f"{path}.properties[{name}]", inner
     for one, where in alternatives(schema, path):
-        yield one, where, place._replace(compile=False)
+        yield one, where, place._replace(costs=None)
     if "items" in schema:
         inner = place if schema.get(LIST_TYPE) == "map" else place._replace(no_old=place.no_old or path)
         if isinstance(schema["items"], dict):
@@ -247,57 +255,3 @@ def _list_keys(errors: Errors, schema: Obj, path: str) -> None:
             if name in seen:
                 errors.append(invalid(f"{path}.{LIST_KEYS}", keys, "must not contain duplicate entries"))
             seen.add(name)
-
-
-def _breaks(text: str) -> bool:
-    return "\n" in text or "\r" in text
-
-
-def _rule_fields(errors: Errors, rule: Obj, schema: Obj, path: str) -> None:
-    source, message, target = rule.get("rule", "").strip(), rule.get("message", ""), rule.get("fieldPath", "")
-    if not source:
-        errors.append(required(f"{path}.rule", "rule is not specified"))
-    elif message.isspace():
-        errors.append(invalid(f"{path}.message", message, "must be non-empty if specified"))
-    elif _breaks(message.strip()):
-        errors.append(invalid(f"{path}.message", message, "must not contain line breaks"))
-    elif _breaks(source) and not message:
-        errors.append(required(f"{path}.message", "message must be specified if rule contains line breaks"))
-    if rule.get("messageExpression", "").isspace():
-        errors.append(required(f"{path}.messageExpression", "messageExpression must be non-empty if specified"))
-    if rule.get("reason", _REASONS[0]) not in _REASONS:
-        errors.append(unsupported(f"{path}.reason", rule["reason"], _REASONS))
-    if target.isspace():
-        errors.append(invalid(f"{path}.fieldPath", target, "must be non-empty if specified"))
-    if _breaks(target):
-        errors.append(invalid(f"{path}.fieldPath", target, "must not contain line breaks"))
-    try:
-        field_path(target, schema)
-    except ValueError:
-        errors.append(invalid(f"{path}.fieldPath", target, "must be a valid path"))
-
-
-def _compile(errors: Errors, schema: Obj, path: str, no_old: str) -> None:
-    if shape_of(schema, ()) is None:
-        text = f"internal error: failed to construct type information for {RULES} rules: {_NO_TYPE}"
-        errors.append(invalid(f"{path}.{RULES}", OMITTED, text))
-        return
-    for index, spec in enumerate(schema[RULES]):
-        rule, where = compile_rule(spec, schema), f"{path}.{RULES}[{index}]"
-        if rule.test.unchecked:
-            continue
-        problem = f"compilation failed: {rule.test.error}" if rule.test.error else ""
-        if not problem and rule.test.result.name not in ("bool", "dyn"):
-            problem = "cel expression must evaluate to a bool"
-        if problem:
-            errors.append(invalid(f"{where}.rule", rule_text(spec), problem))
-        elif rule.message is not None and (rule.message.error or rule.message.result.name not in ("string", "dyn")):
-            why = f"compilation failed: {rule.message.error}" if rule.message.error else "must evaluate to a string"
-            errors.append(invalid(f"{where}.messageExpression", rule_text(spec), f"messageExpression {why}"))
-        if rule.transition and not problem:
-            if no_old:
-                text = f"oldSelf cannot be used on the uncorrelatable portion of the schema within {no_old}"
-                errors.append(invalid(f"{where}.rule", spec["rule"], text))
-        elif "optionalOldSelf" in spec:
-            text = "may not be set if oldSelf is not used in rule"
-            errors.append(invalid(f"{where}.optionalOldSelf", spec["optionalOldSelf"], text))

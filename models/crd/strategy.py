@@ -19,7 +19,7 @@ from kchaos.models.api.validation.metadata import check_metadata_update, check_o
 from kchaos.models.api.validation.names import dns_subdomain
 from kchaos.models.crd.embedded import check_embedded, decoded
 from kchaos.models.crd.kinds import holds, storage_version
-from kchaos.models.crd.pruning import defaulted, pruned
+from kchaos.models.crd.pruning import as_written, defaulted, pruned
 from kchaos.models.crd.rules import Rules, Verdict
 from kchaos.models.crd.structure import EMBEDDED, LIST_TYPE, NOTHING, all_schemas, schema_of
 from kchaos.models.crd.values import NO_PATH, check_value, list_errors
@@ -72,6 +72,8 @@ class CustomStrategy(Strategy):
     def decode(self, tree: Obj) -> tuple[Obj, list[str]]:
         """Return the object without its unknown fields, and their paths. Raises DecodeError."""
         metadata, unknown = decode_metadata(tree["metadata"]) if tree.get("metadata") is not None else ({}, [])
+        if tree.get("kind") != self.kind.resource.kind:  # validation will say so
+            return {**tree, "metadata": metadata}, unknown
         removed: list[str] = []
         obj = pruned(tree, self._roots[self.kind.api_version], "", removed)
         unknown = [*unknown, *sorted(removed)]
@@ -187,7 +189,7 @@ class CustomStrategy(Strategy):
 
     def to_stored(self, obj: Obj) -> Obj:
         """Return the object in the storage version, with that version's defaults. Raises ApiError."""
-        obj = self._converted(obj, self._stored_as)
+        obj = {**as_written(drop(self._converted(obj, self._stored_as), "metadata")), "metadata": obj["metadata"]}
         if self._stored_as == self.kind.api_version:
             return self.default(obj) if self.kind.resource.has_status else obj
         return {**defaulted(obj, self._roots[self._stored_as]), "metadata": obj["metadata"]}

@@ -47,7 +47,9 @@ _GO_FORMATS = {int: "int64", float: "float64"}
 
 
 def shown(value: Any) -> Any:
-    """Return a bad value for a FieldError, with its keys in Go's order."""
+    """Return a bad value for a FieldError, as Go prints it."""
+    if isinstance(value, float):
+        return Text(plain(value))
     return Text(marshal(value)) if isinstance(value, dict | list) else value
 
 
@@ -61,7 +63,7 @@ def check_value(errors: Errors, value: Any, schema: Obj, path: str = "", old: An
 
 
 def _broken(path: str, value: Any, rule: str) -> FieldError:
-    return invalid(path, value, f"{path} in body {rule}")
+    return invalid(path, shown(value), f"{path} in body {rule}")
 
 
 def _wrong_type(path: str, wanted: str, found: str) -> FieldError:
@@ -96,6 +98,8 @@ def _type(errors: Errors, value: Any, schema: Obj, path: str) -> None:
     wanted = "integer,string" if INT_OR_STRING in schema else schema.get("type")
     found = _TYPES.get(type(value), "null")
     if not wanted or found in wanted.split(",") or (found, wanted) == ("integer", "number"):
+        return
+    if isinstance(value, float) and "integer" in wanted and _is_whole(value):
         return
     form = schema.get("format", "")
     if value is None:
