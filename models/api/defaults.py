@@ -15,6 +15,7 @@ from kchaos.models.api.defaults_pod import (
     claim_spec,
     each,
     fill,
+    fill_nulls,
     in_spec,
     pod,
     template,
@@ -136,7 +137,9 @@ def _without_restart_rules(obj: Obj) -> Obj:
     """Drop the field behind the ContainerRestartRules gate, off in 1.34 (pkg/api/pod/util.go: dropDisabledFields)."""
 
     def change(spec: Obj) -> Obj:
-        return within(spec, "containers", lambda parts: each(parts, lambda one: without(one, "restartPolicy")))
+        if not any("restartPolicy" in one for one in spec.get("containers") or ()):
+            return spec
+        return {**spec, "containers": [without(one, "restartPolicy") for one in spec["containers"]]}
 
     return within_pod_spec(obj, change)
 
@@ -321,7 +324,7 @@ def _networkpolicy(spec: Obj) -> Obj:
 
 
 def _ingressclass(spec: Obj) -> Obj:
-    return within(spec, "parameters", lambda one: fill(one, {"scope": "Cluster"}))
+    return within(spec, "parameters", lambda one: fill_nulls(one, {"scope": "Cluster"}))
 
 
 def _endpointslice(obj: Obj) -> Obj:

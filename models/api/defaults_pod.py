@@ -16,7 +16,7 @@ from kchaos.models.api.tree import Obj
 
 _STEP = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
 _REFERENCE = re.compile(rf"(?:(?:[A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\])(?::[0-9]+)?/)?{_STEP}(?:/{_STEP})*(?::latest)?")
-_PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
+PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _RBD = {"pool": "rbd", "user": "admin", "keyring": "/etc/ceph/keyring"}
 _AZURE = {"cachingMode": "ReadWrite", "fsType": "ext4", "readOnly": False, "kind": "Shared"}
 _SCALEIO = {"storageMode": "ThinProvisioned", "fsType": "xfs"}
@@ -38,6 +38,12 @@ def fill(part: Obj, defaults: Obj) -> Obj:
         if key not in part:
             return {**defaults, **part}
     return part
+
+
+def fill_nulls(part: Obj, defaults: Obj) -> Obj:
+    """Return ``part`` with defaults for fields that are written as null when they are missing."""
+    missing = {key: one for key, one in defaults.items() if part.get(key) is None}
+    return {**part, **missing} if missing else part
 
 
 def each(parts: list[Obj], change: Callable[[Obj], Obj]) -> list[Obj]:
@@ -122,8 +128,6 @@ def _probe(probe: Obj) -> Obj:
     out = fill(probe, _PROBE)
     if "httpGet" in out:
         out = within(out, "httpGet", _http)
-    elif "grpc" in out:
-        out = within(out, "grpc", lambda grpc: fill(grpc, {"service": ""}))
     return out
 
 
@@ -153,7 +157,7 @@ def container(one: Obj) -> Obj:
         now = within(now, "ports", lambda ports: each(ports, _port))
     if "env" in now:
         now = within(now, "env", lambda env: each(env, _env))
-    for key in _PROBES:
+    for key in PROBES:
         if key in now:
             now = within(now, key, _probe)
     if "lifecycle" in now:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from kchaos.models.api.defaults_pod import each, fill, in_spec, within
+from kchaos.models.api.defaults_pod import each, fill, fill_nulls, in_spec, within
 from kchaos.models.api.tree import Obj
 
 _RBAC = "rbac.authorization.k8s.io"
@@ -45,6 +45,7 @@ def _admission_policy(spec: Obj) -> Obj:
 
 def _exact_count(request: Obj) -> Obj:
     out = fill(request, {"allocationMode": "ExactCount"})
+    out = within(out, "tolerations", lambda many: each(many, lambda one: fill(one, {"operator": "Equal"})))
     return fill(out, {"count": 1}) if out["allocationMode"] == "ExactCount" else out
 
 
@@ -63,7 +64,7 @@ def _priority_level(spec: Obj) -> Obj:
     def limited(one: Obj) -> Obj:
         queues = _unless_zero({"handSize": 8, "queues": 64, "queueLengthLimit": 50})
         one = within(one, "limitResponse", lambda response: within(response, "queuing", queues))
-        return fill(one, {"nominalConcurrencyShares": 30, "lendablePercent": 0})
+        return fill_nulls(one, {"nominalConcurrencyShares": 30, "lendablePercent": 0})
 
     spec = within(spec, "exempt", lambda one: fill(one, {"nominalConcurrencyShares": 0, "lendablePercent": 0}))
     return within(spec, "limited", limited)

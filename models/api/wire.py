@@ -7,7 +7,7 @@ always written; a struct that is no pointer is written even when empty; quantiti
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cache
+from functools import cache, lru_cache
 from typing import Any
 
 from kchaos.models.api.gotypes import members, struct_of
@@ -54,6 +54,7 @@ def _quantity(value: Any) -> Any:
         return value
 
 
+@lru_cache(maxsize=4096, typed=True)
 def _resource_quantity(value: Any) -> Any:
     """Round up to thousandths as SetDefaults_ResourceList does (pkg/apis/core/v1/defaults.go)."""
     try:
@@ -154,7 +155,7 @@ def _struct(struct: str, as_sent: bool = False) -> Handler:
         if field.type in _TIMES and name == "creationTimestamp":
             vanishes, rule = True, _DROP
         table[name] = (_handler(field.type, as_sent), rule)
-        if not vanishes and name not in ("apiVersion", "kind"):
+        if not vanishes:
             needed.append((name, field.type))
     zeros: dict[str, Any] = {}
 

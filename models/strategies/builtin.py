@@ -31,6 +31,7 @@ from kchaos.models.strategies.workloads import (
 )
 
 _SPEC = ("spec",)
+_LABELS = ("spec.template.metadata.labels",)
 _COUNTS = Rules(change=status.check_counts, update="kept change")
 _UPSERTED = Facts(create_on_update=True)
 _WEBHOOKS = Facts(counted=("webhooks",), needs_version=True)
@@ -65,22 +66,28 @@ _FACTS: dict[str, Facts] = {
         returns_deleted=True,
     ),
     "PodTemplate": Facts(counted=("template",), returns_deleted=True),
-    "ReplicationController": Facts(status=_COUNTS, counted=_SPEC, selectable=("status.replicas",)),
+    "ReplicationController": Facts(status=_COUNTS, counted=_SPEC, selectable=("status.replicas",), shown_empty=_LABELS),
     "Deployment": Facts(
         status=_COUNTS,
         counted=("spec", "metadata.annotations"),
         kept_by_status=("labels",),
         disabled=("status.terminatingReplicas",),
+        shown_empty=_LABELS,
     ),
-    "ReplicaSet": Facts(status=_COUNTS, counted=_SPEC, disabled=("status.terminatingReplicas",)),
+    "ReplicaSet": Facts(status=_COUNTS, counted=_SPEC, disabled=("status.terminatingReplicas",), shown_empty=_LABELS),
     "StatefulSet": Facts(
         status=_COUNTS,
         counted=_SPEC,
         disabled=("spec.updateStrategy.rollingUpdate.maxUnavailable",),
         warn=statefulset_warnings,
+        shown_empty=_LABELS,
     ),
-    "DaemonSet": Facts(status=_COUNTS, counted=_SPEC),
-    "Job": Facts(status=Rules(change=check_job_status, update="kept change"), counted=_SPEC),
+    "DaemonSet": Facts(status=_COUNTS, counted=_SPEC, shown_empty=_LABELS),
+    "Job": Facts(
+        status=Rules(change=check_job_status, update="kept change"),
+        counted=_SPEC,
+        shown_empty=("spec.template.spec.containers",),
+    ),
     "CronJob": Facts(Rules(check_zoned_cronjob, update=SPEC_ONLY), Rules(update=""), counted=_SPEC),
     "HorizontalPodAutoscaler": _AUTOSCALER,
     "PodDisruptionBudget": Facts(
@@ -121,7 +128,12 @@ _FACTS: dict[str, Facts] = {
         disabled=("endpoints.*.deprecatedTopology",),
         warn=warnings.slice_warnings,
     ),
-    "Ingress": Facts(status=_status(status.check_balancer_status), counted=_SPEC, warn=warnings.ingress_warnings),
+    "Ingress": Facts(
+        status=_status(status.check_balancer_status),
+        counted=_SPEC,
+        warn=warnings.ingress_warnings,
+        shown_empty=("spec.rules",),
+    ),
     "IngressClass": Facts(counted=_SPEC),
     "NetworkPolicy": Facts(counted=_SPEC, warn=warnings.network_policy_warnings),
     "IPAddress": Facts(Rules(infrastructure.check_address, infrastructure.check_address_update, AS_NEW_FIRST)),
@@ -130,9 +142,12 @@ _FACTS: dict[str, Facts] = {
         kept_by_status=USER_METADATA,
     ),
     # storage
-    "PersistentVolume": Facts(warn=warnings.volume_warnings, returns_deleted=True),
+    "PersistentVolume": Facts(warn=warnings.volume_warnings, returns_deleted=True, shown_empty=("spec.capacity",)),
     "PersistentVolumeClaim": Facts(
-        status=_status(status.check_claim_status), warn=warnings.claim_warnings, returns_deleted=True
+        status=_status(status.check_claim_status),
+        warn=warnings.claim_warnings,
+        returns_deleted=True,
+        shown_empty=("spec.accessModes",),
     ),
     "StorageClass": Facts(warn=warnings.class_warnings, returns_deleted=True),
     "VolumeAttributesClass": Facts(
@@ -228,7 +243,6 @@ _CLASSES: dict[str, type[BuiltinStrategy]] = {
     "Event": EventStrategy,
     "CertificateSigningRequest": SigningRequestStrategy,
     **dict.fromkeys(("ConfigMap", "Secret", "Lease"), special.FlatStrategy),
-    "Ingress": special.IngressStrategy,
     "Namespace": special.NamespaceStrategy,
     "Node": special.KeptStatusStrategy,
     "ServiceCIDR": special.ServiceRangeStrategy,

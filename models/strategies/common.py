@@ -37,6 +37,8 @@ class Facts:
     """The metadata that a write to its status cannot change."""
     disabled: tuple[str, ...] = ()
     """Fields behind feature gates that are off, as dotted paths. ``*`` stands for all items or values."""
+    shown_empty: tuple[str, ...] = ()
+    """Lists and maps that errors show, so that it matters whether they were sent empty or not at all."""
     warn: Callable[[Obj, Obj | None], list[str]] | None = None
     selectable: tuple[str, ...] = ()
     """The fields that selectors may test, as dotted paths."""
@@ -81,6 +83,7 @@ class BuiltinStrategy(Strategy):
         self._has_status = "status" in kind.subresources
         self._rules = facts.rules or RULES.get(kind.resource.kind, Rules())
         self._disabled = [path.split(".") for path in facts.disabled]
+        self._shown_empty = [path.split(".") for path in facts.shown_empty]
         self._selectable = {path: path.split(".") for path in facts.selectable}
 
     @cached_property
@@ -95,7 +98,13 @@ class BuiltinStrategy(Strategy):
 
     def default(self, obj: Obj) -> Obj:
         """Return a decoded object with its defaults, in the form that the server writes."""
-        return with_defaults(self._typed(obj), self.keeps_empty_lists)
+        return self._as_sent(with_defaults(self._typed(obj), self.keeps_empty_lists), obj)
+
+    def _as_sent(self, obj: Obj, sent: Obj) -> Obj:
+        for path in self._shown_empty:
+            if (empty := get(sent, *path)) in ([], {}):
+                obj = put(obj, empty, *path)
+        return obj
 
     def enabled_fields(self, obj: Obj) -> Obj:
         """Return an object without the fields whose feature gates are off."""
@@ -122,9 +131,12 @@ class BuiltinStrategy(Strategy):
             if self.facts.kept_by_status:
                 new = with_old_metadata(new, old, self.facts.kept_by_status)
             return self.enabled_fields(with_members(new, old, "spec"))
-        new = self.enabled_fields(with_members(new, old, "status") if self._has_status else new)
+        out = normalise(new) if self.keeps_empty_lists else new  # or empty lists would count as changes
+        out = self.enabled_fields(with_members(out, old, "status") if self._has_status else out)
         counted = (path.split(".") for path in self.facts.counted or ())
-        return next_generation(new) if any(get(new, *path) != get(old, *path) for path in counted) else new
+        if any(get(out, *path) != get(old, *path) for path in counted):
+            out = next_generation(out)
+        return self._as_sent(out, new)
 
     def validate_create(self, obj: Obj) -> Errors:
         """Return the errors of a new object, those of its metadata included."""

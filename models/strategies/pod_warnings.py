@@ -58,23 +58,30 @@ def _placement(spec: Obj, path: str) -> Iterator[str]:
             yield f"{where}.labelSelector: {_MATCHES_NOTHING}"
 
 
-def _files(key: str, source: Obj) -> tuple[str, list[str]]:
-    """Return what a source of files is called, and their paths."""
-    if key == "serviceAccountToken":
-        return "ServiceAccountToken", [source["path"]]
+def _paths(source: Obj) -> list[str]:
+    """Return the paths of the files that a source makes."""
+    return [one["path"] for one in source.get("items", [source] if "path" in source else ())]
+
+
+def _label(key: str, source: Obj) -> str:
     name = quote(source.get("name") or source.get("secretName", ""))
-    label = {"configMap": f"ConfigMap {name}", "secret": f"Secret {name}"}.get(key, "DownwardAPI")
-    return label, [item["path"] for item in source.get("items") or ()]
+    return key[0].upper() + key[1:] + (f" {name}" if key in ("configMap", "secret") else "")
 
 
 def _overlaps(volume: Obj, key: str) -> Iterator[str]:
-    name, projected = quote(volume["name"]), key == "projected"
+    projected = key == "projected"
+    sources = volume[key].get("sources") or () if projected else [{key: volume[key]}]
+    files = [path for source in sources for part in source.values() for path in _paths(part)]
+    if all(sources) and len(set(files)) == len(files) and "/" not in "".join(files):
+        return
+    name = quote(volume["name"])
     earlier: list[tuple[str, str]] = []
-    for source in volume[key].get("sources") or () if projected else [{key: volume[key]}]:
+    for source in sources:
         if not source:
             yield f"volume {name} (Projected) has no sources provided"
-        for label, paths in map(_files, source, source.values()):
-            for path in paths:
+        for sort, part in source.items():
+            label = _label(sort, part)
+            for path in _paths(part):
                 folder, tail = path.rstrip("/") + "/", f" ({label})" if projected else ""
                 for other, other_tail in earlier:
                     if folder.startswith(other) or other.startswith(folder):
@@ -199,7 +206,7 @@ def pod_warnings(pod: Obj, prefix: str = "") -> list[str]:
         out += _profiles(one, spec, notes, prefix) if notes else ()
         out += _container(one, where)
         ports += [(port, f"{where}.ports[{index}]") for index, port in enumerate(one.get("ports") or ())]
-    out += _ports(ports) if ports else ()
+    out += _ports(ports) if len(ports) > 1 or (ports and "hostIP" in ports[0][0]) else ()
     if spec.get("terminationGracePeriodSeconds", 0) < 0:
         out.append(
             f"{path}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1"

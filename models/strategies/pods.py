@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 
-from kchaos.models.api.defaults_pod import each, fill, with_members, within, without
+from kchaos.models.api.defaults_pod import PROBES, each, fill, with_members, within, without
 from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.qos import qos_class
 from kchaos.models.api.times import stamp
@@ -14,7 +14,7 @@ from kchaos.models.api.validation.contexts import APPARMOR_KEY, annotated_profil
 from kchaos.models.api.validation.field import Errors
 from kchaos.models.api.validation.objects import Rules, validate_update_in_full
 from kchaos.models.api.validation.pod_subresources import STATUS_LISTS, check_ephemeral_update, check_resize
-from kchaos.models.strategies.common import BuiltinStrategy, dropped, with_old_metadata
+from kchaos.models.strategies.common import BuiltinStrategy, Path, dropped, with_old_metadata
 from kchaos.models.strategies.pod_warnings import name_warnings, pod_warnings
 
 _CONTAINER_LISTS = ("containers", "initContainers", "ephemeralContainers")
@@ -38,6 +38,10 @@ def _enabled_in_container(one: Obj, images: Collection[str], is_init: bool) -> O
         one = dropped(one, ("env", "*", "valueFrom", "fileKeyRef"))
     if "stopSignal" in one.get("lifecycle", ()):
         one = drop(one, "lifecycle", "stopSignal") if len(one["lifecycle"]) > 1 else without(one, "lifecycle")
+    for key in PROBES:
+        # A default that the simulation lacks: it would change the hashes of templates, and so the digests of runs.
+        if key in one and "grpc" in one[key] and one[key]["grpc"].get("service") is None:
+            one = put(one, "", key, "grpc", "service")
     return _only(one, "volumeMounts", lambda mount: mount["name"] not in images) if images else one
 
 
@@ -209,6 +213,10 @@ class PodStrategy(BuiltinStrategy):
     def warnings(self, new: Obj, old: Obj | None) -> list[str]:
         """Return the warnings about a new pod."""
         return [] if old is not None else name_warnings(new, "the Pod's hostname") + pod_warnings(new)
+
+    def reset_fields(self, subresource: str) -> tuple[Path, ...]:
+        """Return the paths that a write to this subresource does not come to own."""
+        return () if subresource in _SUBRESOURCES else super().reset_fields(subresource)
 
     def selectable_fields(self, obj: Obj) -> Mapping[str, str]:
         """Return what selectors may test. They may name the list of addresses, which is always empty for them."""

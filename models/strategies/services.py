@@ -70,7 +70,9 @@ class ServiceStrategy(BuiltinStrategy):
 
 
 def _allocates_ports(spec: Obj) -> bool:
-    return spec["type"] == "NodePort" or (spec["type"] == "LoadBalancer" and spec["allocateLoadBalancerNodePorts"])
+    return spec["type"] == "NodePort" or (
+        spec["type"] == "LoadBalancer" and bool(spec["allocateLoadBalancerNodePorts"])
+    )
 
 
 def _with_allocated(spec: Obj, before: Obj) -> Obj:
@@ -263,6 +265,9 @@ class ServiceAllocator:
         blocks = (block for block in (SERVICE_NETWORK, *added) if block is not None)
         if not any(address in block and address not in (block[0], block[-1]) for block in blocks):
             why = "the provided network does not match the current range"
+            if dry_run:
+                valid = f"The range of valid IPs is {SERVICE_NETWORK}"
+                why = f"the provided IP ({address}) is not in the valid range. {valid}"
         elif str(address) in self._addresses and not dry_run:
             why = "provided IP is already allocated"
         else:

@@ -108,19 +108,17 @@ class LimitRangeStrategy(BuiltinStrategy):
 
 
 class FlatStrategy(BuiltinStrategy):
-    """Kinds without lists outside their metadata."""
+    """ConfigMaps, Secrets and Leases, which have no lists outside their metadata."""
 
     keeps_empty_lists = False
 
-
-class IngressStrategy(BuiltinStrategy):
-    """Ingresses."""
-
     def default(self, obj: Obj) -> Obj:
-        """Return a decoded Ingress. An empty list of rules stays if it is an error, whose message shows it."""
-        out = super().default(obj)
-        is_wrong = get(obj, "spec", "rules") == [] and "defaultBackend" not in out["spec"]
-        return put(out, [], "spec", "rules") if is_wrong else out
+        """Return a decoded object with its defaults. Bytes that were sent as null are empty."""
+        obj = super().default(obj)
+        for key in ("data", "binaryData"):
+            if key in obj and None in obj[key].values():
+                obj = {**obj, key: {name: text or "" for name, text in obj[key].items()}}
+        return obj
 
 
 class DriverStrategy(BuiltinStrategy):

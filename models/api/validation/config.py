@@ -9,6 +9,7 @@ import json
 from base64 import b64decode
 from typing import Any
 
+from kchaos.models.api.gotext import marshal
 from kchaos.models.api.quantity import compare, exact
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.addresses import legacy_cidr, one_per_family
@@ -25,7 +26,6 @@ from kchaos.models.api.validation.field import (
     Text,
     duplicate,
     forbidden,
-    go_json,
     invalid,
     required,
     too_long,
@@ -295,6 +295,8 @@ def check_node(errors: Errors, obj: Obj) -> None:
     spec = obj.get("spec") or {}
     check_taints(errors, spec.get("taints") or [], "metadata.taints")
     _node_resources(errors, obj)
+    if (swap := get(obj, "status", "nodeInfo", "swap", "capacity", default=1)) <= 0:
+        errors.append(invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero"))
     blocks = spec.get("podCIDRs") or []
     for index, text in enumerate(blocks):
         legacy_cidr(errors, text, f"spec.podCIDRs[{index}]")
@@ -408,4 +410,4 @@ def check_revision_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Validate a changed ControllerRevision, whose data is immutable."""
     not_negative(errors, "revision", new.get("revision"))
     if new.get("data") != old.get("data"):
-        errors.append(invalid("data", Text(go_json(new.get("data"))), IMMUTABLE))
+        errors.append(invalid("data", Text(marshal(new.get("data"))), IMMUTABLE))

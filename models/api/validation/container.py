@@ -294,9 +294,9 @@ def _claims(errors: Errors, used: list[Obj], path: str, claims: dict[str, None])
 
 def resource_value(errors: Errors, name: str, amount: Any, path: str) -> None:
     """Add an error if an amount is negative, or fractional for an integer-only resource."""
-    if str(amount).startswith("-"):
+    if str(amount)[:1] == "-":
         check_quantity(errors, amount, path)
-    if (name in COUNTED or _extended(name)) and milli(amount) % 1000:
+    if (name in COUNTED or ("/" in name and _extended(name))) and milli(amount) % 1000:
         errors.append(invalid(path, str(amount), "must be an integer"))
 
 
@@ -313,6 +313,10 @@ def check_resources(
     has_pages = False
     for side, amounts in (("limits", limits), ("requests", requests)):
         for name, amount in amounts.items():
+            if name in ("cpu", "memory") and milli(amount) > 0:  # by far the commonest, and quickly told
+                if side == "requests" and name in limits and milli(amount) > milli(limits[name]):
+                    _request_fits(errors, name, amount, limits[name], path)
+                continue
             where, pages = f"{path}.{side}[{name}]", name.startswith("hugepages-")
             if not pod_level:
                 container_resource(errors, name, where)

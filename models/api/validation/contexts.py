@@ -182,6 +182,14 @@ def check_pod_context(errors: Errors, spec: Obj, path: str) -> None:
 
 def check_host_processes(errors: Errors, spec: Obj, path: str) -> None:
     """Validate a pod that may have Windows host processes."""
+    owners = (
+        spec,
+        *(spec.get("containers") or ()),
+        *spec.get("initContainers", ()),
+        *spec.get("ephemeralContainers", ()),
+    )
+    if not any("windowsOptions" in one.get("securityContext", ()) for one in owners):
+        return
     of_pod, flags = get(spec, "securityContext", "windowsOptions", "hostProcess"), []
     for one, where in each_container(spec, path):
         own = get(one, "securityContext", "windowsOptions", "hostProcess")

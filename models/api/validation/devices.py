@@ -16,8 +16,10 @@ from kchaos.models.api.validation.names import (
     dns_label,
     dns_subdomain,
     driver_name,
+    label_value,
     not_repeated,
     one_of,
+    qualified_name,
     regex_error,
     required_one_of,
     required_text,
@@ -81,6 +83,16 @@ def check_device_class(errors: Errors, obj: Obj) -> None:
     _items(errors, obj["spec"], "spec", "config", 32, _configuration)
 
 
+def _toleration(errors: Errors, one: Obj, path: str) -> None:
+    check_text(errors, f"{path}.key", one.get("key"), qualified_name)
+    one_of(errors, f"{path}.operator", one["operator"], ("Equal", "Exists"))
+    if one["operator"] == "Equal":
+        check_text(errors, f"{path}.value", one.get("value"), label_value)
+    elif one["operator"] == "Exists" and "value" in one:
+        errors.append(invalid(f"{path}.value", one["value"], "must be empty for operator `Exists`"))
+    one_of(errors, f"{path}.effect", one.get("effect"), ("NoExecute", "NoSchedule"))
+
+
 def _wanted(errors: Errors, request: Obj, path: str) -> None:
     if "name" in request:
         check_text(errors, f"{path}.name", request["name"], dns_label)
@@ -92,6 +104,8 @@ def _wanted(errors: Errors, request: Obj, path: str) -> None:
         errors.append(invalid(f"{path}.count", count, "must not be specified when allocationMode is 'All'"))
     if mode == "ExactCount" and count <= 0:
         errors.append(invalid(f"{path}.count", count, "must be greater than zero"))
+    for index, one in enumerate(request.get("tolerations") or ()):
+        _toleration(errors, one, f"{path}.tolerations[{index}]")
 
 
 def _request(errors: Errors, request: Obj, path: str) -> None:

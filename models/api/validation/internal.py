@@ -24,8 +24,10 @@ _VOLUME = """HostPath EmptyDir GCEPersistentDisk AWSElasticBlockStore GitRepo Se
 _PERSISTENT = """GCEPersistentDisk AWSElasticBlockStore HostPath Glusterfs NFS RBD Quobyte ISCSI FlexVolume Cinder
     CephFS FC Flocker AzureFile VsphereVolume AzureDisk PhotonPersistentDisk PortworxVolume ScaleIO Local StorageOS
     CSI"""
+_CONTEXT = """HostNetwork HostPID HostIPC ShareProcessNamespace HostUsers SELinuxOptions WindowsOptions RunAsUser
+    RunAsGroup RunAsNonRoot SupplementalGroups SupplementalGroupsPolicy FSGroup FSGroupChangePolicy Sysctls
+    SeccompProfile AppArmorProfile SELinuxChangePolicy"""
 _ORDERS = {"core/v1.PodSpec": _POD_SPEC, "core/v1.VolumeSource": _VOLUME, "core/v1.PersistentVolumeSource": _PERSISTENT}
-_IN_CONTEXT = ("HostNetwork", "HostPID", "HostIPC", "ShareProcessNamespace", "HostUsers")
 _NEVER_NULL = ("Partition",)
 
 
@@ -42,7 +44,7 @@ def _struct(struct: str, value: Obj) -> Obj:
             out[field.go] = _tree(field.type.lstrip("*") if field.go in _NEVER_NULL else field.type, member)
     if struct == "core/v1.PodSpec":
         context = out["SecurityContext"] or _struct("core/v1.PodSecurityContext", {})
-        out["SecurityContext"] = {**{name: out[name] for name in _IN_CONTEXT}, **context}
+        out["SecurityContext"] = {name: context[name] if name in context else out[name] for name in _CONTEXT.split()}
     return {name: out[name] for name in _ORDERS[struct].split()} if struct in _ORDERS else out
 
 

@@ -238,10 +238,11 @@ def members_not_negative(errors: Errors, part: Obj, path: str, *names: str) -> N
 
 def check_labels(errors: Errors, labels: Obj | None, path: str) -> None:
     """Validate a map of labels (ValidateLabels)."""
-    for key, value in (labels or {}).items():
-        each_message(errors, path, key, qualified_name(key))
-        if value:
-            each_message(errors, path, value, label_value(value))
+    for key, value in labels.items() if labels else ():
+        if messages := qualified_name(key):
+            each_message(errors, path, key, messages)
+        if value and (messages := label_value(value)):
+            each_message(errors, path, value, messages)
 
 
 def check_annotations(errors: Errors, annotations: Obj | None, path: str) -> None:
@@ -250,7 +251,8 @@ def check_annotations(errors: Errors, annotations: Obj | None, path: str) -> Non
         return
     size = 0
     for key, value in annotations.items():
-        each_message(errors, path, key, qualified_name(key.lower()))
+        if messages := qualified_name(key.lower()):
+            each_message(errors, path, key, messages)
         size += len(key.encode()) + len(value.encode())
     if size > 256 * 1024:
         errors.append(too_long(path, 256 * 1024))
@@ -303,15 +305,17 @@ def check_text(errors: Errors, path: str, text: str | None, check: Check) -> Non
 
 def required_text(errors: Errors, path: str, text: str | None, check: Check, detail: str = "") -> None:
     """Add the errors of a string that must not be empty."""
-    if text:
-        each_message(errors, path, text, check(text))
-    else:
+    if not text:
         errors.append(required(path, detail))
+    elif messages := check(text):
+        each_message(errors, path, text, messages)
 
 
 def required_members(errors: Errors, part: Obj, path: str, *names: str) -> None:
     """Add an error for each of the named members that is missing or empty."""
-    errors.extend(required(f"{path}.{name}") for name in names if not part.get(name))
+    for name in names:
+        if not part.get(name):
+            errors.append(required(f"{path}.{name}"))
 
 
 def one_of(errors: Errors, path: str, value: Any, allowed: tuple[str, ...]) -> None:

@@ -158,7 +158,7 @@ def check_ingressclass(errors: Errors, obj: Obj) -> None:
 
 def check_ingressclass_update(errors: Errors, new: Obj, old: Obj) -> None:
     """Add an error if the controller has changed."""
-    now, was = (new.get("spec") or {}).get("controller"), (old.get("spec") or {}).get("controller")
+    now, was = (new.get("spec") or {}).get("controller", ""), (old.get("spec") or {}).get("controller", "")
     unchanged(errors, now, was, "spec.controller")
 
 

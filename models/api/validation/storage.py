@@ -199,6 +199,8 @@ def check_volume(errors: Errors, obj: Obj) -> None:
             check_node_selector(errors, affinity["required"], "spec.nodeAffinity.required")
     if iscsi_too_long(spec.get("iscsi"), get(obj, "metadata", "name", default="")):
         errors.append(invalid("spec.iscsi.targetportal", spec["iscsi"].get("targetPortal", ""), ISCSI_TOO_LONG))
+    if "flexVolume" in sources and next(iter(sources)) != "flexVolume":  # the server lets it stand beside another
+        PERSISTENT_SOURCES["flexVolume"](errors, sources.pop("flexVolume"), "spec.flexVolume")
     check_one_source(errors, spec, "spec", sources, PERSISTENT_SOURCES)
     if next(iter(sources), "") == "local" and affinity is None:
         errors.append(required("spec.nodeAffinity", "Local volume requires node affinity"))

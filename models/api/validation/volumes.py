@@ -51,7 +51,8 @@ CONTAINER_RESOURCES = (
 
 def non_reserved_path(errors: Errors, path: str, text: str) -> None:
     """Add an error unless ``text`` is a relative path that does not begin with two dots."""
-    descending_path(errors, path, text)
+    if ".." in text or text[:1] == "/":
+        descending_path(errors, path, text)
     if text.startswith("..") and not text.startswith("../"):
         errors.append(invalid(path, text, "must not start with '..'"))
 
@@ -102,6 +103,8 @@ def field_selector(errors: Errors, ref: Obj, path: str, allowed: tuple[str, ...]
         text = f"error converting fieldPath: unsupported pod version: {ref['apiVersion']}"
         errors.append(invalid(f"{path}.fieldPath", label, text))
         return
+    if label in allowed:
+        return
     head, bracket, rest = label.partition("['")
     if bracket and rest.endswith("']"):
         key = rest[:-2]
@@ -127,7 +130,7 @@ def field_selector(errors: Errors, ref: Obj, path: str, allowed: tuple[str, ...]
     if label not in known:
         text = f"error converting fieldPath: field label not supported: {label}"
         errors.append(invalid(f"{path}.fieldPath", label, text))
-    elif label.replace("spec.host", "spec.nodeName") not in allowed:
+    elif label != "spec.host" or "spec.nodeName" not in allowed:
         errors.append(unsupported(f"{path}.fieldPath", label, sorted(allowed)))
 
 
@@ -180,9 +183,9 @@ def _downward(errors: Errors, source: Obj, path: str) -> None:
 
 def _projection(errors: Errors, source: Obj, path: str, index: int, taken: set[str]) -> None:
     for key in ("secret", "configMap", "downwardAPI"):
-        part, where = source.get(key), f"{path}.sources[{index}].{key}"
-        if part is None:
+        if key not in source:
             continue
+        part, where = source[key], f"{path}.sources[{index}].{key}"
         if key != "downwardAPI":
             required_members(errors, part, where, "name")
         for position, item in enumerate(part.get("items") or ()):
@@ -287,7 +290,7 @@ def check_volumes(errors: Errors, volumes: list[Obj], path: str, pod_name: str) 
     for index, volume in enumerate(volumes):
         where, before, name = f"{path}[{index}]", len(errors), volume.get("name", "")
         check_one_source(errors, volume, where, SOURCES if len(volume) > 2 else volume, _CHECKS)
-        if iscsi_too_long(volume.get("iscsi"), name):
+        if "iscsi" in volume and iscsi_too_long(volume["iscsi"], name):
             errors.append(invalid(f"{where}.name", name, ISCSI_TOO_LONG))
         if name and made and "ephemeral" in volume and len(volume) == 2:
             claim = f"{pod_name}-{name}"
