@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kchaos.models.admission.attempt import Attempt
-from kchaos.models.api.errors import ApiError
 from kchaos.models.api.hash import rand_suffix
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.security.node import references
@@ -28,11 +27,6 @@ _PROJECTED = {
     "defaultMode": 420,
 }
 _LABELS = {"initContainers": "init container", "containers": "container", "ephemeralContainers": "ephemeral container"}
-
-
-def awaits_default_account(error: ApiError) -> bool:
-    """Return whether a pod was refused only because the account ``default`` of a new namespace is not there yet."""
-    return error.code == 403 and error.message.endswith('/default: serviceaccount "default" not found')
 
 
 def _account(attempt: Attempt, pod: Obj, name: str) -> Obj:

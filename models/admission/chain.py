@@ -14,6 +14,7 @@ from kchaos.models.admission import accounts, certificates, classes, quotas, sch
 from kchaos.models.admission.attempt import Attempt, Mutator, Validator
 from kchaos.models.api.errors import ApiError, forbidden, not_found
 from kchaos.models.api.request import Request
+from kchaos.models.api.selectors import compile_selector
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver import admission
 from kchaos.models.apiserver.quota import charged_resources
@@ -153,6 +154,11 @@ def _plan(table: str, subresource: str, operation: str, namespaced: bool) -> _Pl
 
 def _conditions(attempt: Attempt) -> Conditions:
     def hold(hook: Obj, obj: Obj) -> bool:
+        selects = compile_selector(hook.get("objectSelector") or {})
+        if not any(selects(get(one, "metadata", "labels", default={})) for one in (obj, attempt.old or obj)):
+            return False
+        if not hook.get("matchConditions"):
+            return True
         from kchaos.models.admission.policies import match_conditions_hold  # CEL is slow to import
 
         new = obj if attempt.operation in (CREATE, UPDATE) else None

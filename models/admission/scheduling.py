@@ -6,6 +6,7 @@ Sources: plugin/pkg/admission/{priority,runtimeclass,nodetaint}/admission.go, pk
 from __future__ import annotations
 
 from kchaos.models.admission.attempt import Attempt
+from kchaos.models.api.errors import plain_error
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.apiserver import admission
@@ -83,6 +84,8 @@ def with_runtime_class(attempt: Attempt, pod: Obj) -> Obj:
     name = pod["spec"].get("runtimeClassName")
     if name is None:
         return pod
+    if not name:
+        raise plain_error("resource name may not be empty")
     found = attempt.store.get("runtimeclasses", name)
     if found is None:
         raise attempt.refusal(pod, f'pod rejected: RuntimeClass "{name}" not found')

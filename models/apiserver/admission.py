@@ -20,6 +20,10 @@ from kchaos.models.security import limitranger, noderestriction, podsecurity
 IMMORTAL = ("default", "kube-system", "kube-public", "kube-node-lease")
 SYSTEM_PRIORITIES = {"system-cluster-critical": 2_000_000_000, "system-node-critical": 2_000_001_000}
 _DEFAULT_STORAGE = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
+_TOLERATIONS: tuple[Obj, ...] = tuple(
+    {"key": f"node.kubernetes.io/{name}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
+    for name in ("not-ready", "unreachable")
+)
 
 Plugin = Callable[[StoreView, Request, Resource, Obj], Obj]
 
@@ -99,12 +103,11 @@ def default_tolerations(store: StoreView, request: Request, resource: Resource, 
     """Tolerate not-ready and unreachable for 300 s (plugin/pkg/admission/defaulttolerationseconds)."""
     if resource.plural != "pods":
         return obj
-    tolerations = list(obj["spec"].get("tolerations") or ())
-    before = len(tolerations)
-    for key in ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"):
-        if not _tolerates(tolerations, key):
-            tolerations.append({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300})
-    return put(obj, tolerations, "spec", "tolerations") if len(tolerations) > before else obj
+    own = obj["spec"].get("tolerations")
+    if not own:
+        return {**obj, "spec": {**obj["spec"], "tolerations": list(_TOLERATIONS)}}
+    missing = [one for one in _TOLERATIONS if not _tolerates(own, one["key"])]
+    return put(obj, [*own, *missing], "spec", "tolerations") if missing else obj
 
 
 def default_storage_class(store: StoreView, request: Request, resource: Resource, obj: Obj) -> Obj:

@@ -10,14 +10,19 @@ from __future__ import annotations
 import binascii
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
+from typing import TYPE_CHECKING
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.request import Identity
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj
-from kchaos.models.security.jwt import Signer
+from kchaos.models.api.validation.names import dns_label, dns_subdomain
 from kchaos.models.security.rbac import SERVICE_ACCOUNT, Tables
 from kchaos.models.security.rules import quoted
+
+if TYPE_CHECKING:
+    from kchaos.models.security.jwt import Signer
 
 AUTHENTICATED, UNAUTHENTICATED = "system:authenticated", "system:unauthenticated"
 ANONYMOUS = Identity("system:anonymous", (UNAUTHENTICATED,), "anonymous")
@@ -29,6 +34,7 @@ LEEWAY_S = 60.0
 CLUSTER_CA = "kubernetes"
 BOOTSTRAP_GROUP = "system:bootstrappers"
 _EXTRA_PREFIX = "authentication.kubernetes.io/"
+_CLIENT_USAGES = frozenset({"client auth", "any"})
 Extra = tuple[tuple[str, tuple[str, ...]], ...]
 
 
@@ -81,6 +87,7 @@ class Unauthorized(ApiError):
         self.why = why
 
 
+@lru_cache(maxsize=1024)
 def with_groups(identity: Identity) -> Identity:
     """Return the identity with system:authenticated added (authentication/group/authenticated_group_adder.go)."""
     if AUTHENTICATED in identity.groups or UNAUTHENTICATED in identity.groups:
@@ -93,7 +100,13 @@ def service_account_groups(user: str) -> tuple[str, ...]:
     if not user.startswith(SERVICE_ACCOUNT):
         return ()
     space, _, name = user.removeprefix(SERVICE_ACCOUNT).partition(":")
-    return ("system:serviceaccounts", f"system:serviceaccounts:{space}") if space and name and ":" not in name else ()
+    valid = not dns_label(space) and not dns_subdomain(name)
+    return ("system:serviceaccounts", f"system:serviceaccounts:{space}") if valid else ()
+
+
+@lru_cache(maxsize=1024)
+def _of_subject(user: str, groups: tuple[str, ...]) -> Identity:
+    return with_groups(Identity(user, groups, user))
 
 
 def of_certificate(certificate: Certificate, now_s: float, authorities: Sequence[str] = (CLUSTER_CA,)) -> Identity:
@@ -102,10 +115,9 @@ def of_certificate(certificate: Certificate, now_s: float, authorities: Sequence
     Raises 401 if its validity period, usage or authority is wrong.
     """
     valid = certificate.issuer in authorities and certificate.not_before <= now_s <= certificate.not_after
-    if not valid or not {"client auth", "any"} & set(certificate.usages) or not certificate.common_name:
+    if not valid or _CLIENT_USAGES.isdisjoint(certificate.usages) or not certificate.common_name:
         raise Unauthorized
-    user = certificate.common_name
-    return with_groups(Identity(user, certificate.organizations, user))
+    return _of_subject(certificate.common_name, certificate.organizations)
 
 
 def _common_audiences(held: Sequence[str], wanted: Sequence[str]) -> tuple[str, ...]:

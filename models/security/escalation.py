@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from kchaos.models.api.errors import ApiError, forbidden, not_found
+from kchaos.models.api.errors import bad_request, forbidden, not_found, plain_error
 from kchaos.models.api.request import Identity
 from kchaos.models.api.tree import Obj
 from kchaos.models.security.attributes import Attributes
@@ -32,7 +32,9 @@ def shortage(rbac: Rbac, identity: Identity, namespace: str, wanted: Iterable[Ru
         f'user "{identity.user}" (groups={quoted(identity.groups)}) is attempting to grant RBAC permissions not '
         f"currently held:\n{lines}"
     )
-    return f"{text}; resolution errors: {quoted(errors)}" if errors else text
+    # This check reads roles from the registry, whose errors name the plural.
+    unresolved = " ".join(one.replace(f"role.{GROUP}", f"roles.{GROUP}", 1) for one in errors)
+    return f"{text}; resolution errors: [{unresolved}]" if errors else text
 
 
 def _only_references(new: Obj, old: Obj) -> bool:
@@ -69,7 +71,9 @@ def check_write(rbac: Rbac, allows: Allows, attrs: Attributes, new: Obj, old: Ob
         if allows(Attributes(identity, "bind", GROUP, role, "", space, ref.get("name", ""))):
             return
         if ref.get("kind") not in ("Role", "ClusterRole"):
-            raise ApiError("", f'unsupported role reference kind: "{ref.get("kind", "")}"', code=500)
+            raise plain_error(f'unsupported role reference kind: "{ref.get("kind", "")}"')
+        if not ref.get("name"):
+            raise bad_request("Name parameter required.")
         rules = rbac.role(ref, space)
         if rules is None:
             raise not_found(GROUP, attrs.resource, ref.get("name", ""))

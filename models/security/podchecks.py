@@ -110,7 +110,7 @@ def _host_ports(pod: Obj, minor: int) -> CheckResult:
     names = [name for name, used in ports.items() if used]
     if not names:
         return None
-    numbers = [str(one) for one in sorted({port for used in ports.values() for port in used})]
+    numbers = sorted({str(port) for used in ports.values() for port in used})
     verb = "uses" if len(names) == 1 else "use"
     return "hostPort", f"{_subjects(names)} {verb} hostPort{'s' if len(numbers) > 1 else ''} {', '.join(numbers)}"
 
@@ -183,7 +183,17 @@ def _seccomp(one: Obj) -> object:
 
 def _seccomp_baseline(pod: Obj, minor: int) -> CheckResult:
     spec = pod["spec"]
-    return _seccomp_set(spec, lambda kind: kind in (None, "RuntimeDefault", "Localhost"))
+    if minor >= 19:
+        return _seccomp_set(spec, lambda kind: kind in (None, "RuntimeDefault", "Localhost"))
+    keys = [f"container.seccomp.security.alpha.kubernetes.io/{one['name']}" for one in containers(spec)]
+    bad = [
+        f'{key}="{value}"'
+        for key, value in sorted((pod["metadata"].get("annotations") or {}).items())
+        if key in (*keys, "seccomp.security.alpha.kubernetes.io/pod")
+        and value not in ("runtime/default", "docker/default")
+        and not value.startswith("localhost/")
+    ]
+    return ("seccompProfile", f"forbidden annotation{'s' if len(bad) > 1 else ''} {', '.join(bad)}") if bad else None
 
 
 def _seccomp_set(spec: Obj, fine: Callable[[object], bool]) -> CheckResult:
@@ -198,6 +208,8 @@ def _seccomp_set(spec: Obj, fine: Callable[[object], bool]) -> CheckResult:
 
 
 def _seccomp_restricted(pod: Obj, minor: int) -> CheckResult:
+    if _windows(pod) and minor >= 25:
+        return None
     spec = pod["spec"]
     found = _seccomp_set(spec, lambda kind: kind in (None, "RuntimeDefault", "Localhost"))
     if found is not None or _seccomp(spec) is not None:
@@ -209,13 +221,8 @@ def _seccomp_restricted(pod: Obj, minor: int) -> CheckResult:
 
 def _sysctls(pod: Obj, minor: int) -> CheckResult:
     allowed = {name for since, names in _SYSCTLS if minor >= since for name in names}
-    names = sorted(
-        {
-            one["name"]
-            for one in get(pod, "spec", "securityContext", "sysctls", default=())
-            if one["name"] not in allowed
-        }
-    )
+    sysctls = get(pod, "spec", "securityContext", "sysctls", default=())
+    names = [one["name"] for one in sysctls if one["name"] not in allowed]
     return ("forbidden sysctls", ", ".join(names)) if names else None
 
 
@@ -239,15 +246,16 @@ def _apparmor(pod: Obj, minor: int) -> CheckResult:
         return _context(one, "appArmorProfile", "type") not in (None, "RuntimeDefault", "Localhost")
 
     names, on_pod = _failing_containers(spec, bad), bad(spec)
-    details = []
-    if names or on_pod:
-        details.append(f'{_subjects(names, on_pod)} must not set securityContext.appArmorProfile.type to "Unconfined"')
-    details += [
+    annotated = [
         f'{key}="{value}"'
         for key, value in sorted(notes.items())
         if key.startswith(prefix) and value not in ("", "runtime/default") and not value.startswith("localhost/")
     ]
-    return (f"forbidden AppArmor profile{'s' if len(details) > 1 else ''}", ", ".join(details)) if details else None
+    setters = [_subjects(names, on_pod)] if names or on_pod else []
+    values = ["Unconfined"] * len(setters) + annotated
+    setters += [f"annotation{'s' if len(annotated) > 1 else ''}"] if annotated else []
+    detail = f"{' and '.join(setters)} must not set AppArmor profile type to {_quote(values)}"
+    return (f"forbidden AppArmor profile{'s' if len(values) > 1 else ''}", detail) if values else None
 
 
 def _host_probes(pod: Obj, minor: int) -> CheckResult:
@@ -259,7 +267,7 @@ def _host_probes(pod: Obj, minor: int) -> CheckResult:
         found = (get(handler, kind, "host") for handler in handlers for kind in ("httpGet", "tcpSocket"))
         return [host for host in found if host]
 
-    names = _failing_containers(spec, lambda one: bool(hosts(one)))
+    names = sorted(_failing_containers(spec, lambda one: bool(hosts(one))))
     if not names:
         return None
     values = sorted({host for one in containers(spec) for host in hosts(one)})
@@ -324,8 +332,6 @@ def _non_root(pod: Obj, minor: int) -> CheckResult:
         _failing_containers(spec, lambda one: _context(one, "runAsNonRoot") is False),
         _context(spec, "runAsNonRoot") is False,
     )
-    if on_pod and not names:
-        on_pod = any(_context(one, "runAsNonRoot") is None for one in containers(spec))
     if names or on_pod:
         return reason, f"{_subjects(names, on_pod)} must not set securityContext.runAsNonRoot=false"
     if _context(spec, "runAsNonRoot") is True:
@@ -362,7 +368,7 @@ BASELINE = (
     Check("privileged", 0, _privileged),
     Check("procMount", 0, _proc_mount),
     Check("seLinuxOptions", 0, _selinux),
-    Check("seccompProfile_baseline", 19, _seccomp_baseline),
+    Check("seccompProfile_baseline", 0, _seccomp_baseline),
     Check("sysctls", 0, _sysctls),
     Check("windowsHostProcess", 0, _host_process),
 )

@@ -7,7 +7,6 @@ Order as in staging/src/k8s.io/apiserver/pkg/server/config.go (DefaultBuildHandl
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import Any, Protocol
 
 from kchaos.models.api.errors import ApiError
@@ -151,7 +150,7 @@ class Security:
 
 def with_identity(request: Request, identity: Identity) -> Request:
     """Return the request with its identity replaced."""
-    return request if identity is request.identity else replace(request, identity=identity)
+    return request if identity is request.identity else request.changed(request.name, identity)
 
 
 def make_bootstrap(put: Callable[[str, str, Obj, str], Any]) -> None:

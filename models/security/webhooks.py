@@ -124,7 +124,7 @@ def matches_rules(hook: Obj, resource: Resource, request: Request, operation: st
     for rule in hook.get("rules") or ():
         names = rule.get("resources") or ()
         if not request.subresource:
-            fits = wanted in names or "*" in names or "*/*" in names
+            fits = wanted in names or "*" in names or "*/*" in names or f"{wanted}/*" in names
         else:
             fits = bool({wanted, f"*/{request.subresource}", f"{resource.plural}/*", "*/*"} & set(names))
         scope = rule.get("scope", "*")
@@ -140,7 +140,7 @@ def matches_rules(hook: Obj, resource: Resource, request: Request, operation: st
 
 
 Conditions = Callable[[Obj, Obj], bool]
-"""Returns whether a webhook's matchConditions hold for the object of the current request. Raises ApiError."""
+"""Returns whether a webhook's objectSelector and matchConditions hold for an object. Raises ApiError."""
 _OPERATIONS = {"create": "CREATE", "update": "UPDATE", "patch": "UPDATE", "delete": "DELETE"}
 
 
@@ -176,7 +176,11 @@ class Webhooks:
                 if not matches_rules(hook, resource, request, operation):
                     continue
                 labels: Mapping[str, str] = get(obj, "metadata", "labels", default={})
-                if hook.get("objectSelector") and not compile_selector(hook["objectSelector"])(labels):
+                if (
+                    holds is None
+                    and hook.get("objectSelector")
+                    and not compile_selector(hook["objectSelector"])(labels)
+                ):
                     continue
                 if hook.get("namespaceSelector") and (resource.namespaced or resource.plural == "namespaces"):
                     space = (
@@ -185,7 +189,7 @@ class Webhooks:
                     names = get(space, "metadata", "labels", default={})
                     if not compile_selector(hook["namespaceSelector"])(names):
                         continue
-                if holds is not None and hook.get("matchConditions") and not holds(hook, obj):
+                if holds is not None and not holds(hook, obj):
                     continue
                 yield Hook(hook, self.said.get(hook["name"]) or self.said.get(key))
 
@@ -233,7 +237,7 @@ class Webhooks:
         if service:
             url = (
                 f"https://{service['name']}.{service['namespace']}.svc"
-                f":{service.get('port', 443)}{service.get('path', '')}"
+                f":{service.get('port', 443)}{service.get('path') or '/' * self.served}"
             )
         else:
             url = place

@@ -10,7 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from kchaos.models.admission.accounts import MOUNT_PATH, awaits_default_account
+from kchaos.models.admission.accounts import MOUNT_PATH
 from kchaos.models.admission.chain import WEBHOOK_WARNING, Admission
 from kchaos.models.admission.default_roles import default_roles
 from kchaos.models.api.errors import ApiError
@@ -93,12 +93,9 @@ def test_the_pod_has_the_last_word_on_the_token(chain: Chain, account: bool, pod
     assert ("volumes" in chain.admit("pods", chain.pod(None, **stated))["spec"]) == mounted
 
 
-def test_only_a_missing_default_account_is_worth_waiting_for(chain: Chain) -> None:
-    chain.store.remove("serviceaccounts", "shop/default", "test")
-    for name in ("default", "robot"):
-        with pytest.raises(ApiError, match=f'shop/{name}: serviceaccount "{name}" not found') as caught:
-            chain.admit("pods", chain.pod(serviceAccountName=name))
-        assert awaits_default_account(caught.value) == (name == "default")
+def test_a_pod_needs_its_account(chain: Chain) -> None:
+    why = chain.refused("pods", chain.pod(serviceAccountName="robot"))
+    assert why == 'error looking up service account shop/robot: serviceaccount "robot" not found'
 
 
 def test_an_account_can_limit_the_secrets_of_its_pods(chain: Chain) -> None:

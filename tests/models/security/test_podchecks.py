@@ -34,7 +34,7 @@ def _ports(*numbers: int) -> list[Obj]:
 
 BASELINE = [
     ("hostPort", _pod(_container(ports=_ports(80))), 'container "app" uses hostPort 80'),
-    ("hostPort", _pod(_container(ports=_ports(80, 443))), 'container "app" uses hostPorts 80, 443'),
+    ("hostPort", _pod(_container(ports=_ports(80, 443))), 'container "app" uses hostPorts 443, 80'),
     (
         "hostPort",
         _pod(_container("a", ports=_ports(80)), _container("b", ports=_ports(80))),
@@ -113,14 +113,14 @@ NON_ROOT = [
     (_pod(securityContext={"runAsNonRoot": True}), None),
     (_pod(_context(runAsNonRoot=False), securityContext={"runAsNonRoot": True}), f'container "app" {NOT_FALSE}'),
     (_pod(securityContext={"runAsNonRoot": False}), f"pod {NOT_FALSE}"),
-    (_pod(_context(runAsNonRoot=True), securityContext={"runAsNonRoot": False}), None),
+    (_pod(_context(runAsNonRoot=True), securityContext={"runAsNonRoot": False}), f"pod {NOT_FALSE}"),
     (_pod(_context(runAsNonRoot=False), _context("b", runAsNonRoot=False)), f'containers "app", "b" {NOT_FALSE}'),
 ]
 
 
 @pytest.mark.parametrize(("pod", "detail"), NON_ROOT)
 def test_not_as_root(pod: Obj, detail: str | None) -> None:
-    """A container's setting overrides the pod's."""
+    """Neither the pod nor a container may say false, and one of them must say true."""
     assert _violation(pod, "runAsNonRoot != true", "restricted") == detail
 
 
