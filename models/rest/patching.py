@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from kchaos.models.api.errors import ApiError, bad_request, internal_error
-from kchaos.models.api.gotext import plain
+from kchaos.models.api.gotext import json_type, plain
 from kchaos.models.api.patch import check_patch, json_patch, merge_patch, strategic_merge_patch
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.field import invalid
@@ -102,7 +102,7 @@ def _edited(call: Call, how: str, old: Obj) -> Obj:
             new, unknown = _decoded_in_order(call, patched, old, how == "merge")
         check_strictly(call, errors + unknown_errors(unknown))
     except DecodeError as error:
-        shown = plain(patch) if how == "strategic" else json_text(as_written(patched, old, how == "merge"))
+        shown = plain(patch) if how == "strategic" else json_text(as_written(patched, old, patch, how == "merge"))
         raise invalid_object("", "", "", [invalid("patch", shown, str(error))]) from None
     return managed(call, with_defaults(call, new), old, patched)
 
@@ -113,11 +113,15 @@ def _decoded_in_order(call: Call, patched: Any, old: Obj, merged: bool) -> tuple
         new, unknown = _decoded(call, patched)
         if len(unknown) < 2:
             return new, unknown
-    return _decoded(call, as_written(patched, old, merged))
+    return _decoded(call, as_written(patched, old, call.request.body, merged))
 
 
 def _decoded(call: Call, patched: Any) -> tuple[Obj, list[str]]:
     expected = expected_type(call)
+    for name in ("apiVersion", "kind"):
+        if not isinstance(stated := get(patched, name, default=""), str):
+            why = f"json: cannot unmarshal {json_type(stated)} into Go struct field .{name} of type string"
+            raise DecodeError(f"couldn't get version/kind; json parse error: {why}")
     if is_custom(call):
         new, unknown = decode(call, patched, "" if get(patched, "kind") else json_text(patched))
         if not new.get("apiVersion"):

@@ -5,20 +5,32 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from kchaos.models.api.gotext import marshal, same_json
 from kchaos.models.api.gotypes import members, struct_of
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.tree import Obj, as_mapping
 
 _ESCAPES = str.maketrans({character: f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"})
 
 
-def as_written(patched: Any, current: Obj, merged: bool) -> Any:
+def as_written(patched: Any, current: Obj, patch: Any, merged: bool) -> Any:
     """Return the result of a JSON patch, or of a merge patch, in the order in which Go's library writes it.
 
     The library takes apart only the objects on the way to a change, and sorts their keys. The rest stays as the
     server had written it, in the order of Go's fields, or as the client had.
     """
     struct = struct_of(current["apiVersion"], current["kind"])
-    return _rewritten(patched, _in_go_order(current, f"{struct}{{}}" if struct else ""), merged, True)
+    written = _in_go_order(current, f"{struct}{{}}" if struct else "")
+    return _rewritten(patched, written, patch if merged else _parents(patch), merged)
+
+
+def _parents(operations: list[Obj]) -> Obj:
+    """Return the tree of the objects and lists that a JSON patch looks into."""
+    tree: Obj = {}
+    for pointer in (one.get(name) for one in operations for name in ("path", "from")):
+        node = tree
+        for part in pointer.split("/")[1:-1] if isinstance(pointer, str) else ():
+            node = node.setdefault(part.replace("~1", "/").replace("~0", "~"), {})
+    return tree
 
 
 def json_text(tree: Any) -> str:
@@ -40,14 +52,15 @@ def _in_go_order(value: Any, go_type: str) -> Any:
     return ordered | {name: _in_go_order(value[name], item_type) for name in sorted(value) if name not in ordered}
 
 
-def _rewritten(new: Any, old: Any, merged: bool, opened: bool = False) -> Any:
-    if new == old and not opened:
-        return old
-    if isinstance(new, dict) and (merged or isinstance(old, dict)):
-        before = old if isinstance(old, dict) else {}
-        return {key: _rewritten(new[key], before.get(key), merged) for key in sorted(new)}
-    if isinstance(new, list) and isinstance(old, list) and not merged:
-        if len(new) == len(old):
-            return [_rewritten(item, was, merged) for item, was in zip(new, old, strict=True)]
+def _rewritten(new: Any, old: Any, opened: Any, merged: bool) -> Any:
+    if merged and isinstance(opened, list):
+        return json.loads(marshal(new))
+    if not isinstance(opened, dict):
+        return old if same_json(new, old) else new
+    if isinstance(new, dict):
+        return {key: _rewritten(new[key], as_mapping(old).get(key), opened.get(key), merged) for key in sorted(new)}
+    if isinstance(new, list) and isinstance(old, list) and len(new) == len(old):
+        return [_rewritten(item, old[at], opened.get(str(at)), merged) for at, item in enumerate(new)]
+    if isinstance(new, list) and isinstance(old, list):
         return [old[old.index(item)] if item in old[:100] else item for item in new]
     return new

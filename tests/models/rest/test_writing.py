@@ -138,6 +138,15 @@ def test_the_result_of_a_patch_is_decoded(api):
     assert api.refusal("patch", "configmaps/a", renamed, patch_type="json").code == 400
 
 
+@pytest.mark.parametrize("name", ["apiVersion", "kind"])
+@pytest.mark.parametrize("value", [None, {"a": 1}, "Other"])
+def test_a_patch_cannot_change_the_type(api, name, value):
+    api.define_widgets()
+    made = api.widget("a")
+    api.refusal("patch", f"{WIDGETS}/a", {name: value}, patch_type="merge")
+    assert api("get", f"{WIDGETS}/a") == made
+
+
 def test_an_object_cannot_grow_beyond_what_etcd_takes(api):
     api.define_widgets()
     api.widget("a", first="x" * 1_000_000)
