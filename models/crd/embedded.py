@@ -47,8 +47,11 @@ def check_kind_name(errors: Errors, path: str, kind: str) -> None:
 
 
 def check_embedded(errors: Errors, value: Any, schema: Obj, path: str = "") -> None:
-    """Validate the resources in a decoded value."""
-    for one, inner, where in parts(value, schema, path):
+    """Validate the resources in a value. It is decoded first, because the result of an apply has not been."""
+    malformed: Errors = []
+    value = decoded(value, schema, path, [], malformed)
+    errors += malformed[:1]
+    for one, inner, where in () if malformed else parts(value, schema, path):
         if EMBEDDED in inner and isinstance(one, dict):
             _resource(errors, one, where)
 

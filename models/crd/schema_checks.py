@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.api.validation.field import Errors, forbidden, invalid, joined, required, unsupported
-from kchaos.models.crd.embedded import check_embedded, decoded
+from kchaos.models.crd.embedded import check_embedded
 from kchaos.models.crd.internal import items_text, schema_text
 from kchaos.models.crd.pruning import pruned
 from kchaos.models.crd.rule_checks import Costs, check_compiled, check_rule_fields
@@ -102,7 +102,7 @@ def _default(errors: Errors, value: Any, schema: Obj, path: str, within: tuple[s
         resource = value
         for step in reversed(within):
             resource = [resource] if step is None else {step: resource}
-        _as_resource(found, {"apiVersion": "validation/v1", "kind": "Validation", **resource}, {EMBEDDED: True}, "")
+        check_embedded(found, {"apiVersion": "validation/v1", "kind": "Validation", **resource}, {EMBEDDED: True}, "")
         if found:
             found = [invalid(path, shown(value), f"must result in valid metadata: {joined(found)}")]
     else:
@@ -110,20 +110,13 @@ def _default(errors: Errors, value: Any, schema: Obj, path: str, within: tuple[s
         pruned(value, schema, "", unknown)
         if unknown:
             errors.append(invalid(path, shown(value), "must not have unknown fields"))
-        _as_resource(found, value, schema, path)
+        check_embedded(found, value, schema, path)
     if not found:
         check_value(found, value, schema, path)
     for old in (value, NOTHING):
         if not found:
             _by_rules(found, value, old, schema, path)
     errors += found
-
-
-def _as_resource(errors: Errors, value: Any, schema: Obj, path: str) -> None:
-    value = decoded(value, schema, path, [], errors)
-    del errors[1:]
-    if not errors:
-        check_embedded(errors, value, schema, path)
 
 
 def _by_rules(errors: Errors, value: Any, old: Any, schema: Obj, path: str) -> None:

@@ -189,7 +189,10 @@ class CustomStrategy(Strategy):
 
     def to_stored(self, obj: Obj) -> Obj:
         """Return the object in the storage version, with that version's defaults. Raises ApiError."""
-        obj = {**as_written(drop(self._converted(obj, self._stored_as), "metadata")), "metadata": obj["metadata"]}
+        bare = drop(self._converted(obj, self._stored_as), "metadata")
+        if EMBEDDED in self._keywords:
+            bare = decoded(bare, self._schema, "", [], [])
+        obj = {**as_written(bare), "metadata": obj["metadata"]}
         if self._stored_as == self.kind.api_version:
             return self.default(obj) if self.kind.resource.has_status else obj
         return {**defaulted(obj, self._roots[self._stored_as]), "metadata": obj["metadata"]}

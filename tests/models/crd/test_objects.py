@@ -95,6 +95,13 @@ def test_an_invalid_value_is_refused(api, schema, value, message):
     assert causes(api.refusal("create", WIDGETS, widget(spec=value))) == [f"spec{message}"]
 
 
+def test_an_applied_resource_is_stored_as_a_decoded_one(api):
+    define(api, version(RESOURCE))
+    inner = {"apiVersion": "v1", "kind": "A"}
+    applied = api("patch", W, widget(spec={**inner, "metadata": None}), "fieldManager=m", patch_type="apply")
+    assert applied["spec"] == {**inner, "metadata": {}}
+
+
 def test_the_closest_alternative_is_reported(api):
     either = [{"required": ["a"]}, {"required": ["b"], "properties": {"b": {"minLength": 2}}}]
     define(api, version({**struct(a=TEXT, b=TEXT), "oneOf": either}))
