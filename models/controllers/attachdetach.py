@@ -99,6 +99,7 @@ class AttachDetachController(Controller):
         if (
             new is not None
             and get(new, "status", "phase") == "Bound"
+            and new["spec"].get("volumeName")
             and (old is None or get(old, "status", "phase") != "Bound")
         ):
             self._queue.add(new["spec"]["volumeName"])

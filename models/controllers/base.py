@@ -46,6 +46,8 @@ class Context:
         self.constants = constants
         self.metrics = metrics
         self._events = events
+        self.served = False
+        """Whether real clients see the objects. What only they would notice is left out of simulations."""
         self.controllers: list[Controller] = []
         """Those that run in this process."""
 

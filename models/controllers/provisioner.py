@@ -7,9 +7,11 @@ to create a disk (``PROVISION_S``) is an assumption.
 
 from __future__ import annotations
 
+import re
+
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import annotations_of, labels, name, terminating
-from kchaos.models.api.tree import Obj, drop, get
+from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.volumes_decide import (
@@ -92,8 +94,12 @@ class Provisioner(Controller):
             )
             return
         assert topology is None or isinstance(topology, tuple)
+        volume = provisioned(claim, storage_class, topology)
+        if self.ctx.served and (driver := get(volume, "spec", "csi", "driver")):
+            # A provisioner such as rancher.io/local-path is no valid name for a driver.
+            volume = put(volume, re.sub("[/_]", "-", driver)[:63].rstrip("-."), "spec", "csi", "driver")
         try:
-            created = await self.api.create("persistentvolumes", "", provisioned(claim, storage_class, topology))
+            created = await self.api.create("persistentvolumes", "", volume)
         except ApiError as error:
             if error.reason != "AlreadyExists":
                 raise

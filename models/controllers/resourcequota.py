@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from kchaos.models.api.pods import container_resources, namespace, terminating
-from kchaos.models.api.quantity import canonical
+from kchaos.models.api.quantity import canonical, is_binary
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.quota import counts_for_quota, matches_scopes, usage_of
 from kchaos.models.apiserver.store import key_of
-from kchaos.models.client.informer import Handler
+from kchaos.models.client.informer import Handler, Informer
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.garbagecollector import KINDS
 
@@ -39,8 +39,11 @@ def expired(pod: Obj, wall_s: float) -> bool:
     return terminating(pod) and grace is not None and wall_s > parse(pod["metadata"]["deletionTimestamp"]) + grace
 
 
-def count(quota: Obj, objects: Iterable[tuple[str, Obj]], wall_s: float) -> dict[str, str]:
-    """Return the usage of each resource that the quota limits. ``objects`` holds the namespace's (kind, object)."""
+def count(quota: Obj, objects: Iterable[tuple[str, Obj]], wall_s: float, suffixes: bool = False) -> dict[str, str]:
+    """Return the usage of each resource that the quota limits. ``objects`` holds the namespace's (kind, object).
+
+    With ``suffixes``, bytes are written like their limit: 256Mi.
+    """
     hard = quota["spec"].get("hard") or {}
     total = dict.fromkeys(hard, 0)
     for kind, obj in objects:
@@ -51,7 +54,7 @@ def count(quota: Obj, objects: Iterable[tuple[str, Obj]], wall_s: float) -> dict
         for name, amount in used.items():
             if name in total:
                 total[name] += amount
-    return {name: canonical(amount) for name, amount in total.items()}
+    return {name: canonical(amount, suffixes and is_binary(hard[name])) for name, amount in total.items()}
 
 
 class ResourceQuotaController(Controller):
@@ -64,6 +67,7 @@ class ResourceQuotaController(Controller):
         self._quotas = ctx.in_namespace("resourcequotas")
         self._objects = {kind: ctx.informer(kind) for kind in _COUNTED}
         self._pods = ctx.in_namespace("pods")
+        self._counters: dict[str, Informer] = {}
         self._queue = ctx.queue(self.name, self._sync)
 
     def start(self) -> None:
@@ -74,6 +78,13 @@ class ResourceQuotaController(Controller):
         self.rt.call_later(self.ctx.constants.quota_full_sync_s, self._resync, background=True)
         self._queue.start()
 
+    def follow(self, group: str, plural: str, informer: Informer) -> None:
+        """Count the objects of one more kind, after the start."""
+        counter = f"count/{plural}.{group}".rstrip(".")
+        if informer.resource not in self._objects and self._counters.get(counter) is not informer:
+            self._counters[counter] = informer
+            informer.add_handler(self._follow(plural, by_content=False))
+
     def _resync(self) -> None:
         self.rt.call_later(self.ctx.constants.quota_full_sync_s, self._resync, background=True)
         for key in self._quotas.items:
@@ -83,11 +94,11 @@ class ResourceQuotaController(Controller):
         if new is not None and (old is None or old["spec"] != new["spec"]):
             self._queue.add(key_of(new))
 
-    def _follow(self, kind: str) -> Handler:
+    def _follow(self, kind: str, by_content: bool = True) -> Handler:
         def changed(old: Obj | None, new: Obj | None) -> None:
             if old is None:
                 return
-            if new is not None and not self._frees(kind, old, new):
+            if new is not None and not (by_content and self._frees(kind, old, new)):
                 return
             for quota in self._quotas.by("namespace", namespace(old)):
                 if any(kind_of(hard) == kind for hard in quota["spec"].get("hard") or ()):
@@ -118,6 +129,9 @@ class ResourceQuotaController(Controller):
                 objects += [(kind, pod) for pod in self._pods.by("namespace", space)]
             elif kind in self._objects:
                 objects += [(kind, obj) for obj in self._objects[kind].values() if namespace(obj) == space]
-        status = {"hard": hard, "used": count(quota, objects, self.rt.wall())}
+        status = {"hard": hard, "used": count(quota, objects, self.rt.wall(), self.ctx.served)}
+        for counter, informer in self._counters.items():
+            if counter in hard:
+                status["used"][counter] = str(sum(namespace(obj) == space for obj in informer.items.values()))
         if status["hard"] != get(quota, "status", "hard") or status["used"] != get(quota, "status", "used"):
             await self.api.update("resourcequotas", {**quota, "status": status}, "status")

@@ -57,6 +57,7 @@ class ObjectOperation:
         self.resource, self.space, self.name = parse_object_target(target)
         self.changed = 0
         self.answered = False
+        self.refusal = ""
 
     def begin(self, request: Callable[[], Awaitable[bool]], **data: Any) -> None:
         """Start the operation. ``request`` returns whether it changed anything."""
@@ -67,6 +68,7 @@ class ObjectOperation:
         try:
             self.changed += await request()
         except ApiError as error:
+            self.refusal = error.message
             self.cluster.recorder.mark(
                 "operation", what=self.what, target=self.target, state="refused", why=error.message
             )

@@ -1,10 +1,11 @@
-"""Extends the garbage collector and the namespace controller to all kinds that are served, as discovery does."""
+"""Extends the controllers for garbage, namespaces and quotas to all kinds that are served, as discovery does."""
 
 from __future__ import annotations
 
 from kchaos.models.controllers.base import Context, Controller
 from kchaos.models.controllers.garbagecollector import GarbageCollector
 from kchaos.models.controllers.namespace import NamespaceController
+from kchaos.models.controllers.resourcequota import ResourceQuotaController
 from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.rest.catalog import DEFINITIONS, Catalog
@@ -22,6 +23,7 @@ class AllKinds(Controller):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
+        ctx.served = True
         self._definitions = ctx.informer(DEFINITIONS)
         self._catalog = Catalog(lambda _: self._definitions.items)
         self._kinds: tuple[Kind, ...] = ()
@@ -42,8 +44,10 @@ class AllKinds(Controller):
         for table in dict.fromkeys(kind.table for kind in before if kind.table not in tables):
             informers.drop(table)
         for kind in filter(_collected, tables.values()):
-            resource = kind.resource
-            collector.follow(resource.group, resource.kind, resource.namespaced, informers.follow(kind.table))
+            resource, informer = kind.resource, informers.follow(kind.table)
+            collector.follow(resource.group, resource.kind, resource.namespaced, informer)
+            if resource.namespaced:
+                self.ctx.running(ResourceQuotaController).follow(resource.group, resource.plural, informer)
         self.ctx.running(NamespaceController).kinds = {
             table: f"{kind.resource.plural}.{kind.resource.group}"
             for table, kind in tables.items()

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from kchaos.engine.up.boot import Booted
 from kchaos.engine.up.faults import Faults
 from kchaos.engine.up.live import Live
 from kchaos.engine.up.remote import PATH
@@ -34,23 +35,35 @@ TARGETS = {
 ARGUMENTS: dict[str, dict[str, Any]] = {
     "apply": {"object": {**deployment("web", 3), "metadata": {"name": "web", "namespace": "default"}}},
     "patch": {"patch": {"spec": {"replicas": 1}}},
-    "taint": {"target": "Node//node-2", "key": "x"},
+    "taint": {"target": "Node/node-2", "taint": {"key": "x", "effect": "NoExecute"}},
     "scale": {"replicas": 3},
 }
 
 
-def _post(faults: Faults, fault: str, for_s: float | None = None, **args: Any) -> Any:
+class Endpoint:
+    """Waits for each answer."""
+
+    def __init__(self, live: Live, booted: Booted) -> None:
+        self._loop, self._faults = live.loop, Faults(live, booted)
+
+    def answer(self, method: str, path: str, credential: Any, body: bytes) -> Any:
+        return self._loop.run_until_complete(self._faults.answer(method, path, credential, body))
+
+
+def _post(faults: Endpoint, fault: str, for_s: float | None = None, **args: Any) -> Any:
     body = json.dumps({"fault": fault, "args": args, "for_s": for_s}).encode()
     return faults.answer("POST", PATH, ROOT, body)["faults"][0]
 
 
 def _pass(live: Live, seconds: float) -> None:
+    """Let time pass in the cluster, but not on its wall clock."""
     live.control.world.run(live.control.world.loop.time() + seconds)
+    live.control.world.epoch_s -= seconds
 
 
 def test_a_fault_lasts_until_its_time_is_over(start: Start) -> None:
     live, booted = start()
-    faults = Faults(live, booted)
+    faults = Endpoint(live, booted)
     assert _post(faults, "node-power-loss", 120, target="zone(b)")["targets"] == ["node-2"]
     _pass(live, 100)
     assert not is_true(live.control.store.table("nodes")["node-2"], "Ready")
@@ -63,17 +76,19 @@ def test_a_fault_lasts_until_its_time_is_over(start: Start) -> None:
 @pytest.mark.parametrize(("credential", "code"), [(None, 403), (Bearer("alice"), 403), (Bearer("wrong"), 401)])
 def test_only_administrators_inject(start: Start, credential: Bearer | None, code: int) -> None:
     with pytest.raises(ApiError) as refused:
-        Faults(*start()).answer("GET", PATH, credential, b"")
+        Endpoint(*start()).answer("GET", PATH, credential, b"")
     assert refused.value.code == code
 
 
 def test_mistakes_are_explained(start: Start) -> None:
-    faults = Faults(*start())
+    faults = Endpoint(*start())
     for fault, args, words in [
         ("node-powerloss", {"target": "node-1"}, "did you mean node-power-loss"),
         ("node-power-loss", {"target": "node-9"}, "no node node-9 in this cluster"),
         ("node-power-loss", {}, "needs a target"),
         ("scale", {"target": "Deployment/default/web"}, "write for example replicas="),
+        ("patch", {"target": "Node/node-1", "patch": {"spec": {"taints": 5}}}, "spec.taints"),
+        ("delete", {"target": "Pod/default/absent"}, "the API server refuses it"),
         ("etcd-kill", {"target": "m1"}, "needs a real etcd"),
     ]:
         with pytest.raises(ApiError) as refused:
@@ -90,7 +105,7 @@ def test_a_job_that_a_client_has_created_runs_again(start: Start) -> None:
     template = {"spec": pod("x", "true", restartPolicy="Never")["spec"]}
     job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "once"}, "spec": {"template": template}}
     first = live.control.create(job)
-    _post(Faults(live, booted), "run-job", target="Job/default/once")
+    _post(Endpoint(live, booted), "run-job", target="Job/default/once")
     _pass(live, 20)
     again = live.control.store.table("jobs")["default/once"]
     assert again["metadata"]["uid"] != first["metadata"]["uid"] and is_true(again, "Complete")
@@ -100,7 +115,7 @@ def test_a_job_that_a_client_has_created_runs_again(start: Start) -> None:
 @pytest.mark.parametrize("name", [kind.name for kind in catalog() if kind.target in TARGETS])
 def test_every_fault_can_be_injected_and_undone(start: Start, caplog: pytest.LogCaptureFixture, name: str) -> None:
     live, booted = start(masters=3)
-    faults = Faults(live, booted)
+    faults = Endpoint(live, booted)
     live.control.create(deployment("web", 2))
     service = {"selector": {"app": "web"}, "ports": [{"port": 80}]}
     live.control.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": service})

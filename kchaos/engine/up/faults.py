@@ -9,8 +9,10 @@ Each answers ``{"faults": […]}`` with those that it concerned.
 
 from __future__ import annotations
 
+import asyncio
 import itertools
 import re
+import time
 from dataclasses import dataclass
 from functools import partial
 from typing import Annotated, Any
@@ -23,17 +25,21 @@ from kchaos.engine.up.boot import Booted
 from kchaos.engine.up.live import Live
 from kchaos.engine.up.remote import PATH
 from kchaos.errors import InvalidScenario
+from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.tree import Obj
+from kchaos.models.api.schema import schema_errors
+from kchaos.models.api.tree import Obj, merge
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import rerunnable_jobs
+from kchaos.models.faults.objects import ObjectOperation, parse_object_target
 from kchaos.models.load.plan import Plan
 from kchaos.models.security.escalation import MASTERS
 from kchaos.nemesis.fault import Catalog, Once, Trait
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.scenario import Step, wrong
 
+ANSWER_S = 5.0
 _GENERATED = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name")
 
 
@@ -80,7 +86,7 @@ class Faults:
             )
         return self._catalog.get(name)
 
-    def answer(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
+    async def answer(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
         """Answer an administrator's request. Raises ApiError."""
         live = self._live
         identity = live.control.security.authenticator.authenticate(credential, live.wall_s())
@@ -92,13 +98,28 @@ class Faults:
         if method not in (("DELETE",) if found[1] else ("GET", "POST", "DELETE")):
             raise ApiError("MethodNotAllowed", "the server does not allow this method on the requested resource")
         try:
-            return {"faults": live.pump.call(partial(self._act, method, found[1], body))}
+            if method == "POST":
+                return {"faults": [await self._carry_out(_order(body))]}
+            return {"faults": live.pump.call(partial(self._act, method, found[1]))}
         except InvalidScenario as error:
             raise ApiError("BadRequest", _reworded(error.message), {"hint": _reworded(error.hint)}) from error
 
-    def _act(self, method: str, number: str | None, body: bytes) -> list[Obj]:
-        if method == "POST":
-            return [self._inject(_order(body))]
+    async def _carry_out(self, order: _Order) -> Obj:
+        """Inject a fault. Of an operation on one object, also wait for the API server's answer."""
+        cluster = self._live.cluster
+        if cluster is None:
+            raise InvalidScenario("an API server alone takes no faults", hint="start it without --api-only")
+        number, found = self._live.pump.call(partial(self._inject, cluster, order))
+        operations = [one for one in found.nemesis.injected(0) if isinstance(one, ObjectOperation)]
+        until_s = time.monotonic() + ANSWER_S
+        while not all(one.answered for one in operations) and time.monotonic() < until_s:
+            await asyncio.sleep(0.005)
+        for one in operations:
+            if one.refusal:
+                raise InvalidScenario(f"the API server refuses it: {one.refusal}")
+        return self._described(number, found)
+
+    def _act(self, method: str, number: str | None) -> list[Obj]:
         if method == "GET":
             return [self._described(*one) for one in self._active.items()]
         if number and int(number) not in self._active:
@@ -106,16 +127,14 @@ class Faults:
         numbers = [int(number)] if number else list(reversed(self._active))
         return [described for one in numbers if (described := self._undo(one))]
 
-    def _inject(self, order: _Order) -> Obj:
-        cluster = self._live.cluster
-        if cluster is None:
-            raise InvalidScenario("an API server alone takes no faults", hint="start it without --api-only")
+    def _inject(self, cluster: Cluster, order: _Order) -> tuple[int, _Injected]:
         kind = self._kind_of(order.fault)
         args = {"target": "cluster", **order.args} if kind.target == "cluster" else order.args
         step = Step(do=order.fault, args=args)
         check_now(step, self._system(cluster), cluster.control.store, self._kind_of, self._booted.members)
         if order.for_s is not None and kind.traits & Trait.AT_ONCE:
             raise InvalidScenario(f"{kind.name} is over at once", hint="leave out --for")
+        _check_types(step, cluster)
         cluster.jobs = _jobs(cluster)
         nemesis = Nemesis(cluster, self._catalog, (step,), self._later, cluster.recorder.mark)
         nemesis.fire(0)
@@ -125,7 +144,7 @@ class Faults:
             if order.for_s is not None:
                 found.until_s = found.since_s + order.for_s
                 self._later(order.for_s, partial(self._undo, number))
-        return self._described(number, found)
+        return number, found
 
     def _later(self, delay_s: float, callback: Any) -> None:
         self._loop.schedule(self._loop.time() + delay_s, callback, (), None)
@@ -176,13 +195,25 @@ def _order(body: bytes) -> _Order:
         raise InvalidScenario(f"not JSON: {error}") from error
 
 
+def _check_types(step: Step, cluster: Cluster) -> None:
+    """Refuse a patch or taint of the wrong shape. The API server does not decode what comes from within the cluster."""
+    if step.do not in ("patch", "taint"):
+        return
+    resource, space, name = parse_object_target(step.args["target"])
+    if step.do == "taint" and resource.kind != "Node":
+        raise InvalidScenario("only a node has taints", hint="write for example Node/node-1")
+    patch = step.args["patch"] if step.do == "patch" else {"spec": {"taints": [step.args["taint"]]}}
+    stored = cluster.control.store.get(resource.plural, f"{space}/{name}".lstrip("/"))
+    if stored is not None:
+        changed = {**merge(stored, patch), "apiVersion": stored["apiVersion"], "kind": stored["kind"]}
+        for one in schema_errors(changed) or invalid_quantities(changed):
+            raise InvalidScenario(one.message, hint=one.hint)
+
+
 def _reworded(text: str) -> str:
     """Turn a message about a scenario's step into one about a command line."""
-    text = (
-        text.replace("needs args.target", "needs a target")
-        .replace("args.", "")
-        .replace("this scenario", "this cluster")
-    )
+    text = text.replace("needs args.target", "needs a target").replace("needs args.", "needs the argument ")
+    text = text.replace("args.", "").replace("this scenario", "this cluster")
     return re.sub(r"(write for example \w+): ", r"\1=", text)
 
 

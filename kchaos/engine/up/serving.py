@@ -181,7 +181,7 @@ class _Run:
             from kchaos.engine.up.faults import Faults  # the catalog takes long to import
 
             self._faults = Faults(self.live, self._booted)
-        return self._faults.answer(method, path, credential, body)
+        return await self._faults.answer(method, path, credential, body)
 
 
 def _check_fits(options: UpOptions, saved: state.Saved, where: Location) -> None:

@@ -92,6 +92,25 @@ def test_a_claim_is_bound_by_the_default_class(served: Harness) -> None:
     assert served.get("pods", "db")["status"]["phase"] == "Running"
 
 
+def test_a_provisioner_that_is_no_csi_driver_makes_volumes_too(served: Harness) -> None:
+    served.create(_of("storage.k8s.io/v1", "StorageClass", "old", provisioner="kubernetes.io/aws-ebs"))
+    spec = {"storageClassName": "old", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    served.create(_of("v1", "PersistentVolumeClaim", "data", spec=spec))
+    served.run(30)
+    assert served.get("persistentvolumeclaims", "data")["status"]["phase"] == "Bound"
+
+
+def test_a_quota_counts_custom_resources_and_writes_bytes_as_people_do(served: Harness) -> None:
+    _widget(served, "w")
+    served.create(pod("p", containers=[{"name": "c", "image": "i", "resources": {"requests": {"memory": "256Mi"}}}]))
+    served.create(_of("v1", "ResourceQuota", "q", spec={"hard": {f"count/{TABLE}": "2", "requests.memory": "1Gi"}}))
+    served.run(1)
+    assert served.get("resourcequotas", "q")["status"]["used"] == {f"count/{TABLE}": "1", "requests.memory": "256Mi"}
+    served.delete(TABLE, "w")
+    served.run(1)
+    assert served.get("resourcequotas", "q")["status"]["used"][f"count/{TABLE}"] == "0"
+
+
 def test_an_autoscaler_sees_idle_pods_and_scales_down(served: Harness) -> None:
     web = deployment("web", 3)
     web["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "500m"}}
