@@ -157,7 +157,8 @@ def _logic(left: Run, right: Run, decisive: bool) -> Run:
         failure = None
         for part in (left, right):
             try:
-                if _expect(part(scope, meter), bool) is decisive:
+                value: bool = _expect(part(scope, meter), bool)
+                if value is decisive:
                     return decisive
             except CelError as error:
                 failure = failure or error
