@@ -37,7 +37,9 @@ def kept_current(merged: Obj, config: Obj) -> Obj:
     """Return the object with this configuration in the annotation, if it has one, so that users can go back."""
     if not get(merged, *_PATH):
         return merged
-    config = drop(config, *_PATH) if get(config, *_PATH[:2]) is not None else drop(config, *_PATH[:2])
+    sent = get(config, *_PATH[:2])
+    others = {name: value or "" for name, value in (sent or {}).items() if name != _PATH[2]}
+    config = drop(config, *_PATH[:2]) if sent is None else put(config, others, *_PATH[:2])
     out = put(merged, marshal(config) + "\n", *_PATH)
     size = sum(len(f"{name}{value or ''}".encode(errors="replace")) for name, value in get(out, *_PATH[:2]).items())
     return out if size <= _ANNOTATIONS_BYTES else drop(merged, *_PATH)

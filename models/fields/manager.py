@@ -107,10 +107,16 @@ class FieldManager:
             shapes.validate(self._shape, live, duplicates=True)
         except SchemaError as error:
             raise plain_error(f"failed to create typed live object ({_describe(live)}): {error}") from error
+        if self._custom_scale and not entries_of(live):
+            raise self._unconvertible(
+                "failed to create manager for existing fields: failed to convert live", self._empty
+            )
         try:
             merged = self._applied(live, patch, manager or "unknown", force, now)
         except SchemaError as error:
             raise plain_error(str(error)) from error
+        if self._custom_scale and with_entries(merged, []) != with_entries(live, []):
+            raise self._unconvertible("failed to convert new", patch)
         return lastapplied.kept_current(merged, patch) if manager == lastapplied.KUBECTL else merged
 
     # -- updates -------------------------------------------------------------------------------------------------------
@@ -208,12 +214,13 @@ class FieldManager:
             raise plain_error(f"failed to create typed patch object ({_describe(config)}): {error}") from error
         return config
 
+    def _unconvertible(self, failure: str, scale: Obj) -> ApiError:
+        """Return the real server's error: it cannot change the Scale of a custom resource by an apply."""
+        return plain_error(
+            f"{failure} object ({_describe(scale)}) to proper version: {_NO_SUCH_VERSION}{self._version}"
+        )
+
     def _applied(self, live: Obj, config: Obj, manager: str, force: bool, now: str) -> Obj:
-        if self._custom_scale and not entries_of(live):  # the real server, too, needs an owner of the replicas
-            raise plain_error(
-                "failed to create manager for existing fields: failed to convert live object"
-                f" ({_describe(self._empty)}) to proper version: {_NO_SUCH_VERSION}{self._version}"
-            )
         entries = entries_of(live) or self._updated(self._empty, live, [], "before-first-apply", now)
         me = (manager, APPLY, "", self._subresource)
         others = {identity(one): one for one in self._reconciled(entries)}
@@ -277,6 +284,8 @@ class FieldManager:
     @cached_property
     def _lost_when_empty(self) -> tuple[tuple[str, ...], ...]:
         """The lists that Go compares as ``[]`` if they were sent so, but stores as null or not at all."""
+        if self._definition is not None:
+            return ()
         nulls = (tuple(path.split(".")) for path, value in leaves(self._empty) if value is None)
         return (("metadata", "managedFields"), *nulls)
 

@@ -201,3 +201,5 @@ def test_the_scale_shares_the_owners_of_the_replicas():
     assert owners(scaled) == {"x": {".spec.args"}, "hpa": {".spec.replicas"}}
     assert scaled["metadata"]["managedFields"][1].items() >= {"apiVersion": "a.io/v1", "subresource": "scale"}.items()
     assert "time" not in scaled["metadata"]["managedFields"][1]
+    with pytest.raises(ApiError, match="invalid group/version: autoscaling/v1"):
+        manager.apply(live, wanted, "hpa", True, T1)

@@ -94,7 +94,10 @@ def test_empty_lists_count_although_decoding_loses_them():
     manager = FieldManager(builtin("Role"))
     created = manager.update(None, role, "m", T0, {"rules": []})
     assert (owners(created), created["rules"]) == ({"m": {".rules"}}, None)
-    assert manager.update(created, role, "m", T0, {"metadata": {"managedFields": []}}) == role
+    clearing = {"metadata": {"managedFields": []}}
+    assert manager.update(created, role, "m", T0, clearing) == role
+    custom = WIDGETS.update(None, widget(replicas=1), "m", T0)
+    assert WIDGETS.update(custom, widget(replicas=1), "m", T0, clearing) == custom
 
 
 def test_clients_may_set_valid_entries_but_not_through_a_subresource():
