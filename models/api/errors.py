@@ -97,7 +97,7 @@ def method_not_allowed() -> ApiError:
 
 
 def _details(group: str, plural: str, name: str) -> Obj:
-    return {"name": name, **({"group": group} if group else {}), "kind": plural}
+    return {key: value for key, value in (("name", name), ("group", group), ("kind", plural)) if value}
 
 
 def qualified(group: str, plural: str) -> str:
@@ -130,7 +130,8 @@ def forbidden(group: str, plural: str, name: str, why: str, causes: list[Obj] | 
     details = _details(group, plural, name)
     if causes:
         details["causes"] = causes
-    return ApiError("Forbidden", f'{qualified(group, plural)} "{name}" is forbidden: {why}', details)
+    what = f'{qualified(group, plural)} "{name}"' if name else qualified(group, plural)
+    return ApiError("Forbidden", f"{what} is forbidden: {why}", details)
 
 
 def too_many_requests(message: str, causes: list[Obj] | None = None, retry_after_s: int = 0) -> ApiError:

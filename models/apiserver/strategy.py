@@ -10,6 +10,7 @@ import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from kchaos.models.api.defaults import DAEMON_GENERATION
 from kchaos.models.api.quantity import milli
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, drop, get, put
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
 
 KEEPS_STATUS_ON_CREATE = {"nodes", "customresourcedefinitions"}
 SERVICE_NETWORK = ipaddress.ip_network("10.96.0.0/16")
-DAEMON_GENERATION = "deprecated.daemonset.template.generation"
 NODE_PORTS = range(30000, 32768)
 
 

@@ -17,6 +17,7 @@ from kchaos.models.fields.manager import FieldManager, after_admission
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.rest.catalog import Catalog
 from kchaos.models.rest.options import WriteOptions
+from kchaos.models.rest.services import ACTOR, ADDRESSES, follow_service
 from kchaos.models.security.request_stages import Security
 from kchaos.models.storage.layout import PREFIX, path_of
 from kchaos.models.strategies.services import ServiceAllocator
@@ -110,17 +111,28 @@ class Call:
     def put(self, stored: Obj) -> Obj:
         """Write an object in the stored version, unless this is a dry run. Return it in the kind's version."""
         if not self.options.dry_run:
+            if self.kind.table == "services":
+                follow_service(self.store, self.key, stored, self._new_address)
             stored = self.store.put(self.kind.table, self.key, stored, self.request.identity.actor)
         return self.strategy.from_stored(stored)
 
     def remove(self, stored: Obj) -> Obj:
         """Remove the object, unless this is a dry run. Return its last state in the kind's version."""
         if not self.options.dry_run:
-            actor = self.request.identity.actor
-            stored = self.store.remove(self.kind.table, self.key, actor, stored)
-            if self.kind.table == "services" and self.store.get("endpoints", self.key) is not None:
-                self.store.remove("endpoints", self.key, actor)
+            if self.kind.table == "services":
+                follow_service(self.store, self.key, None, self._new_address)
+            stored = self.store.remove(self.kind.table, self.key, self.request.identity.actor, stored)
         return self.strategy.from_stored(stored)
+
+    def _new_address(self, address: Obj) -> Obj:
+        meta = {**address["metadata"], "uid": new_uid(self.machinery.rt), "creationTimestamp": self.now}
+        return self.by_server(ADDRESSES, "", None, {**address, "metadata": meta})
+
+    def by_server(self, table: str, subresource: str, old: Obj | None, new: Obj) -> Obj:
+        """Return another object that the server itself writes along with this one, with its managedFields."""
+        kind = self.machinery.catalog.of_table(table)
+        assert kind is not None
+        return self.machinery.field_manager(kind, subresource).update(old, new, ACTOR, self.now)
 
     def not_found(self) -> ApiError:
         """Return 404."""

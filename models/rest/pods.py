@@ -12,6 +12,7 @@ from kchaos.models.rest.call import Call, success
 from kchaos.models.rest.decoding import decoded_body
 from kchaos.models.rest.deleting import check_identity, delete
 from kchaos.models.rest.options import DeleteOptions, checked_delete_options
+from kchaos.models.rest.services import ACTOR
 
 BUDGETS = "poddisruptionbudgets"
 _SCHEDULED = {"type": "PodScheduled", "status": "True", "lastProbeTime": None}
@@ -89,7 +90,8 @@ def evict(call: Call) -> Obj:
             budget = _with_condition(
                 budget, _EXHAUSTED | ({"observedGeneration": observed} if observed else {}), call.now
             )
-        call.store.put(BUDGETS, key_of(budget), _written_by_server(call, budget), "kube-apiserver")
+        key = key_of(budget)
+        call.store.put(BUDGETS, key, call.by_server(BUDGETS, "status", call.store.get(BUDGETS, key), budget), ACTOR)
     check_identity(call, pod, options)
     if (marked := _with_condition(pod, _EVICTED, call.now)) != pod:
         call.put(marked)
@@ -102,10 +104,3 @@ def _delete_options(call: Call, eviction: Obj) -> DeleteOptions:
     options = checked_delete_options(eviction.get("deleteOptions") or {})
     grace_s = call.request.options.get("grace_period_seconds", options.grace_s)
     return options._replace(dry_run=options.dry_run or call.options.dry_run, grace_s=grace_s)
-
-
-def _written_by_server(call: Call, budget: Obj) -> Obj:
-    kind = call.machinery.catalog.of_table(BUDGETS)
-    assert kind is not None
-    old = call.store.get(BUDGETS, key_of(budget))
-    return call.machinery.field_manager(kind, "status").update(old, budget, "kube-apiserver", call.now)

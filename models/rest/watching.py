@@ -8,12 +8,12 @@ from __future__ import annotations
 import math
 from operator import itemgetter
 
+from kchaos.models.api.defaults import DAEMON_GENERATION
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.tree import Obj, merge
 from kchaos.models.api.wire import normalise
 from kchaos.models.apiserver.server import BOOKMARK_S, ApiServer
 from kchaos.models.apiserver.store import Event, key_of
-from kchaos.models.apiserver.strategy import DAEMON_GENERATION
 from kchaos.models.apiserver.watchcache import Change, Watcher
 from kchaos.models.rest.call import Call
 from kchaos.models.rest.catalog import DEFINITIONS

@@ -74,6 +74,7 @@ def managed(call: Call, new: Obj, old: Obj | None, sent: object) -> Obj:
 def _check(call: Call, obj: Obj, errors: Errors) -> None:
     if errors:
         group = obj["apiVersion"].rpartition("/")[0]  # a custom resource may state any
+        group = "" if call.kind.table == "events" else group  # both APIs have one internal type
         raise invalid_object(group, obj["kind"], obj["metadata"].get("name", ""), errors)
 
 

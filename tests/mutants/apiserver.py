@@ -130,7 +130,7 @@ def server_lets_immutable_objects_change(patch: Patch) -> None:
 @MUTANTS.caught_by("KC025", SLOW_MEMBERS)
 def server_forgets_grace(patch: Patch) -> None:
     """A pod's object stays for its grace period, until its node says that it has gone."""
-    patch.setattr(deletion, "_pod_grace", lambda pod, asked: 0)
+    patch.setattr(deletion, "pod_grace_s", lambda pod, asked: 0)
 
 
 @MUTANTS.caught_by("KC047", WEB, "watch-closed", (step("rollout", "Deployment/default/web"),), triggers=True, more=40)

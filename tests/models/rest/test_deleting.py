@@ -101,11 +101,12 @@ def test_a_definition_takes_no_new_objects_while_it_is_emptied(api):
     assert api.patch(f"{WIDGETS}/a", {"size": 1})["size"] == 1
 
 
-def test_a_service_takes_its_endpoints_along(api):
-    api.create("services", "web", spec={"ports": [{"port": 80}]})
+def test_a_service_takes_its_address_and_endpoints_along(api):
+    address = api.create("services", "web", spec={"ports": [{"port": 80}]})["spec"]["clusterIP"]
+    assert api("get", f"ipaddresses/{address}")["spec"]["parentRef"]["name"] == "web"
     api.create("endpoints", "web")
     api("delete", "services/web")
-    assert api.names("endpoints") == []
+    assert (api.names("endpoints"), api.names("ipaddresses")) == ([], ["10.96.0.1"])
 
 
 def test_system_priority_classes_stay(api):
