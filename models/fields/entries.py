@@ -129,19 +129,17 @@ def _identifier(one: Obj) -> str:
 
 def conflict_error(conflicts: list[tuple[Obj, Fields]]) -> ApiError:
     """Return the 409 for an apply that would change these fields of these entries."""
-    lines, causes = [], []
-    for one, fields in sorted(conflicts, key=lambda conflict: _identifier(conflict[0])):
+    parts, causes = {}, []
+    for one, fields in conflicts:
         manager, _, version, subresource = identity(one)
         who = quote(manager)
         who += f" with subresource {quote(subresource)}" if subresource else ""
         who += f" using {version}" if version else ""
-        lines.append(f"conflicts with {who}:")
-        for path in paths(fields):
-            field = "".join(map(describe, path))
-            lines.append(f"- {field}")
-            causes.append({"reason": "FieldManagerConflict", "message": f"conflict with {who}", "field": field})
+        named = ["".join(map(describe, path)) for path in paths(fields)]
+        parts[_identifier(one)] = "\n- ".join([f"conflicts with {who}:", *named])
+        causes += [{"reason": "FieldManagerConflict", "message": f"conflict with {who}", "field": at} for at in named]
     if len(causes) == 1:
         message = f"Apply failed with 1 conflict: {causes[0]['message']}: {causes[0]['field']}"
     else:
-        message = f"Apply failed with {len(causes)} conflicts: " + "\n".join(lines)
+        message = f"Apply failed with {len(causes)} conflicts: " + "\n".join(parts[key] for key in sorted(parts))
     return ApiError("Conflict", message, {"causes": causes})

@@ -46,11 +46,11 @@ def as_table(
         else:
             row["object"] = None
         rows.append(row)
-    stamp = get(obj, "metadata", "resourceVersion")
+    names = ("resourceVersion", "continue", "remainingItemCount") if is_list else ("resourceVersion",)
     return {
         "kind": "Table",
         "apiVersion": version,
-        "metadata": obj["metadata"] if is_list else {"resourceVersion": stamp} if stamp else {},
+        "metadata": {key: value for key in names if (value := get(obj, "metadata", key, default="")) != ""},
         "columnDefinitions": columns if headers or kind.table == "apiservices" else None,
         "rows": rows if rows or printer is not _created else None,
     }

@@ -48,7 +48,7 @@ def test_what_a_table_holds():
     partial = {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": role["metadata"]}
     assert table["rows"] == [{"cells": ["x", CREATED], "object": partial}]
     assert table["metadata"] == {"resourceVersion": "7"}
-    listed = {"kind": "RoleList", "metadata": {"continue": "c"}, "items": [role]}
+    listed = {"kind": "RoleList", "metadata": {"continue": "c", "resourceVersion": ""}, "items": [role]}
     table = as_table(kind, listed, NOW_S, "Object", headers=False)
     assert (table["metadata"], table["columnDefinitions"], table["rows"][0]["object"]) == (
         {"continue": "c"},
