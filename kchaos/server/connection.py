@@ -7,6 +7,7 @@ take a third of the time that a request may cost.
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
 import math
 import re
@@ -38,6 +39,9 @@ _COMMON_HEADERS = {
     name.encode(): name.lower()
     for name in ("Host", "User-Agent", "Accept", "Accept-Encoding", "Authorization", "Content-Type", "Content-Length")
 }
+_COLLECT_AFTER_BYTES = 16 * 1024 * 1024
+TOLD_TO_WAIT = 100
+"""So many connections over the limit are kept until they have had their 429. Any more are dropped at once."""
 _MOST_REPEATS = 1000
 """Of header names in one request. Joining their values takes the square of their number."""
 _DISCARDED_BYTES = 64 * 1024 * 1024
@@ -53,6 +57,7 @@ class Site:
         self.config = Config(handler, ws="none", interface="asgi3", log_config=None, proxy_headers=False)
         self.state = ServerState()
         self.held_bytes = 0
+        self._uncollected_bytes = 0
         self.answers = 0
         self.audit_prefix = str(uuid.uuid4())[:24]
         self.tick()
@@ -64,6 +69,18 @@ class Site:
         for connection in self.connections():
             if min(connection.read_by_s, connection.write_by_s) < self.now_s:
                 connection.transport.abort()
+
+    def release(self, size: int) -> None:
+        """Note that the bytes of a request are no longer needed.
+
+        A refused request is often kept by a cycle through its error's traceback. The collector counts objects and not
+        bytes, so by itself it would let gigabytes of them pile up.
+        """
+        self.held_bytes -= size
+        self._uncollected_bytes += size
+        if self._uncollected_bytes > _COLLECT_AFTER_BYTES:
+            self._uncollected_bytes = 0
+            gc.collect(1)
 
     def connections(self) -> list[Connection]:
         """Return the open connections."""
@@ -103,6 +120,8 @@ class Connection(HttpToolsProtocol):
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in uvicorn
         """Note who has connected."""
         super().connection_made(transport)
+        if len(self.connections) > self.site.limits.connections + TOLD_TO_WAIT:
+            transport.abort()
         peer = transport.get_extra_info("peercert")
         self._peer = _read_certificate(peer) if peer else None
 
@@ -114,6 +133,7 @@ class Connection(HttpToolsProtocol):
         self._arriving, self._body = None, bytearray()
         if self._task is not None:
             self._task.cancel()
+        self._current = self._task = None  # they refer to this connection, and cycles are seldom collected
 
     def pause_writing(self) -> None:
         """Give the client some time to read."""
@@ -132,11 +152,12 @@ class Connection(HttpToolsProtocol):
         if self._raw is not None:
             self._raw.feed_data(data)
             return
-        if self._deaf:
-            return
         at_start = not self._in_message
-        self._held_bytes += len(data)
-        self.site.held_bytes += len(data)
+        if self._deaf or (at_start and data.isspace()):
+            return
+        if self._arriving is None or not self._arriving.too_large:
+            self._held_bytes += len(data)
+            self.site.held_bytes += len(data)
         try:
             self.parser.feed_data(data)
         except httptools.HttpParserUpgrade as upgrade:
@@ -302,7 +323,7 @@ class Connection(HttpToolsProtocol):
             self.flow.resume_reading()
 
     def _release(self) -> None:
-        self.site.held_bytes -= self._held_bytes
+        self.site.release(self._held_bytes)
         self._held_bytes = 0
 
     # -- refusing ------------------------------------------------------------------------------------------------------

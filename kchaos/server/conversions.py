@@ -50,7 +50,8 @@ def convert_list(kind: Kind, form: Form, listed: Obj, include: str) -> tuple[Obj
         table = _table(kind, form, shell, include, True)
         return table, "rows", (_table(kind, form, {**shell, "items": some}, include, False)["rows"] for some in slices)
     if form.kind == METADATA_LIST:
-        shell = {"kind": METADATA_LIST, "apiVersion": form.api_version, "metadata": listed["metadata"], "items": None}
+        metadata = {name: value for name, value in listed["metadata"].items() if value != ""}
+        shell = {"kind": METADATA_LIST, "apiVersion": form.api_version, "metadata": metadata, "items": None}
         return shell, "items", ([_metadata(form, one) for one in some] for some in slices)
     return shell, "items", slices if kind.definition is not None else (list(map(_untyped, some)) for some in slices)
 

@@ -37,9 +37,12 @@ class _Started(Coroutine[Any, Any, None]):
     def send(self, value: Any) -> Any:
         return self._first.pop() if self._first else self._coroutine.send(value)
 
-    def throw(self, *error: Any) -> Any:  # type: ignore[override]  # passed on in whichever form it comes
+    def throw(self, *error: Any) -> Any:
         self._first.clear()
-        return self._coroutine.throw(*error)
+        try:
+            return self._coroutine.throw(*error)
+        finally:
+            del error  # its traceback holds this frame: a cycle that would keep the connection's buffers
 
     def close(self) -> None:
         self._coroutine.close()

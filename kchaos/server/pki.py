@@ -145,6 +145,21 @@ users:
 """
 
 
+class _Session(ssl.SSLObject):
+    """Tells a client why its certificate is refused. Event loops would close without sending the alert."""
+
+    _refusal: ssl.SSLCertVerificationError | None = None
+
+    def do_handshake(self) -> None:
+        if self._refusal is not None:
+            raise ssl.SSLError(*self._refusal.args)
+        try:
+            super().do_handshake()
+        except ssl.SSLCertVerificationError as error:
+            self._refusal = error.with_traceback(None)
+            raise ssl.SSLWantReadError from None  # so that what is pending is sent
+
+
 def server_context(pki: Pki) -> ssl.SSLContext:
     """Return the TLS settings of the server, which asks for a client certificate but does not insist."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -153,6 +168,7 @@ def server_context(pki: Pki) -> ssl.SSLContext:
     # The dates are checked with each request instead, so that an expired certificate gets its 401. That of another
     # authority fails in the handshake: ``ssl`` cannot leave the verification to us.
     context.verify_flags |= ssl.VerifyFlags(_NO_CHECK_TIME)
+    context.sslobject_class = _Session
     context.load_verify_locations(cadata=pki.ca_cert)
     context.set_alpn_protocols(["http/1.1"])
     with tempfile.TemporaryDirectory() as directory:  # ``ssl`` reads keys only from files

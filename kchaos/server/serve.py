@@ -9,14 +9,14 @@ import sys
 from dataclasses import replace
 
 from kchaos.server.backend import Backend
-from kchaos.server.connection import Connection, Site
+from kchaos.server.connection import TOLD_TO_WAIT, Connection, Site
 from kchaos.server.handler import Handler, OwnRoutes
 from kchaos.server.limits import Limits
 from kchaos.server.pki import Pki, server_context
 
 _HANDSHAKE_S = 10.0
-_SPARE_FILES = 200
-"""For what else the process opens, and for the connections that are told that there are too many."""
+_SPARE_FILES = TOLD_TO_WAIT + 100
+"""Also for what else the process opens."""
 
 
 class Server:

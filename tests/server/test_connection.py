@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import gc
 import json
+import tracemalloc
+from collections import deque
 from contextlib import closing
 
 import pytest
@@ -96,6 +99,19 @@ def test_a_body_over_the_limit_is_413(server: Served) -> None:
         status = server.ask(method, path, fits + b" ", Content_Type=media_type).json
         assert (status["code"], status["message"]) == (413, "Request entity too large: limit is 3145728")
     until(lambda: server.server.site.held_bytes == 0)
+
+
+def test_refused_bodies_do_not_wait_for_the_collector(server: Served) -> None:
+    server.backend.requests = deque(maxlen=0)
+    body = b"x" * 2_000_000
+    gc.disable()
+    tracemalloc.start()
+    try:
+        assert {server.ask("POST", MAPS, body).code for _ in range(40)} == {400}
+        assert tracemalloc.get_traced_memory()[1] < 20 * len(body)
+    finally:
+        tracemalloc.stop()
+        gc.enable()
 
 
 def test_endless_headers_are_refused() -> None:

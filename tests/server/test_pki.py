@@ -64,7 +64,7 @@ def test_a_certificate_of_another_authority_or_for_servers_reaches_nothing(tmp_p
     pki, other = make_pki(), make_pki()
     with served(pki) as server:
         for wrong in ((other.admin_cert, other.admin_key), (pki.server_cert, pki.server_key)):
-            with pytest.raises((ssl.SSLError, ConnectionError)):
+            with pytest.raises(ssl.SSLError, match="alert"):
                 server.ask("GET", MAPS, tls=client(pki, tmp_path, *wrong))
         assert server.backend.requests == []
         assert server.ask("GET", MAPS, tls=client(pki, tmp_path)).code == 200
