@@ -6,7 +6,7 @@ The masters are the hosts ``master-0``, ``master-1`` and so on. Each runs ``kube
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
 from kchaos.errors import HarnessError
@@ -17,7 +17,7 @@ from kchaos.models.api.versions import Constants
 from kchaos.models.apiserver.server import ApiServer, Hooks
 from kchaos.models.apiserver.store import Key, Store
 from kchaos.models.client.client import RetryingClient, Session
-from kchaos.models.controllers.base import Controller, EventSink
+from kchaos.models.controllers.base import Context, Controller, EventSink
 from kchaos.models.controllers.catalog import CONTROLLERS
 from kchaos.models.controllers.manager import ControllerManager
 from kchaos.models.metrics import Metrics
@@ -59,7 +59,7 @@ class ControlPlane:
         self.store.subscribe(self.security.committed)
         self._events = events
         self._elect = elect
-        self.controllers = list(controllers)
+        self.controllers: list[Callable[[Context], Controller]] = list(controllers)
         self.hosts = tuple(f"master-{i}" for i in range(masters))
         self.servers = tuple(f"{host}/{APISERVER}" for host in self.hosts)
         self.apis: dict[str, ApiServer] = {}

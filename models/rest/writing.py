@@ -193,6 +193,8 @@ def update(
         call.remove(stored)
         return new
     changed = _fitting(call, call.strategy.to_stored(new))
+    if call.request.subresource == "status" and call.kind.table == "horizontalpodautoscalers":
+        changed = {**changed, "spec": stored["spec"]}  # on its way through autoscaling/v1, the metrics change places
     same = changed == stored and (call.kind.definition is None or same_json(changed, stored))
     return old if same else call.put(changed)
 

@@ -162,6 +162,18 @@ def test_versions_share_their_objects(api):
     assert api.refusal("get", f"{WIDGETS}/a", api_version="example.com/v3").code == 404
 
 
+def test_a_status_in_another_version_leaves_the_spec_alone(api):
+    target = {"type": "Utilization", "averageUtilization": 50}
+    metrics = [{"type": "Resource", "resource": {"name": name, "target": target}} for name in ("cpu", "memory")]
+    workload = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    made = api.create(
+        "horizontalpodautoscalers", "a", spec={"scaleTargetRef": workload, "maxReplicas": 2, "metrics": metrics}
+    )
+    status = {"status": {"currentReplicas": 1}}
+    api("patch", "horizontalpodautoscalers/a/status", status, patch_type="merge", api_version="autoscaling/v1")
+    assert api("get", "horizontalpodautoscalers/a")["spec"] == made["spec"]
+
+
 def test_a_component_gets_defaults_and_owns_what_it_writes(api):
     api.create("serviceaccounts", "default")
     body = {**NAMED, "spec": {"containers": CONTAINERS}}
