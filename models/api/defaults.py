@@ -198,11 +198,11 @@ def _job(obj: Obj) -> Obj:
 def job_selector(job: Obj, keep: bool = False) -> Obj:
     """Return a Job with a selector and pod labels based on its uid (pkg/registry/batch/job: generateSelector).
 
-    With ``keep``, labels that name another Job stay, as on a real server, which then refuses the Job.
+    With ``keep`` the Job is new, and labels that name another Job stay: a real server then refuses it.
     """
     spec, meta = job.get("spec") or {}, job.get("metadata") or {}
     uid = meta.get("uid")
-    if not uid or spec.get("manualSelector") or meta.get("resourceVersion"):
+    if not uid or spec.get("manualSelector") or (meta.get("resourceVersion") and not keep):
         return job
     selector = spec.get("selector") or {}
     if (selector.get("matchLabels") or {}).get("batch.kubernetes.io/controller-uid") == uid:
@@ -397,10 +397,10 @@ def with_name_label(obj: Obj) -> Obj:
     return put(obj, name, "metadata", "labels", key) if name and get(obj, "metadata", "labels", key) != name else obj
 
 
-def with_own_finalizer(obj: Obj) -> Obj:
-    """Return a new Namespace with the finalizer of the namespace controller."""
+def with_own_finalizer(obj: Obj, is_new: bool = False) -> Obj:
+    """Return a Namespace with the finalizer of its controller, unless it looks stored and is not known to be new."""
     finalizers = get(obj, "spec", "finalizers", default=())
-    if "kubernetes" in finalizers or get(obj, "metadata", "resourceVersion"):
+    if "kubernetes" in finalizers or (get(obj, "metadata", "resourceVersion") and not is_new):
         return obj
     return put(obj, [*finalizers, "kubernetes"], "spec", "finalizers")
 

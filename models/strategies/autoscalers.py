@@ -171,7 +171,7 @@ class OldAutoscalerStrategy(ConvertedStrategy):
 
     def to_stored(self, obj: Obj) -> Obj:
         """Convert an autoscaler to v2."""
-        spec, status, notes = dict(obj["spec"]), dict(obj["status"]), annotations_of(obj)
+        spec, status, notes = dict(obj.get("spec") or {}), dict(obj.get("status") or {}), annotations_of(obj)
         spec["metrics"] = _carried(notes, "metrics", "spec", "metrics", partial(_new_metric, shapes=_SPECS)) or []
         if (share := spec.pop("targetCPUUtilizationPercentage", None)) is not None:
             spec["metrics"] = [
@@ -185,11 +185,13 @@ class OldAutoscalerStrategy(ConvertedStrategy):
             None if share is None else [_cpu_metric("current", {"averageUtilization": share})]
         )
         status["conditions"] = _carried(notes, "conditions", "status", "conditions", dict)
-        return with_defaults({**_with_annotations(obj, {}), "apiVersion": _V2, "spec": spec, "status": status})
+        out = with_defaults({**_with_annotations(obj, {}), "apiVersion": _V2, "spec": spec, "status": status})
+        # An apply converts parts of objects, in which a removed field must stay absent.
+        return out if "minReplicas" in spec else drop(out, "spec", "minReplicas")
 
     def from_stored(self, obj: Obj) -> Obj:
         """Convert an autoscaler of v2."""
-        spec, status = dict(obj["spec"]), dict(obj.get("status") or {})
+        spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
         metrics, current = spec.pop("metrics", None) or [], status.pop("currentMetrics", None) or []
         shares = [share for one in metrics if (share := _cpu_share(one, "target")) is not None]
         spec["targetCPUUtilizationPercentage"] = shares[0] if shares else None

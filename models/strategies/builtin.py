@@ -11,8 +11,9 @@ from kchaos.models.api.defaults import POD_SPECS
 from kchaos.models.api.validation import csi, devices, flows, infrastructure, status
 from kchaos.models.api.validation.config import check_node_update
 from kchaos.models.api.validation.job_status import check_job_status
-from kchaos.models.api.validation.objects import AS_NEW, AS_NEW_FIRST, SPEC_ONLY, ObjectCheck, Rules
+from kchaos.models.api.validation.objects import AS_NEW, AS_NEW_FIRST, RULES, SPEC_ONLY, ObjectCheck, Rules
 from kchaos.models.api.validation.pod_subresources import check_pod_status
+from kchaos.models.api.validation.storage import check_volume
 from kchaos.models.openapi.kind import Kind
 from kchaos.models.strategies import special, warnings
 from kchaos.models.strategies.autoscalers import AutoscalerStrategy, OldAutoscalerStrategy
@@ -142,7 +143,12 @@ _FACTS: dict[str, Facts] = {
         kept_by_status=USER_METADATA,
     ),
     # storage
-    "PersistentVolume": Facts(warn=warnings.volume_warnings, returns_deleted=True, shown_empty=("spec.capacity",)),
+    "PersistentVolume": Facts(
+        RULES["PersistentVolume"]._replace(check=check_volume),
+        warn=warnings.volume_warnings,
+        returns_deleted=True,
+        shown_empty=("spec.capacity",),
+    ),
     "PersistentVolumeClaim": Facts(
         status=_status(status.check_claim_status),
         warn=warnings.claim_warnings,
@@ -245,6 +251,7 @@ _CLASSES: dict[str, type[BuiltinStrategy]] = {
     **dict.fromkeys(("ConfigMap", "Secret", "Lease"), special.FlatStrategy),
     "Namespace": special.NamespaceStrategy,
     "Node": special.KeptStatusStrategy,
+    "Ingress": special.IngressStrategy,
     "ServiceCIDR": special.ServiceRangeStrategy,
     "PersistentVolume": special.VolumeStrategy,
     "PersistentVolumeClaim": special.ClaimStrategy,

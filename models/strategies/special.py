@@ -25,7 +25,7 @@ class NamespaceStrategy(BuiltinStrategy):
 
     def prepare_create(self, obj: Obj, now_s: float) -> Obj:
         """Return a new Namespace."""
-        return with_own_finalizer(super().prepare_create(obj, now_s))
+        return with_own_finalizer(super().prepare_create(obj, now_s), is_new=True)
 
     def prepare_update(self, new: Obj, old: Obj, subresource: str, now_s: float) -> Obj:
         """Return ``new`` with only the changes that this subresource may make."""
@@ -89,6 +89,14 @@ class ClaimStrategy(BuiltinStrategy):
         if get(obj, "spec", "dataSourceRef", "namespace"):
             obj = drop(obj, "spec", "dataSourceRef")
         return within(obj, "spec", with_data_sources)
+
+
+class IngressStrategy(BuiltinStrategy):
+    """Ingresses."""
+
+    def _as_sent(self, obj: Obj, sent: Obj) -> Obj:
+        # With a default backend no error shows the rules, and the writer must not come to own an empty list.
+        return obj if get(obj, "spec", "defaultBackend") else super()._as_sent(obj, sent)
 
 
 class AccountStrategy(BuiltinStrategy):

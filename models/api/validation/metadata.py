@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from kchaos.models.api.gotext import quote
 from kchaos.models.api.gotypes import members
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.api.validation.addresses import canonical_ip
-from kchaos.models.api.validation.field import Errors, forbidden, invalid, quote
+from kchaos.models.api.validation.field import Errors, forbidden, invalid
 from kchaos.models.api.validation.internal import internal
 from kchaos.models.api.validation.names import (
     Check,

@@ -132,7 +132,9 @@ RULES: dict[str, Rules] = {
     "PersistentVolumeClaim": Rules(
         storage.check_claim, storage.check_claim_update, "meta check kept meta check change"
     ),
-    "PersistentVolume": Rules(storage.check_volume, storage.check_volume_update, "meta check meta check change"),
+    "PersistentVolume": Rules(
+        storage.check_simulated_volume, storage.check_volume_update, "meta check meta check change"
+    ),
     "StorageClass": Rules(storage.check_class, storage.check_class_update, AS_NEW_FIRST),
     "ConfigMap": Rules(config.check_configmap, config.check_frozen, "kept change meta check"),
     "Secret": Rules(config.check_secret, config.check_frozen, "kept change meta check"),

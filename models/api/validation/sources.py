@@ -146,7 +146,7 @@ def _azure_disk(errors: Errors, source: Obj, path: str) -> None:
     required_members(errors, source, path, "diskName", "diskURI")
     one_of(errors, f"{path}.cachingMode", source.get("cachingMode"), ("None", "ReadOnly", "ReadWrite"))
     one_of(errors, f"{path}.kind", source.get("kind"), ("Dedicated", "Managed", "Shared"))
-    form = "https://{account-name}.blob.windows.net/{container-name}/{disk-name}.vhd"
+    form = "https://{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd"
     if source.get("kind") == "Managed":
         form = "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/{disk-id}"
     if not source.get("diskURI", "").startswith(form.partition("{")[0]):

@@ -9,7 +9,16 @@ from kchaos.models.api.defaults_pod import with_members, without
 from kchaos.models.api.pods import annotations_of
 from kchaos.models.api.quantity import exact
 from kchaos.models.api.tree import Obj, drop, get, leaves, put
-from kchaos.models.api.validation.field import Errors, duplicate, forbidden, invalid, required, too_long, unsupported
+from kchaos.models.api.validation.field import (
+    REQUIRED,
+    Errors,
+    duplicate,
+    forbidden,
+    invalid,
+    required,
+    too_long,
+    unsupported,
+)
 from kchaos.models.api.validation.internal import difference, internal
 from kchaos.models.api.validation.names import (
     IMMUTABLE,
@@ -218,6 +227,13 @@ def check_volume(errors: Errors, obj: Obj) -> None:
     if OPTIONS_ANNOTATION in annotations_of(obj) and all(key in _WITHOUT_OPTIONS for key in sources):
         text = "may not specify mount options for this volume type"
         errors.append(forbidden(f"metadata.annotations.{OPTIONS_ANNOTATION}", text))
+
+
+def check_simulated_volume(errors: Errors, obj: Obj) -> None:
+    """Validate a PersistentVolume whose CSI driver may be any provisioner, such as ``kubernetes.io/aws-ebs``."""
+    found: Errors = []
+    check_volume(found, obj)
+    errors.extend(one for one in found if one.path != "spec.csi.driver" or one.type == REQUIRED)
 
 
 def _same_nodes(new: Obj | None, old: Obj) -> bool:
