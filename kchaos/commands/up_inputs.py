@@ -32,16 +32,18 @@ def read_application(paths: Sequence[str], options: Mapping[str, Any], warn: Cal
     for note in loaded.notes:
         if note.level != "info":
             warn(f"{Location(note.file, note.line)}: {note.message}" + (f" ({note.hint})" if note.hint else ""))
-    if paths and not loaded.manifests and not loaded.custom:
+    manifests, files = (*loaded.manifests, *loaded.custom), [str(Path(one)) for one in paths if Path(one).is_file()]
+    unread = {note.file for note in loaded.notes if note.level == "error"} - {one.file for one in manifests}
+    if empty := [one for one in files if one in unread] if manifests else list(paths):
         hint = "give YAML or JSON manifests, a chart or a kustomization, or no file for an empty cluster"
-        raise InvalidScenario(f"no Kubernetes object in {', '.join(paths)}", hint=hint)
+        raise InvalidScenario(f"no Kubernetes object can be read from {', '.join(empty)}", hint=hint)
     objects, custom = [one.obj for one in loaded.manifests], [one.obj for one in loaded.custom]
     found = question.cluster_nodes(objects)
     refuse_too_many(loaded.manifests, found.topology.nodes)
     names = {one.id for one in loaded.manifests}
     around = [one for one in (*found.objects, *keda_autoscalers(custom)) if object_id(one) not in names]
     inputs = inputs_of(objects, around, question.settings, question.kubernetes, (), custom)
-    return Application.of(build(msgspec.to_builtins(found.topology), inputs), (*loaded.manifests, *loaded.custom))
+    return Application.of(build(msgspec.to_builtins(found.topology), inputs), manifests, files)
 
 
 def check_replayable(file: Path) -> None:

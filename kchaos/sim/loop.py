@@ -217,10 +217,12 @@ class SimLoop(asyncio.AbstractEventLoop):
             return self._now
         return self._heap[0][0] if self._heap else math.inf
 
-    def skip_to(self, when: float) -> None:
-        """Set the time forward, if nothing is due until then. Cheaper than :meth:`run`."""
-        if self._now < when < self.next_due():
-            self._now = when
+    def skip_to(self, when: float) -> bool:
+        """Set the time forward if nothing is due until then, and return whether it was. Cheaper than :meth:`run`."""
+        if when < self._now or self._ready or (self._heap and self._heap[0][0] <= when):
+            return False
+        self._now = when
+        return True
 
     def drop_dead_timers(self) -> None:
         """Release the timers that are cancelled or belong to a crashed owner. Linear in the number of timers."""

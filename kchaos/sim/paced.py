@@ -41,10 +41,11 @@ class PacedLoop(SimLoop):
         self._latest_s = math.inf
         self._read_at = outside.now()
 
-    def skip_to(self, when: float) -> None:
-        """Set the time forward, if nothing is due until then."""
-        super().skip_to(when)
+    def skip_to(self, when: float) -> bool:
+        """Set the time forward if nothing is due until then, and return whether it was."""
+        skipped = super().skip_to(when)
         self._clock_s = max(self._clock_s, self._now)
+        return skipped
 
     def run(self, until: float) -> None:
         """Run until the clock shows ``until``."""

@@ -196,9 +196,20 @@ class Kubelet:
             if self._addresses < 254
             else f"{self._subnet}.{self._addresses}"
         )
+        if self.complete_status is not None:
+            state.ip = self._free_address()
         state.admitted = True
         self.runtime.begin(state)
         self._arm_deadline(state)
+
+    def _free_address(self) -> str:
+        """Return the next address that no pod has: a served node outlives its 253, and its API server checks them."""
+        used = {one.ip for one in self.pod_states.values() if one.admitted and (one.running or not one.over)}
+        for _ in range(253):
+            if (address := f"{self._subnet}.{1 + self._addresses % 253}") not in used:
+                break
+            self._addresses += 1
+        return address
 
     def _arm_deadline(self, state: PodState) -> None:
         """Schedule the pod's termination at its activeDeadlineSeconds (activeDeadlineHandler)."""

@@ -23,6 +23,7 @@ from kchaos.models.served.nodes import ServedKubelet, complete_node
 from kchaos.models.served.services import EndpointsController, LoadBalancers
 from kchaos.models.served.usage import IdleScrapes
 from kchaos.models.storageclasses import DEFAULT_CLASS
+from kchaos.models.topology import NodeSpec
 
 HOST = "services-host"
 """Where the processes run that no fault should hit."""
@@ -37,6 +38,7 @@ class ServedCluster:
 
     def __init__(self, cluster: Cluster, signer: Signer, ca_pem: str, port: int, default_class: bool) -> None:
         self._cluster = cluster
+        self._specs: dict[str, NodeSpec] = {}
         control, world = cluster.control, cluster.world
         world.add_host(HOST)
         self._events = EventWriter(world.start(HOST, "events"), control.servers)
@@ -69,9 +71,10 @@ class ServedCluster:
 
     def _extend_kubelet(self, kubelet: Kubelet) -> None:
         cluster = self._cluster
-        for spec in cluster.topology.nodes:
-            if spec.name == kubelet.node:
-                ServedKubelet(kubelet, cluster.machines.node_object(spec), self._events, cluster.agent_works)
+        if kubelet.node not in self._specs:
+            self._specs = {spec.name: spec for spec in cluster.topology.nodes}
+        if (spec := self._specs.get(kubelet.node)) is not None:  # else the autoscaler has removed it
+            ServedKubelet(kubelet, cluster.machines.node_object(spec), self._events, cluster.agent_works)
 
     async def _install(self, port: int, default_class: bool) -> None:
         store = self._cluster.control.store
@@ -90,7 +93,7 @@ class ServedCluster:
     def ready(self) -> bool:
         """Return whether a pod can be created and scheduled now."""
         control = self._cluster.control
-        nodes = [control.store.get("nodes", one) for one in self._cluster.node_names()]
+        nodes = (control.store.get("nodes", one.name) for one in self._cluster.topology.nodes)
         return (
             self._installing.done()
             and all(control.leader(process) for process in (MANAGER, SCHEDULER))

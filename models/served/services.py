@@ -32,7 +32,9 @@ def subsets_of(service: Obj, pods: list[Obj]) -> list[Obj]:
             continue
         endpoint = endpoint_of(pod, service, None)
         address = {key: endpoint[key] for key in ("hostname", "nodeName", "targetRef") if key in endpoint}
-        subset = subsets.setdefault(repr(ports), {"ports": ports} if ports else {})
+        subset = subsets.setdefault(repr(ports), {})
+        if ports:
+            subset["ports"] = ports
         group = "addresses" if publish or ready(pod) else "notReadyAddresses"
         subset.setdefault(group, []).append({"ip": endpoint["addresses"][0], **address})
     return [subsets[key] for key in sorted(subsets)]

@@ -71,7 +71,8 @@ def test_wrong_usage(capsys: pytest.CaptureFixture[str], line: str, words: str) 
         ("config", REAL, "inject --list --kubeconfig config", "no cluster and user named kchaos"),
         ("t.csv", "a,b,c\nsecret,bob\n", "up --token-file t.csv", "t.csv:2: a token needs a user and a uid"),
         ("t.csv", "a,b,c\na,d,e\n", "up --token-file t.csv", "t.csv:2: d has the same token as b"),
-        ("app.yaml", "just: text\n", "up app.yaml", "no Kubernetes object in app.yaml"),
+        ("app.yaml", "just: text\n", "up app.yaml", "no Kubernetes object can be read from app.yaml"),
+        ("app.yaml", "{apiVersion: v1, kind: Service, metadata: {name: a}}", "up app.yaml", "none of its objects"),
         ("s", "", "up --state s", "it is a file"),
         ("s/notes.txt", "", "up --state s", "holds other things, such as notes.txt"),
         ("s/cluster.json", '{"format": "kchaos-st', "up --state s", "is damaged"),
@@ -94,6 +95,12 @@ def test_a_real_cluster_in_the_environment_is_passed_over(
     Path("config").write_text(REAL, encoding="utf-8")
     monkeypatch.setenv("KUBECONFIG", "config")
     _refused(capsys, "inject drain node-1", "no cluster of kchaos was found")
+
+
+def test_a_broken_file_beside_a_good_one(capsys: pytest.CaptureFixture[str]) -> None:
+    Path("good.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}", encoding="utf-8")
+    Path("bad.yaml").write_text("kind: [", encoding="utf-8")
+    _refused(capsys, "up good.yaml ./bad.yaml", "can be read from bad.yaml")
 
 
 def test_what_another_process_has(capsys: pytest.CaptureFixture[str]) -> None:

@@ -26,8 +26,10 @@ class Application(NamedTuple):
     webhooks: Mapping[str, WebhookTable] = {}
     system: System | None = None
     manifests: Sequence[Manifest] = ()
+    files: Sequence[str] = ()
+    """The files that the user has named one by one, rather than by their folder."""
 
     @classmethod
-    def of(cls, system: System, manifests: Sequence[Manifest] = ()) -> Application:
+    def of(cls, system: System, manifests: Sequence[Manifest] = (), files: Sequence[str] = ()) -> Application:
         """Return the application of a system."""
-        return cls(system.topology, system.constants, system.assumptions, system.webhooks, system, manifests)
+        return cls(system.topology, system.constants, system.assumptions, system.webhooks, system, manifests, files)

@@ -10,6 +10,7 @@ from kchaos.engine.simulation.addons import start_addons
 from kchaos.engine.simulation.boot import BACKENDS_S, install_order, install_stages, ready_counts, webhook_backends
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.live import Live
+from kchaos.errors import InvalidScenario, Location
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.ids import object_id
 from kchaos.models.api.pods import annotations_of, is_true
@@ -35,12 +36,13 @@ class Applier:
         self._namespace = namespace
         self._warn = warn
         self._places: dict[int, str] = {}
-        self._applied = 0
+        self._applied: set[int] = set()
 
     async def install(self, application: Application, around: bool) -> int:
         """Apply the manifests, and start the add-ons. Return how many manifests were accepted.
 
-        With ``around``, what the manifests assume to exist is created first, unless it does exist.
+        With ``around``, what the manifests assume to exist is created first, unless it does exist. Raises
+        InvalidScenario if all manifests are refused, or all of a file that the user has named.
         """
         system, cluster = application.system, self._live.cluster
         assert system is not None
@@ -55,6 +57,11 @@ class Applier:
             backends = [object_id(one) for one in webhook_backends(webhooks, objects)]
             await self._until(lambda: all(map(ready_counts(self._store).get, backends)), BACKENDS_S / 5)
             await self._apply_all([*webhooks, *rest])
+        accepted = [one.file for one in application.manifests if id(one.obj) in self._applied]
+        refused = {one.file for one in application.manifests}.difference(accepted)
+        if lost := sorted(refused.intersection(application.files) if accepted else refused):
+            hint = "correct what the warnings above name, or leave the file out"
+            raise InvalidScenario("none of its objects was accepted", location=Location(lost[0]), hint=hint)
 
         def start() -> None:
             start_addons(cluster, system.inputs, system.load)
@@ -62,7 +69,7 @@ class Applier:
                 load.begin()
 
         self._live.pump.do(start)
-        return self._applied
+        return len(accepted)
 
     async def _until(self, condition: Callable[[], object], within_s: float) -> None:
         loop = self._live.control.world.loop
@@ -74,7 +81,7 @@ class Applier:
         for obj in objects:
             try:
                 await self._apply(obj, only_new)
-                self._applied += id(obj) in self._places
+                self._applied.add(id(obj))
             except ApiError as error:
                 self._tell(obj, f"is refused: {error.message}")
 

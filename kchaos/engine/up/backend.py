@@ -75,7 +75,7 @@ class ClusterBackend:
             request = replace(request, body=to_cluster(self._clock, request.resource, request.body, stored))
         key = next(self._ids)
         call = self._calls[key] = _Call(("req", key, request))
-        self._pump.do(self._send, call)
+        self._pump.send(self._send, call)
         if call.answer is None:
             await self._wait(key, call)
         assert call.answer is not None
@@ -113,7 +113,7 @@ class ClusterBackend:
         """Open a watch, and return a function that closes it."""
         key = next(self._ids)
         call = self._calls[key] = _Call(("watch-request", key, request), opened=opened, events=events, ended=ended)
-        self._pump.do(self._send, call)
+        self._pump.send(self._send, call)
 
         def close() -> None:
             call.closed = True

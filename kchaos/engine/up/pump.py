@@ -67,9 +67,16 @@ class Pump:
 
     def do(self, callback: Callable[..., None], *args: Any) -> None:
         """Call back in the world now, and run all that follows at the same instant."""
-        wait_s = self._catch_up()
-        self._sim.soon(callback, args, None)
-        self._run(self._sim.time())
+        self.send(self._sim.soon, callback, args, None)
+
+    def send(self, sender: Callable[..., None], *args: Any) -> None:
+        """Like :meth:`do`, but cheaper, for a function that only sends or schedules something and cannot fail."""
+        sim, wait_s = self._sim, 0.0
+        target = self._clock.cluster_s(time.time()) - self._world.epoch_s
+        if self.limit is not None or not sim.skip_to(target):
+            wait_s = self._catch_up()
+        sender(*args)
+        self._run(sim.time())
         self._rest(wait_s)
 
     def call(self, function: Callable[[], T]) -> T:

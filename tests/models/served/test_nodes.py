@@ -71,6 +71,15 @@ def test_a_crash_loop_is_counted_in_one_event(served: Harness) -> None:
     assert served.events("crashing")["BackOff"]["type"] == "Warning"
 
 
+def test_addresses_are_used_again_but_never_twice(served: Harness) -> None:
+    served.create(pod("old", nodeName="node-1"))
+    served.run(2)
+    served.cluster.kubelets["node-1"]._addresses += 252
+    served.create(pod("new", nodeName="node-1"))
+    served.run(2)
+    assert [served.get("pods", one)["status"]["podIP"] for one in ("old", "new")] == ["10.244.0.2", "10.244.0.3"]
+
+
 def test_a_new_image_restarts_the_container(served: Harness) -> None:
     served.create(pod("web"))
     served.run(10)
