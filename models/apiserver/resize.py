@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from kchaos.models.api.errors import ApiError
+from kchaos.models.api.qos import qos_class
 from kchaos.models.api.request import Request
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, get, put
 from kchaos.models.apiserver.admission import limit_bounds
 from kchaos.models.apiserver.quota import check_quota
 from kchaos.models.apiserver.store import StoreView
-from kchaos.models.apiserver.strategy import prepare_update, qos_class
+from kchaos.models.apiserver.strategy import prepare_update
 
 
 def admit_resize(store: StoreView, request: Request, resource: Resource, new: Obj, old: Obj) -> Obj:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from kchaos.models.api.defaults import DAEMON_GENERATION
-from kchaos.models.api.quantity import milli
+from kchaos.models.api.qos import qos_class
 from kchaos.models.api.resources import Resource
 from kchaos.models.api.tree import Obj, drop, get, put
 
@@ -21,23 +21,6 @@ if TYPE_CHECKING:
 KEEPS_STATUS_ON_CREATE = {"nodes", "customresourcedefinitions"}
 SERVICE_NETWORK = ipaddress.ip_network("10.96.0.0/16")
 NODE_PORTS = range(30000, 32768)
-
-
-def qos_class(spec: Obj) -> str:
-    """Return Guaranteed, Burstable or BestEffort (pkg/apis/core/v1/helper/qos/qos.go)."""
-    guaranteed, any_set = True, False
-    for container in [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]:
-        resources = container.get("resources") or {}
-        requests, limits = resources.get("requests") or {}, resources.get("limits") or {}
-        for name in ("cpu", "memory"):
-            request, limit = requests.get(name), limits.get(name)
-            if request is not None or limit is not None:
-                any_set = True
-            if limit is None or (request is not None and milli(request) != milli(limit)):
-                guaranteed = False
-    if not any_set:
-        return "BestEffort"
-    return "Guaranteed" if guaranteed else "Burstable"
 
 
 def _initial_status(plural: str, obj: Obj) -> Obj | None:
