@@ -24,7 +24,7 @@ from kchaos.models.api.defaults_pod import (
     without,
 )
 from kchaos.models.api.defaults_rules import RULE_DEFAULTS
-from kchaos.models.api.tree import Obj, get, put
+from kchaos.models.api.tree import Obj, drop, get, put
 from kchaos.models.api.wire import normalise
 
 _RETAIN: Obj = {"whenDeleted": "Retain", "whenScaled": "Retain"}
@@ -469,6 +469,11 @@ def _v1_target(obj: Obj) -> Obj:
     return within(obj, "spec", lambda spec: fill(spec, {"targetCPUUtilizationPercentage": 80})) if is_v1 else obj
 
 
+def _without_empty_kind(crd: Obj) -> Obj:
+    """Return a definition as simulations store it, which the digests of saved scenarios depend on."""
+    return drop(crd, "status", "acceptedNames", "kind") if get(crd, "status", "acceptedNames", "kind") == "" else crd
+
+
 _PREPARED: dict[str, Callable[[Obj], Obj]] = {
     **dict.fromkeys(POD_SPECS, _without_restart_rules),
     "DaemonSet": _daemonset_object,
@@ -476,4 +481,5 @@ _PREPARED: dict[str, Callable[[Obj], Obj]] = {
     "HorizontalPodAutoscaler": _v1_target,
     "PersistentVolumeClaim": in_spec(with_data_sources),
     "Namespace": with_own_finalizer,
+    "CustomResourceDefinition": _without_empty_kind,
 }
