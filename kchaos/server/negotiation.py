@@ -25,6 +25,7 @@ OF_OBJECTS = frozenset(
 OF_METADATA = frozenset(one for one in OF_OBJECTS if one[1] != TABLE)
 OF_DISCOVERY = frozenset({("apidiscovery.k8s.io/v2", AGGREGATED)})
 """The conversions that an endpoint offers, as (apiVersion, kind)."""
+_IN_PROTOBUF = (("meta.k8s.io/v1", METADATA), ("meta.k8s.io/v1", METADATA_LIST))
 _CACHED_CHARACTERS = 1000
 
 
@@ -38,7 +39,7 @@ class Form(NamedTuple):
 
 
 def negotiate(accept: str, conversions: frozenset[tuple[str, str]] = PLAIN, protobuf: bool = True) -> Form | None:
-    """Return the form that the client likes best, or None. Without ``protobuf``, only conversions have that form."""
+    """Return the form that the client likes best, or None. Without ``protobuf``, only metadata has that form."""
     choose = _choose if len(accept) < _CACHED_CHARACTERS else _choose.__wrapped__
     return choose(accept, conversions, protobuf)
 
@@ -58,7 +59,7 @@ def _choose(accept: str, conversions: frozenset[tuple[str, str]], protobuf: bool
         for media_type in MEDIA_TYPES:
             if not matches(wanted, media_type) or (stream and media_type == YAML):
                 continue
-            if media_type != PROTOBUF or (kind != TABLE if converted else protobuf):
+            if media_type != PROTOBUF or ((api_version, kind) in _IN_PROTOBUF if converted else protobuf):
                 return Form(media_type, kind, api_version if converted else "", parameters.get("pretty") == "1")
     return None
 

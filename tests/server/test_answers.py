@@ -27,6 +27,8 @@ MANY = [config_map(f"n{n}", a="x" * 600) for n in range(250)]
         (f"*/*, {YAML}", YAML),
         (f"{PROTOBUF}, {JSON}", PROTOBUF),
         (f"{PROTOBUF};as=Table;{META}, {JSON}", JSON),
+        (f"{PROTOBUF};as=PartialObjectMetadata;{META}, {JSON}", PROTOBUF),
+        (f"{PROTOBUF};as=PartialObjectMetadata;{META}beta1, {JSON}", JSON),
         (f"image/png, {JSON};q=0.1", JSON),
         ("application/*", "406: Not Acceptable"),
         ("text/html", "406: Not Acceptable"),
