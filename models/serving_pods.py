@@ -30,7 +30,6 @@ class ServingPods:
     def _place(self, key: str, pod: Obj) -> None:
         workload, node = workload_id(pod, self._store.get), pod["spec"]["nodeName"]
         self._placement[key] = (workload, node)
-        self._counts.setdefault(workload, (0, 0))
         self._dirty[key] = None
 
     def committed(self, event: Event) -> bool:
@@ -64,7 +63,7 @@ class ServingPods:
 
     def _count(self, workload: str, before: tuple[bool, bool], after: tuple[bool, bool]) -> None:
         if before != after:
-            serving, ready_pods = self._counts[workload]
+            serving, ready_pods = self._counts.get(workload, (0, 0))
             self._counts[workload] = (serving + after[0] - before[0], ready_pods + after[1] - before[1])
             self._changed[workload] = None
 
@@ -82,4 +81,7 @@ class ServingPods:
             if self._reported.get(workload, (0, 0)) != counts:
                 self._reported[workload] = counts
                 yield workload, *counts
+            if counts == (0, 0):  # as for a workload that was never seen
+                del self._counts[workload]
+                self._reported.pop(workload, None)
         self._changed.clear()

@@ -60,6 +60,8 @@ class Constants:
     client_burst: int = 0
     cancel_met_deadlines: bool = False
     """Drop a finished rollout's deadline timer. It does nothing, but a run in real time would wait for it."""
+    failed_scheduling_s: float = 0.0
+    """How long the scheduler needs for a pod that fits nowhere, on average. A real one waits for its status patch."""
 
 
 def constants(version: str = DEFAULT) -> Constants:

@@ -177,6 +177,8 @@ class DeploymentController(Controller):
         count = get(deployment, "status", "collisionCount")
         found = self._hashes.get(id(template))
         if found is None or found[0] is not template or found[1] != count:
+            if len(self._hashes) > 2 * len(self._deployments.items) + 100:  # most are of templates that are gone
+                self._hashes.clear()
             found = self._hashes[id(template)] = (template, count, pod_template_hash(template, count))
         return found[2]
 

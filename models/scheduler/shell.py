@@ -35,6 +35,8 @@ VOLUME_WAIT_S = 600.0
 """How long binding waits for claims to be provisioned (--bindTimeoutSeconds of the VolumeBinding plug-in)."""
 VOLUME_POLL_S = 1.0
 """How often binding polls the PVCs, starting after one interval (volumebinding/binder.go: BindPodVolumes)."""
+BURST_S = 2.0
+"""How far the scheduler may get ahead of the time that its failures take."""
 IDENTITY = component("kube-scheduler")
 
 
@@ -71,6 +73,8 @@ class Scheduler:
         self._assumed: dict[str, str] = {}
         self._running = False
         self._due = False
+        self._failure_s = constants.failed_scheduling_s
+        self._busy_until_s = 0.0
 
     @property
     def leading(self) -> bool:
@@ -122,6 +126,8 @@ class Scheduler:
         pod = new if new is not None else old
         assert pod is not None
         key = uid(pod)
+        if new is None:
+            self.engine.pending.pop(key, None)
         if new is None or ended(new):
             self._drop(key)
             if (old is not None and old["spec"].get("nodeName")) or key in self._assumed:
@@ -248,6 +254,10 @@ class Scheduler:
             return
         pods = self.informers.of("pods")
         while self._heap:
+            if (rest_s := self._busy_until_s - self.rt.now() - BURST_S) > 0:
+                self._due = True
+                self.rt.call_later(rest_s + BURST_S / 100, self._run)
+                return
             _, _, _, key = heapq.heappop(self._heap)
             pod = pods.get(key)
             if pod is None or uid(pod) not in self._queued:
@@ -270,6 +280,7 @@ class Scheduler:
         if decision.victims:
             self._preempting[key] = False
         now = self._unschedulable[key] = self.rt.now()
+        self._busy_until_s = max(self._busy_until_s, now) + self._failure_s
         self.rt.call_later(FLUSH_S, self._flush, key, now, background=True)
         self.rt.spawn(self._report(pod, decision), f"unschedulable {name(pod)}")
 

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 HEAD_START_S = 0.2
 """A world begins this far in the past, so that its components start without waiting for real time."""
+FAILED_SCHEDULING_S = 0.01
+"""Otherwise thousands of pods without room would take the time of the clients, again after each deletion."""
 
 
 class Booted(NamedTuple):
@@ -87,7 +89,7 @@ def new_cluster(
     """Return a cluster. Containers from an image that were still starting go on."""
     cluster = Cluster(
         application.topology,
-        constants=replace(application.constants, cancel_met_deadlines=True),
+        constants=replace(application.constants, cancel_met_deadlines=True, failed_scheduling_s=FAILED_SCHEDULING_S),
         assumptions=application.assumptions,
         image=image,
         webhooks=application.webhooks,

@@ -41,7 +41,6 @@ def boot_replay(file: Path, port: int, speed: float, stack: ExitStack) -> Booted
         cluster.run_for(2 * AFTER_S)
     faults = [one for one in cluster.recorder.so_far().marks("fault") if one.data["action"] == "injected"]
     fired_s = {one.data["step"]: one.t for one in faults}
-    cluster.recorder.listeners.clear()
     session.nemesis.disarm()
     serve(cluster.control, port=port)
     clock = Clock(math.ceil(cluster.world.epoch_s + cluster.world.loop.time()), math.ceil(time.time()), speed)
@@ -49,14 +48,13 @@ def boot_replay(file: Path, port: int, speed: float, stack: ExitStack) -> Booted
 
 
 def _moment(outcome: Outcome) -> tuple[float, str]:
-    """Return when to stop, and what is to be seen then."""
+    """Return when the worst finding begins, and what it is. It needs all steps, so it is not before the last."""
     began_s = next(one.t for one in outcome.run.marks("phase") if one.data["name"] == "chaos")
+    fired = [one.t for one in outcome.run.marks("fault") if one.data["action"] == "injected"]
+    at_s = max([began_s, *fired])
     found = downgrade_model_bugs(outcome.violations, outcome.scenario.steps)
     if not found:
-        fired = [one.t for one in outcome.run.marks("fault") if one.data["action"] == "injected"]
-        return max(
-            fired, default=began_s
-        ), f"the scenario has no finding: this is its {'last step' if fired else 'start'}"
+        return at_s, f"the scenario has no finding, so this is its {'last step' if fired else 'start'}"
     prop, worst = min(found, key=lambda pair: (pair[1].severity.rank, pair[1].t))
-    at_s = max(worst.t, began_s)
-    return at_s, f"{at_s - began_s:.1f} s after chaos began, {prop.id} {worst.object}: {worst.summary}"
+    at_s = max(at_s, worst.t)
+    return at_s, f"{at_s - began_s:.1f} s into the scenario, where {prop.id} begins. {worst.object}: {worst.summary}"

@@ -6,6 +6,9 @@ import base64
 
 from kchaos.models.api.pods import owner_reference
 from kchaos.models.api.tree import Obj
+from kchaos.models.api.versions import Constants
+from kchaos.models.cluster import Cluster
+from kchaos.models.topology import spread_over_zones
 from tests.models.served.harness import CA, WIDGETS, Harness, deployment, pod
 
 TABLE = "widgets.example.com"
@@ -120,6 +123,18 @@ def test_an_autoscaler_sees_idle_pods_and_scales_down(served: Harness) -> None:
     served.run(420)
     assert served.get("horizontalpodautoscalers", "web")["status"]["currentMetrics"][0]["resource"]["name"] == "cpu"
     assert served.get("deployments", "web")["spec"]["replicas"] == 1
+
+
+def test_pods_without_room_are_reported_at_a_limited_rate() -> None:
+    served = Harness(Cluster(spread_over_zones(1, 1), constants=Constants(failed_scheduling_s=0.5)))
+    for number in range(10):
+        served.create(pod(f"p{number}", nodeSelector={"no": "node"}))
+    reported = []
+    for seconds in (0.1, 3):
+        served.run(seconds)
+        reported.append(sum("conditions" in one["status"] for one in served.store.table("pods").values()))
+    assert reported == [5, 10]
+    served.cluster.close()
 
 
 def test_an_event_that_was_deleted_is_written_again(served: Harness) -> None:
