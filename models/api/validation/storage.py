@@ -154,8 +154,11 @@ def check_claim_update(errors: Errors, new: Obj, old: Obj) -> None:
 
 def basic_resource(errors: Errors, path: str, amount: str) -> None:
     """Add an error if an amount of storage is negative."""
-    if exact(amount) < 0:
-        errors.append(invalid(path, math.floor(exact(amount)), "must be a valid resource quantity"))
+    whole = math.floor(exact(amount))
+    if str(amount).isdigit():  # Quantity.Value() wraps around at 64 bits
+        whole = (whole + 2**63) % 2**64 - 2**63
+    if whole < 0:
+        errors.append(invalid(path, whole, "must be a valid resource quantity"))
 
 
 def _capacity(errors: Errors, capacity: Obj | None) -> None:
