@@ -43,7 +43,7 @@ def boot_replay(file: Path, port: int, speed: float, stack: ExitStack) -> Booted
     fired_s = {one.data["step"]: one.t for one in faults}
     session.nemesis.disarm()
     serve(cluster.control, port=port)
-    clock = Clock(math.ceil(cluster.world.epoch_s + cluster.world.loop.time()), math.ceil(time.time()), speed)
+    clock = Clock(math.ceil(cluster.world.epoch_s + cluster.world.loop.time()), math.floor(time.time()), speed)
     return Booted(cluster.control, cluster, clock, system, nemesis=session.nemesis, fired_s=fired_s, moment=moment)
 
 

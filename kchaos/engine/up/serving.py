@@ -36,8 +36,9 @@ def up(options: UpOptions, listener: Listener) -> NoReturn:
     """Serve a cluster until a signal comes, and raise that signal's KeyboardInterrupt. Raises KchaosError."""
     with ExitStack() as outermost, ExitStack() as stack:
         run = _Run(options, listener, stack)
-        outermost.enter_context(handling_signals([]))  # a second Ctrl-C must not cut the cleaning short
-        raise run.live.loop.run_until_complete(run.serve())
+        early: list[KeyboardInterrupt] = []
+        outermost.enter_context(handling_signals(early))  # a second Ctrl-C must not cut the cleaning short
+        raise run.live.loop.run_until_complete(run.serve(early))
 
 
 class _Run:
@@ -119,11 +120,13 @@ class _Run:
         default_class = self._saved is None and (self._application is None or self._application.system is None)
         return ServedCluster(self.live.cluster, self.live.signer, self._pki.ca_cert, self._port, default_class)
 
-    async def serve(self) -> KeyboardInterrupt:
-        """Serve until a signal comes, and return it."""
+    async def serve(self, early: list[KeyboardInterrupt]) -> KeyboardInterrupt:
+        """Serve until a signal comes, and return it. ``early`` has one that came before the loop listened."""
         task = asyncio.current_task()
         assert task is not None
         with cancel_on_signal(task) as received, suppress(asyncio.CancelledError), closing(self.live):
+            if early:
+                return early[0]
             self.live.start()
             await self._until_ready()
             applied = await self._apply()
