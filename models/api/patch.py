@@ -82,7 +82,7 @@ def strategic_merge_patch(obj: Obj, patch: Any, *, keep_order: bool = False) -> 
 
     The real server puts new list items first unless the patch has ``$setElementOrder``, which kubectl and the real
     controllers always send. ``keep_order`` is for patches that are written without it: old items stay where they are,
-    and new ones come last.
+    and new ones come last, with their nulls.
     """
     struct = struct_of(obj.get("apiVersion", ""), obj.get("kind", ""))
     if struct is None:

@@ -63,7 +63,7 @@ class StrategicMerge:
                 )
             elif deletes and type(before) is not type(value):
                 continue
-            elif _is_directive(value := without_nulls(value)):
+            elif _is_directive(value := value if self._keep_order else without_nulls(value)):
                 out.pop(name, None)
             else:
                 out[name] = _without_directives(value)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import cache
+from importlib import resources
 
 from kchaos.models.api.resources import BY_PLURAL, Resource
 from kchaos.models.openapi.data import read
@@ -16,7 +17,9 @@ _WITH_GENERATION = frozenset({"flowschemas", "prioritylevelconfigurations", "res
 def builtin_kinds() -> tuple[Kind, ...]:
     """Return every built-in kind in every served version, in the order of discovery."""
     out = []
-    for group, version, kind, plural, singular, namespaced, verbs, short, categories, digest, below in read("kinds"):
+    for group, version, kind, plural, singular, namespaced, verbs, short, categories, digest, below in read(
+        resources.files(__package__).joinpath("kinds.json.gz")
+    ):
         own = f"{group}/{version}" if group else version
         subresources = {
             name: Subresource(name, other or own, answer, tuple(allowed.split()))

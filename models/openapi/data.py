@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import zlib
-from importlib import resources
+from importlib.resources.abc import Traversable
 from typing import Any
 
 import msgspec
 
 
-def read(name: str) -> Any:
-    """Return the content of ``NAME.json.gz``. Callers cache it."""
-    packed = resources.files(__package__).joinpath(f"{name}.json.gz").read_bytes()
-    return msgspec.json.decode(zlib.decompress(packed, wbits=zlib.MAX_WBITS | 16))
+def read(file: Traversable) -> Any:
+    """Return the content of a ``.json.gz`` file. Callers cache it."""
+    return msgspec.json.decode(zlib.decompress(file.read_bytes(), wbits=zlib.MAX_WBITS | 16))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from functools import cache
+from importlib import resources
 from typing import NamedTuple
 
 from kchaos.models.api.tree import Obj
@@ -78,7 +79,7 @@ _CUSTOM_ACTIONS = {
 @cache
 def recorded() -> Obj:
     """Return what cannot be derived: the parameters, and the paths that follow no pattern."""
-    found: Obj = read("routes")
+    found: Obj = read(resources.files(__package__).joinpath("routes.json.gz"))
     return found
 
 

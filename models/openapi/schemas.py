@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
+from importlib import resources
 
 from kchaos.models.api.tree import Obj
 from kchaos.models.openapi.data import read
@@ -21,7 +22,7 @@ META = "io.k8s.apimachinery.pkg.apis.meta.v1."
 @cache
 def definitions() -> Mapping[str, Obj]:
     """Return all schemas by name."""
-    found: dict[str, Obj] = read("definitions")
+    found: dict[str, Obj] = read(resources.files(__package__).joinpath("definitions.json.gz"))
     return found
 
 
@@ -60,5 +61,5 @@ def described(name: str) -> Obj:
 
 @cache
 def _descriptions() -> dict[str, dict[str, str]]:
-    found: dict[str, dict[str, str]] = read("descriptions")["schemas"]
+    found: dict[str, dict[str, str]] = read(resources.files(__package__).joinpath("descriptions.json.gz"))["schemas"]
     return found
