@@ -25,6 +25,7 @@ from kchaos.models.apiserver.store import key_of
 from kchaos.models.controllers import deployment_rolling as rolling
 from kchaos.models.controllers import deployment_status as progress
 from kchaos.models.controllers.base import Context, Controller
+from kchaos.models.controllers.counters import as_count, count_in
 from kchaos.models.controllers.ownership import claim
 
 HASH = "pod-template-hash"
@@ -184,7 +185,7 @@ class DeploymentController(Controller):
 
     @staticmethod
     def _revision(obj: Obj) -> int:
-        return int(annotations_of(obj).get(rolling.REVISION) or 0)
+        return count_in(obj, rolling.REVISION)
 
     async def _update_new(self, deployment: Obj, new: Obj, sets: list[Obj]) -> tuple[Obj, Obj]:
         """Update the annotations of the existing new ReplicaSet, and then the Deployment's revision."""
@@ -222,7 +223,7 @@ class DeploymentController(Controller):
         notes = dict(annotations_of(rs))
         notes.update({k: v for k, v in annotations_of(deployment).items() if k not in NOT_COPIED})
         old = notes.get(rolling.REVISION)
-        if int(old or 0) < revision:
+        if as_count(old) < revision:
             if old is not None:
                 past = [one for one in notes.get(HISTORY, "").split(",") if one]
                 notes[HISTORY] = ",".join([*past, old])

@@ -8,6 +8,7 @@ from __future__ import annotations
 from kchaos.models.api.intstr import scaled
 from kchaos.models.api.pods import annotations_of, name, terminating, uid
 from kchaos.models.api.tree import Obj, get
+from kchaos.models.controllers.counters import count_in
 
 DESIRED = "deployment.kubernetes.io/desired-replicas"
 MAX = "deployment.kubernetes.io/max-replicas"
@@ -174,7 +175,7 @@ def _proportion(rs: Obj, deployment: Obj, to_add: int, added: int) -> int:
 def _fraction(rs: Obj, deployment: Obj) -> int:
     if replicas(deployment) == 0:
         return -replicas(rs)
-    before = int(annotations_of(rs).get(MAX) or 0) or int(get(deployment, "status", "replicas", default=0))
+    before = count_in(rs, MAX) or int(get(deployment, "status", "replicas", default=0))
     if before == 0:
         return 0
     surge, _ = bounds(deployment)
@@ -191,7 +192,7 @@ def stale_history(deployment: Obj, olds: list[Obj]) -> list[Obj]:
     excess = len(alive) - limit
     if excess <= 0:
         return []
-    alive = sorted(by_age(alive), key=lambda rs: int(annotations_of(rs).get(REVISION) or 0))
+    alive = sorted(by_age(alive), key=lambda rs: count_in(rs, REVISION))
     return [
         rs
         for rs in alive[:excess]

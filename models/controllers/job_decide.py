@@ -12,6 +12,7 @@ from kchaos.models.api.pods import active, annotations_of, condition, ended, pha
 from kchaos.models.api.times import parse
 from kchaos.models.api.tree import Obj, get
 from kchaos.models.apiserver.store import key_of
+from kchaos.models.controllers.counters import count_in
 from kchaos.models.controllers.replicaset_victims import rank
 
 FINALIZER = "batch.kubernetes.io/job-tracking"
@@ -124,7 +125,7 @@ def failed_indexes(job: Obj, pods: Iterable[Obj]) -> dict[int, None]:
         if index is None or not tracked(pod) or not pod_failed(job, pod):
             continue
         action = policy_match(job, pod)
-        if (action is not None and action[0] == "FailIndex") or int(annotations_of(pod).get(FAILURES, "0")) >= limit:
+        if (action is not None and action[0] == "FailIndex") or count_in(pod, FAILURES) >= limit:
             done[index] = None
     return done
 
@@ -140,18 +141,14 @@ def delayed(job: Obj, pods: Iterable[Obj], failed: dict[int, None], skip: dict[s
         index = index_of(job, pod)
         if index is None:
             continue
-        count = int(annotations_of(pod).get(FAILURES, "0"))
+        count = count_in(pod, FAILURES)
         if active(pod) or phase(pod) == "Succeeded" or not tracked(pod) or uid(pod) in skip:
             replaced[index] = max(replaced.get(index, -1), count)
         elif pod_failed(job, pod) and index not in failed:
             before = out.get(index)
-            if before is None or int(annotations_of(before).get(FAILURES, "0")) < count:
+            if before is None or count_in(before, FAILURES) < count:
                 out[index] = pod
-    return {
-        i: pod
-        for i, pod in out.items()
-        if replaced.get(i, -1) <= int(annotations_of(pod).get(FAILURES, "0")) and i not in replaced
-    }
+    return {i: pod for i, pod in out.items() if replaced.get(i, -1) <= count_in(pod, FAILURES) and i not in replaced}
 
 
 def pending_indexes(job: Obj, busy: Iterable[int], count: int) -> list[int]:
@@ -249,7 +246,7 @@ class Backoff(NamedTuple):
 
 def index_wait_s(pod: Obj, now_s: float) -> float:
     """Return the seconds until a failed pod's index may be retried."""
-    failures = int(annotations_of(pod).get(FAILURES, "0")) + int(annotations_of(pod).get(IGNORED, "0")) + 1
+    failures = count_in(pod, FAILURES) + count_in(pod, IGNORED) + 1
     return Backoff(failures, finish_s(pod, now_s)).left_s(now_s)
 
 
@@ -257,8 +254,8 @@ def inherited_failures(job: Obj, before: Obj | None) -> dict[str, str]:
     """Return the failure-count annotations for a new pod that replaces ``before``."""
     if not per_index(job):
         return {}
-    failures = int(annotations_of(before).get(FAILURES, "0")) if before is not None else 0
-    ignored = int(annotations_of(before).get(IGNORED, "0")) if before is not None else 0
+    failures = count_in(before, FAILURES) if before is not None else 0
+    ignored = count_in(before, IGNORED) if before is not None else 0
     if before is not None and counts_as_failure(job, before):
         failures += 1
     elif before is not None:

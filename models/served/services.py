@@ -31,7 +31,7 @@ def subsets_of(service: Obj, pods: list[Obj]) -> list[Obj]:
         if (terminating(pod) and not publish) or (not ports and service["spec"].get("ports")):
             continue
         endpoint = endpoint_of(pod, service, None)
-        address = {key: endpoint[key] for key in ("hostname", "nodeName", "targetRef") if key in endpoint}
+        address: Obj = {key: endpoint[key] for key in ("hostname", "nodeName", "targetRef") if key in endpoint}
         subset = subsets.setdefault(repr(ports), {})
         if ports:
             subset["ports"] = ports

@@ -137,6 +137,14 @@ def test_pods_without_room_are_reported_at_a_limited_rate() -> None:
     served.cluster.close()
 
 
+def test_a_revision_that_is_no_number_counts_as_none(served: Harness) -> None:
+    notes = {"labels": {"app": "web"}, "annotations": {"deployment.kubernetes.io/revision": "first"}}
+    served.create(_of("apps/v1", "ReplicaSet", "old", notes, spec=deployment("web")["spec"]))
+    served.create(deployment("web"))
+    served.run(10)
+    assert served.get("deployments", "web")["metadata"]["annotations"]["deployment.kubernetes.io/revision"] == "1"
+
+
 def test_an_event_that_was_deleted_is_written_again(served: Harness) -> None:
     node = served.store.table("nodes")["node-1"]
     served.cluster.record_event("tester", node, "Normal", "Tested", "once more")
