@@ -44,6 +44,9 @@ nav:
       - autoscalers.md
       - node-autoscaling.md
       - ingress.md
+  - Real clients:
+      - up.md
+      - api.md
   - Output:
       - report.md
       - result.md
@@ -61,6 +64,7 @@ nav:
       - reference/result.md
       - reference/run.md
       - reference/etcd-run.md
+      - reference/clients.md
   - Trust:
       - limits.md
       - conform.md
@@ -81,3 +85,4 @@ nav:
           - adr/0010-disk-model.md
           - adr/0011-operations-on-etcd.md
           - adr/0012-load-as-a-fluid.md
+          - adr/0013-served-cluster.md

@@ -124,8 +124,9 @@ def test_upgrade_commands(project):
 
 
 def test_conform_command(project):
-    (command,) = commands("docs/conform.md")
-    assert re.search(r"all +100.0 %", shell(command, project))
+    of_models, of_server = commands("docs/conform.md")
+    assert re.search(r"all +100.0 %", shell(of_models, project))
+    assert re.search(r"all .* 100.0 % .* 100.0 %", shell(of_server, project))
 
 
 @pytest.mark.slow
