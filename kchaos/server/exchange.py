@@ -35,6 +35,9 @@ class Link(Protocol):
     def common_headers(self, audit_id: str | None) -> str:
         """Return the header lines that every answer has."""
 
+    def write(self, data: bytes) -> None:
+        """Send bytes, unless the client has gone."""
+
     async def drain(self) -> None:
         """Wait until the connection is not congested."""
 
@@ -51,8 +54,7 @@ class Pipe:
 
     def write(self, data: bytes) -> None:
         """Send bytes, unless the client has gone."""
-        if not self._link.transport.is_closing():
-            self._link.transport.write(data)
+        self._link.write(data)
 
     async def drain(self) -> None:
         """Wait until the client has taken most of what was written."""
@@ -113,17 +115,17 @@ class Exchange:
     def respond(self, code: int, content_type: str, body: bytes) -> None:
         """Send the whole answer."""
         head = self._head(code, content_type, f"Content-Length: {len(body)}\r\n")
-        self._send(head if self.method == "HEAD" else head + body)
+        self.link.write(head if self.method == "HEAD" else head + body)
         self.finished = True
 
     def begin(self, code: int, content_type: str) -> None:
         """Send the headers of an answer of unknown length."""
-        self._send(self._head(code, content_type, "Transfer-Encoding: chunked\r\n" if self._chunked else ""))
+        self.link.write(self._head(code, content_type, "Transfer-Encoding: chunked\r\n" if self._chunked else ""))
 
     def write(self, data: bytes) -> None:
         """Send a part of the answer."""
         if data and self.method != "HEAD":
-            self._send(b"%x\r\n%b\r\n" % (len(data), data) if self._chunked else data)
+            self.link.write(b"%x\r\n%b\r\n" % (len(data), data) if self._chunked else data)
 
     async def drain(self) -> None:
         """Wait until the client has taken most of what was written."""
@@ -132,14 +134,14 @@ class Exchange:
     def end(self) -> None:
         """End an answer that was begun."""
         if self._chunked and self.method != "HEAD":
-            self._send(b"0\r\n\r\n")
+            self.link.write(b"0\r\n\r\n")
         self.finished = True
 
     def switch(self, headers: Iterable[tuple[str, str]]) -> Pipe:
         """Agree to the upgrade, with these headers alone. The connection is closed when the handler returns."""
         for name, value in headers:
             self.add_header(name, value)
-        self._send(f"HTTP/1.1 101 Switching Protocols\r\n{self._extra}\r\n".encode())
+        self.link.write(f"HTTP/1.1 101 Switching Protocols\r\n{self._extra}\r\n".encode())
         self.started = self.finished = True
         return Pipe(self.link)
 
@@ -153,11 +155,6 @@ class Exchange:
         return f"HTTP/1.1 {code} {_PHRASES.get(code, '')}\r\n{common}{self._extra}{length}\r\n".encode(
             "utf-8", "replace"
         )
-
-    def _send(self, data: bytes) -> None:
-        transport = self.link.transport
-        if not transport.is_closing():
-            transport.write(data)
 
 
 def parse_query(text: str) -> dict[str, list[str]]:

@@ -32,8 +32,8 @@ _LONGEST_TIMEOUT_S = 10**8
 _TURN_S = 0.005
 """How long events are written before the rest of the server gets its turn."""
 _MANY, _REST_S = 50, 0.015
-"""While so many watchers wait, writing rests so long between turns: then fewer writes carry more events."""
-_WRITE_BYTES = 128 * 1024
+"""While events arrive and so many watchers wait, writing rests so long: then fewer writes carry more events."""
+_WRITE_BYTES = 64 * 1024
 _CACHED_BYTES = 16 * 1024 * 1024
 
 
@@ -44,6 +44,7 @@ class Watches:
         self._backend = backend
         self.limits = limits
         self.count = 0
+        self.arriving = False
         self._due: deque[_Watcher] = deque()
         self._writing = False
         self._encoded: dict[tuple[object, ...], dict[int, tuple[str, Obj, bytes]]] = {}
@@ -97,7 +98,8 @@ class Watches:
         while self._due:
             self._due.popleft().take_turn()
             if time.perf_counter() > until_s:
-                asyncio.get_running_loop().call_later(_REST_S if len(self._due) > _MANY else 0, self._write)
+                rest, self.arriving = self.arriving and len(self._due) > _MANY, False
+                asyncio.get_running_loop().call_later(_REST_S if rest else 0, self._write)
                 return
         self._writing = False
 
@@ -132,6 +134,7 @@ class _Watcher:
         if not self._most_pending:  # the first events may be a whole list
             self._most_pending = len(changes) + self._watches.limits.backlog_events
         self._pending.extend(changes)
+        self._watches.arriving = True
         if len(self._pending) > self._most_pending and self._exchange.link.congested:
             self._exchange.link.transport.abort()
             self.stop()
