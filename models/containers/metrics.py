@@ -68,7 +68,7 @@ class MetricsServer:
                 if state.assumptions.memory:
                     size = float(exact(state.assumptions.memory))
                 if sample is not None:
-                    cores, size = sample.cpu.get(name, cores), sample.memory.get(name, size)
+                    cores, size = sample.cpu.get(name, cores), sample.memory.get(name) or size
                 yield name, (cores, size)
 
     def _measured(self, plural: str, key: str, obj: Obj) -> Obj | None:

@@ -138,4 +138,6 @@ def test_metrics_are_those_of_the_autoscaler_or_idle(running: Running) -> None:
     assert ask("pods", "default", "web", {})["containers"] == [{"name": "c", "usage": {"cpu": "1m", "memory": "16Mi"}}]
     running.cluster.control.metrics.publish("w", Scrape({"default/web": PodSample({"c": 0.25}, {"c": 2.0**29})}))
     assert ask("nodes", "", "node-1", {})["usage"] == {"cpu": "300m", "memory": "1Gi"}
+    running.cluster.control.metrics.publish("w", Scrape({"default/web": PodSample({"c": 0.25}, {"c": 0.0})}))
+    assert ask("pods", "default", "web", {})["containers"][0]["usage"] == {"cpu": "250m", "memory": "16Mi"}
     assert [len(ask("pods", "", "", {"labelSelector": [one]})["items"]) for one in ("app=web", "app=db")] == [1, 0]
