@@ -19,7 +19,8 @@ from kchaos.models.client.recorder import Correlator
 from kchaos.models.controllers.base import EventSink
 from kchaos.models.controlplane import APISERVER, MANAGER, SCHEDULER, ControlPlane
 from kchaos.models.security.request_stages import make_bootstrap
-from kchaos.models.storage.connection import Connection, Transaction, Unavailable
+from kchaos.models.storage.committer import MAX_BYTES, MAX_KEYS
+from kchaos.models.storage.connection import Connection, Rejected, Transaction, Unavailable
 from kchaos.models.storage.freshness import Freshness
 from kchaos.models.storage.journal import Journal, Proposal
 from kchaos.models.storage.layout import Codec, path_of
@@ -34,8 +35,6 @@ T = TypeVar("T")
 POLL_S = 0.02
 MEASURE_S = 0.5
 READY_WITHIN_S = 600.0
-BATCH = 100
-"""Writes in one transaction; etcd allows 128."""
 MAX_EVENTS_IN_FLIGHT = 4
 """More Events are dropped, as client-go drops them when its queue is full."""
 
@@ -117,20 +116,26 @@ class EtcdControlPlane(ControlPlane):
         self.write({at: obj for at, obj in objects.items() if self.store.get(*at) is None})
 
     def write(self, objects: Mapping[tuple[str, Key], Obj | None]) -> None:
-        """Store objects in etcd, and let time pass until that is done. One that is changed meanwhile is left alone."""
-        paths = {path_of(*at): obj for at, obj in objects.items()}
-        values = {path: None if obj is None else self._codec.encode(path, obj) for path, obj in paths.items()}
-        self._wait_for(self._write(values))
+        """Store objects in etcd, and let time pass until that is done. Raises HarnessError if etcd refuses.
 
-    async def _write(self, values: Mapping[str, bytes | None]) -> None:
+        One that is changed meanwhile is left alone. Events are left out: the journal does not follow them.
+        """
+        paths = {path_of(*at): obj for at, obj in objects.items() if at[0] != "events"}
+        values = {path: None if obj is None else self._codec.encode(path, obj) for path, obj in paths.items()}
         revisions = self.journal.store.revisions
         before = {path: revisions.get(path, 0) for path in values}
-        while missing := [path for path in values if revisions.get(path, 0) == before[path]][:BATCH]:
-            expected = {path: before[path] for path in missing}
-            proposal = Proposal(Transaction(expected, {path: values[path] for path in missing}))
+        for batch in _batches({path: value for path, value in values.items() if value is not None or before[path]}):
+            self._wait_for(self._write(batch, before))
+
+    async def _write(self, values: Mapping[str, bytes | None], before: Mapping[str, int]) -> None:
+        revisions = self.journal.store.revisions
+        while expected := {path: before[path] for path in values if revisions.get(path, 0) == before[path]}:
+            proposal = Proposal(Transaction(expected, {path: values[path] for path in expected}))
             self.journal.proposed(proposal)
             try:
                 await self._connections[self.hosts[0]].commit(proposal.transaction)
+            except Rejected as error:
+                raise _rejected(proposal.transaction, error) from None
             except Unavailable:
                 await self._rt.sleep(1.0)
 
@@ -208,6 +213,28 @@ class EtcdControlPlane(ControlPlane):
 
     def _event_answered(self, _response: Obj | None, _error: ApiError | None) -> None:
         self._events_in_flight -= 1  # Events are best effort
+
+
+def _batches(values: Mapping[str, bytes | None]) -> Iterator[dict[str, bytes | None]]:
+    """Split writes into transactions that etcd takes. A large value goes alone."""
+    batch: dict[str, bytes | None] = {}
+    size = 0
+    for path, value in values.items():
+        if batch and (len(batch) == MAX_KEYS or size + len(value or b"") > MAX_BYTES):
+            yield batch
+            batch, size = {}, 0
+        batch[path] = value
+        size += len(value or b"")
+    if batch:
+        yield batch
+
+
+def _rejected(transaction: Transaction, error: Rejected) -> HarnessError:
+    size, path = max((len(value or b""), path) for path, value in transaction.writes.items())
+    return HarnessError(
+        f"etcd refuses to store {path} ({size:,} bytes): {error}; "
+        "make the objects smaller or fewer, or leave out --store etcd"
+    )
 
 
 def _no_answer() -> HarnessError:

@@ -46,13 +46,18 @@ class OwnedByOtherUser(HarnessError):
     """A lease's resource belongs to another user, for example after a run as root."""
 
 
-def home() -> Path:
-    """Create and return the lease folder: ``$XDG_STATE_HOME/kchaos/leases``, else a per-user temporary folder."""
+def homes() -> list[Path]:
+    """Return the folders in which leases may be, the preferred one first. They need not exist."""
     state = os.environ.get("XDG_STATE_HOME")
-    choices = [
+    return [
         (Path(state) if state else Path("~/.local/state").expanduser()) / "kchaos" / "leases",
         Path(tempfile.gettempdir()) / f"kchaos-leases-{os.getuid()}",
     ]
+
+
+def home() -> Path:
+    """Create and return the lease folder: ``$XDG_STATE_HOME/kchaos/leases``, else a per-user temporary folder."""
+    choices = homes()
     for folder in choices:
         try:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)

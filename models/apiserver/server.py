@@ -208,6 +208,7 @@ class ApiServer:
     def _cached(self, request: Request) -> dict[Key, Obj]:
         if "api_version" in request.options:
             self.catch_up()
+        self._reload_if_lost()
         return self.cache.table(request.resource)
 
     def _receive(self, sender: str, payload: Any) -> None:
@@ -279,6 +280,7 @@ class ApiServer:
         except Exception as failure:
             self._rt.send(sender, ("end", key, self._hooks.as_answer(request, failure).status()), key)
             return
+        self._reload_if_lost()
         try:
             first = self.cache.open(watcher, since)
         except LookupError:
@@ -357,11 +359,18 @@ class ApiServer:
         """Bring the cache up to date, unless a fault holds it back. Real clients are slower than its usual lag."""
         if not self.frozen and self.cache_lag_s <= CACHE_LAG_S:
             self._apply()
+        else:
+            self._reload_if_lost()
+
+    def _reload_if_lost(self) -> None:
+        """Start again from the store if its log no longer reaches back to the cache. Clients must list again."""
+        if self.cache.applied + 1 < self._store.log_start:
+            text = f"too old resource version: {self.cache.applied} ({self._store.log_start - 1})"
+            self.close_watches(status=ApiError("Expired", text).status())
+            self.cache = WatchCache(self._store)
 
     def _apply(self) -> None:
-        if self.cache.applied + 1 < self._store.log_start:  # it has fallen behind the log, and starts again
-            self.close_watches()
-            self.cache = WatchCache(self._store)
+        self._reload_if_lost()
         for watcher in (fed := self.cache.apply()):
             batch: list[Change] = watcher.pending
             watcher.pending = []

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from kchaos.models.api.errors import ApiError
 from kchaos.models.api.pods import condition, name, set_condition
+from kchaos.models.api.quantity import exact
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.times import micro, stamp
 from kchaos.models.api.tree import Obj, get, put
@@ -15,6 +16,27 @@ from kchaos.runtime import Runtime
 
 LEASES = "kube-node-lease"
 LEASE_S = 40
+
+
+def corrections(own: Obj, stored: Obj) -> Obj:
+    """Return the merge patch that makes a stored status describe the machine (pkg/kubelet/nodestatus/setters.go).
+
+    A resource that somebody else has added to the capacity stays, and becomes allocatable.
+    """
+    patch = {key: own[key] for key in ("addresses", "daemonEndpoints") if stored.get(key) != own[key]}
+    if not own["nodeInfo"].items() <= (stored.get("nodeInfo") or {}).items():
+        patch["nodeInfo"] = own["nodeInfo"]
+    capacity = {**(stored.get("capacity") or {}), **own["capacity"]}
+    for key, wanted in (("capacity", capacity), ("allocatable", {**capacity, **own["allocatable"]})):
+        found = stored.get(key) or {}
+        wrong = {one: amount for one, amount in wanted.items() if not _is_same(found.get(one), amount)}
+        if changes := {one: None for one in found if one not in wanted} | wrong:
+            patch[key] = changes
+    return patch
+
+
+def _is_same(found: str | None, wanted: str) -> bool:
+    return found == wanted or (found is not None and exact(found) == exact(wanted))
 
 
 class NodeStatus:
@@ -42,9 +64,11 @@ class NodeStatus:
             "get", "nodes", "", self.node, options={"resource_version": "0"}, identity=self.identity
         )
         self._renewed_s = rt.now()
+        self._served = False
 
     def register_as(self, node: Obj) -> None:
-        """Replace the Node to create, except for its conditions."""
+        """Replace the Node to create, except for its conditions. From now on, correct what clients change in it."""
+        self._served = True
         self._object = put(node, self._object["status"]["conditions"], "status", "conditions")
 
     async def register(self) -> None:
@@ -74,13 +98,17 @@ class NodeStatus:
         for one in self._object["status"]["conditions"]:
             fresh = {k: v for k, v in one.items() if k != "lastTransitionTime"} | {"lastHeartbeatTime": now}
             conditions = set_condition(conditions, fresh, now)
-        if conditions == before:
+        wrong = self._corrections(node)
+        if conditions == before and not wrong:
             return
-        body = {"status": {"conditions": conditions}}
+        body = {"status": {"conditions": conditions, **wrong}}
         try:
             await self.api.patch("nodes", "", self.node, body, patch_type="merge", subresource="status")
         except ApiError:
             self.rt.call_later(10.0, self._report_now, background=True)
+
+    def _corrections(self, node: Obj) -> Obj:
+        return corrections(self._object["status"], node.get("status") or {}) if self._served else {}
 
     def schedule_report(self) -> None:
         """Schedule the next periodic status report, which schedules the one after it."""
@@ -110,7 +138,7 @@ class NodeStatus:
                 ready = one["status"] == "True"
             elif one["type"] == "DiskPressure":
                 pressed = one["status"] == "True"
-        if not ready or pressed != self._under_pressure():
+        if not ready or pressed != self._under_pressure() or (self._served and self._corrections(node)):
             self.rt.spawn(self._write_node(node), f"node status {self.node}")
 
     def set_pressure(self, status: str, reason: str, message: str) -> None:

@@ -17,7 +17,8 @@ from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.security.bootstrap import bootstrap_objects
 
 
-def _recorded(now: str, port: int) -> Iterator[tuple[str, Obj]]:
+def recorded_objects(now: str, port: int) -> Iterator[tuple[str, Obj]]:
+    """Yield those that are no roles or bindings, each with its table."""
     text = resources.files(__package__).joinpath("first_objects.json").read_text(encoding="utf-8")
     text = text.replace("<now>", now).replace("<today>", now.partition("T")[0]).replace('"<port>"', str(port))
     tables = {kind.resource.kind: kind.table for kind in builtin_kinds()}
@@ -40,7 +41,7 @@ def first_objects(
     for table, key, obj in default_roles(now, controllers):
         if (table, key) in writes or store.get(table, key) is None:
             writes[table, key] = obj
-    for table, obj in _recorded(now, port):
+    for table, obj in recorded_objects(now, port):
         if store.get(table, key_of(obj)) is None:
             writes[table, key_of(obj)] = put(obj, new_uid(), "metadata", "uid")
     return writes

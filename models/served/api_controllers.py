@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from kchaos.models.controllers.manager import ControllerManager
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.crd.controller import CONTROLLERS
@@ -16,3 +18,9 @@ def start_api_controllers(control: ControlPlane) -> None:
         rt, control.servers, 0, control.constants, CONTROLLERS, lambda *_: None, False, lambda: None, control.metrics
     )
     control.world.loop.soon(manager.start, (), control.world.processes[rt.address].owner)
+
+
+def keep_api_controllers(control: ControlPlane) -> None:
+    """Start them now, and whenever their master boots."""
+    start_api_controllers(control)
+    control.world.on_boot.setdefault(control.hosts[0], []).append(partial(start_api_controllers, control))

@@ -17,16 +17,15 @@ from kchaos.models.node.kubelet import Kubelet
 from kchaos.models.security.jwt import Signer
 from kchaos.models.served.accounts import Tokens
 from kchaos.models.served.all_kinds import AllKinds
-from kchaos.models.served.api_controllers import start_api_controllers
+from kchaos.models.served.api_controllers import keep_api_controllers
 from kchaos.models.served.events import EventWriter
 from kchaos.models.served.nodes import ServedKubelet, complete_node
 from kchaos.models.served.services import EndpointsController, LoadBalancers
+from kchaos.models.served.system_objects import HOST, SystemObjects
 from kchaos.models.served.usage import IdleScrapes
 from kchaos.models.storageclasses import DEFAULT_CLASS
 from kchaos.models.topology import NodeSpec
 
-HOST = "services-host"
-"""Where the processes run that no fault should hit."""
 NOT_READY = "node.kubernetes.io/not-ready"
 
 
@@ -45,9 +44,10 @@ class ServedCluster:
         cluster.on_event.append(self._events.record)
         control.security.webhooks.explained = True
         IdleScrapes(world.start(HOST, "metrics-server"), control.store, control.metrics)
-        start_api_controllers(control)
+        keep_api_controllers(control)
         self._add_controllers(signer, ca_pem)
         self._extend_nodes()
+        SystemObjects(control, port, list(_own_endpoints(len(control.hosts), port)))
         rt = world.start(HOST, "installer")
         self._installer = RetryingClient(rt, control.servers)
         self._installing = rt.spawn(self._install(port, default_class), "install")
@@ -64,7 +64,7 @@ class ServedCluster:
         cluster.machines.complete_node = complete_node
         cluster.machines.each_kubelet(self._extend_kubelet)
         nodes = cluster.control.store.table("nodes")
-        bare = [node for key, node in nodes.items() if key in cluster.kubelets and not get(node, "status", "nodeInfo")]
+        bare = [node for key, node in nodes.items() if key in cluster.kubelets and not _is_described(node)]
         cluster.control.write({("nodes", name(node)): complete_node(node) for node in bare})
         for kubelet in cluster.kubelets.values():
             cluster.world.loop.soon(kubelet.report_all, (), cluster.world.processes[kubelet.rt.address].owner)
@@ -100,6 +100,10 @@ class ServedCluster:
             and control.store.get("serviceaccounts", "default/default") is not None
             and all(node is not None and _takes_pods(node) for node in nodes)
         )
+
+
+def _is_described(node: Obj) -> bool:
+    return bool(get(node, "status", "nodeInfo", "kubeletVersion"))  # a simulation's nodeInfo has empty fields
 
 
 def _takes_pods(node: Obj) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 
-from kchaos.models.storage.connection import Connection, Transaction, Unavailable
+from kchaos.models.storage.connection import Connection, TooLarge, Transaction, Unavailable
 from kchaos.models.storage.journal import Journal, Proposal
 from kchaos.runtime import Gate, Runtime
 
@@ -43,6 +43,10 @@ class Committer:
             self._journal.proposed(proposal)
             try:
                 revision = await self._etcd.commit(proposal.transaction)
+            except TooLarge as error:  # it was alone, because shared ones are far below the limits
+                self._journal.withdraw(proposal)
+                for _, gate in batch:
+                    gate.fail(error)
             except Unavailable as error:  # it may still be committed, so the journal keeps it
                 for _, gate in (*batch, *self._backlog):
                     gate.fail(error)

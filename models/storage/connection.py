@@ -37,6 +37,14 @@ class Compacted(Unavailable):
     """etcd no longer has the revision that a watch asked for."""
 
 
+class Rejected(Unavailable):
+    """etcd has refused a write, and would do so again."""
+
+
+class TooLarge(Rejected):
+    """A transaction has too many bytes or operations. It has certainly had no effect."""
+
+
 class Connection(Protocol):
     """One API server's client of etcd. Every call may raise :class:`Unavailable`; the next goes to another member.
 

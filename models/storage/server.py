@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from kchaos.models.api.errors import ApiError
+from kchaos.models.api.errors import ApiError, plain_error
 from kchaos.models.api.request import AS_CONNECTED, Request
 from kchaos.models.api.resources import BY_PLURAL
 from kchaos.models.api.tree import Obj
@@ -26,7 +26,7 @@ from kchaos.models.security.authentication import ANONYMOUS
 from kchaos.models.security.request_stages import Security, with_identity
 from kchaos.models.security.reviews import KINDS as REVIEWS
 from kchaos.models.storage.committer import Committer
-from kchaos.models.storage.connection import Change, Compacted, Connection, Unavailable
+from kchaos.models.storage.connection import Change, Compacted, Connection, TooLarge, Unavailable
 from kchaos.models.storage.draft import Draft, committed_at
 from kchaos.models.storage.journal import Journal, Proposal
 from kchaos.models.storage.layout import Codec
@@ -150,6 +150,9 @@ class EtcdApiServer(ApiServer):
         try:
             await self._authorise(exchange)
             response = await self._execute(exchange)
+        except TooLarge as error:
+            self._audit(exchange, 500)
+            raise plain_error(str(error)) from None
         except Unavailable as error:
             raise ApiError("Timeout", f"etcdserver: request timed out: {error}") from None
         except ApiError as error:

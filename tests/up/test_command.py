@@ -117,6 +117,8 @@ def test_a_replay_stops_at_its_finding() -> None:
     with running("--replay", SCENARIO) as up:
         api = Api(up.kubeconfig)
         assert "KC203" in up.moment
+        for node in api("/api/v1/nodes")["items"]:
+            assert node["status"]["nodeInfo"]["kubeletVersion"] and node["status"]["addresses"]
         assert [one["fault"] for one in api("/kchaos/faults")["faults"]] == [
             step["do"] for step in json.loads(SCENARIO.read_bytes())["steps"]
         ]

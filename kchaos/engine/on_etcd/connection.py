@@ -9,7 +9,7 @@ from typing import NamedTuple, TypeVar
 
 from kchaos.engine.on_etcd.bridge import Bridge
 from kchaos.engine.on_etcd.recorded import RecordedCalls, snapshot
-from kchaos.models.storage.connection import Change, Snapshot, Transaction, Unavailable
+from kchaos.models.storage.connection import Change, Rejected, Snapshot, TooLarge, Transaction, Unavailable
 from kchaos.models.storage.journal import Journal
 from kchaos.models.storage.layout import COMPACTION
 from kchaos.real.client import Client
@@ -19,6 +19,9 @@ from kchaos.runtime import Runtime
 T = TypeVar("T")
 HOME_S = 5.0
 """After this many real seconds on another member, a server tries its first one again if no fault is active."""
+TOO_LARGE = ("request is too large", "too many operations in txn request", "received message larger than max")
+"""The last comes from etcd's gRPC server, whose limit is a little higher."""
+NO_SPACE = "database space exceeded"
 
 
 class Shared(NamedTuple):
@@ -99,10 +102,13 @@ class RealConnection:
         try:
             result = await work(self._clients[member], member)
         except (CallError, TimeoutError) as error:
+            if isinstance(error, CallError) and any(words in error.details for words in TOO_LARGE):
+                raise TooLarge(error.details) from None  # the member is well
             self._called(self._rt.host, self._bridge.now() - began, True)
             if began >= self._since_s:  # an older call says nothing about the connection of now
                 self._leave(member)
-            raise Unavailable(f"{member}: {str(error) or 'its events are late'}") from None
+            failure = Rejected if NO_SPACE in str(error) else Unavailable
+            raise failure(f"{member}: {str(error) or 'its events are late'}") from None
         self._called(self._rt.host, self._bridge.now() - began, False)
         return result
 

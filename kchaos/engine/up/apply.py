@@ -83,11 +83,11 @@ class Applier:
                 await self._apply(obj, only_new)
                 self._applied.add(id(obj))
             except ApiError as error:
-                self._tell(obj, f"is refused: {error.message}")
+                self._tell(obj, f" is refused: {error.message}")
 
     def _tell(self, obj: Obj, text: str) -> None:
         place = f"{self._places[id(obj)]}: " if id(obj) in self._places else ""
-        self._warn(f"{place}{obj['kind']} {get(obj, 'metadata', 'name') or '(no name)'} {text}")
+        self._warn(f"{place}{obj['kind']} {get(obj, 'metadata', 'name') or '(no name)'}{text}")
 
     async def _apply(self, obj: Obj, only_new: bool) -> None:
         kind = await self._kind_of(obj)
@@ -111,7 +111,7 @@ class Applier:
             Request("patch" if name else "create", kind.table, space, name, "", body, options)
         )
         for warning in warnings:
-            self._tell(obj, f"gets a warning: {warning}")
+            self._tell(obj, f": {warning}")
 
     async def _kind_of(self, obj: Obj) -> Kind:
         def find() -> Kind | None:

@@ -18,8 +18,9 @@ from kchaos.models.cluster import Cluster, ControlPlaneFactory
 from kchaos.models.controlplane import ControlPlane
 from kchaos.models.image import Image
 from kchaos.models.rest.serving import serve
-from kchaos.models.served.api_controllers import start_api_controllers
+from kchaos.models.served.api_controllers import keep_api_controllers
 from kchaos.models.served.clock import Clock
+from kchaos.models.served.system_objects import SystemObjects
 from kchaos.sim.loop import SimLoop
 from kchaos.sim.world import World
 
@@ -72,7 +73,8 @@ def boot_api_only(port: int, image: Image | None, speed: float, stack: ExitStack
     world = stack.enter_context(closing(new_world(image)))
     control = ControlPlane(world, store=Store.from_image(image.store) if image is not None else None)
     serve(control, controllers=False, port=port)
-    start_api_controllers(control)
+    keep_api_controllers(control)
+    SystemObjects(control, port)
     return Booted(control, None, clock_from_now(speed))
 
 

@@ -58,6 +58,20 @@ def running() -> list[Path]:
     return found
 
 
+def remove_stale() -> None:
+    """Remove the kubeconfigs that killed clusters have left in the default folder, and the folder if it is empty."""
+    folder = default_folder()
+    if not is_private(folder):
+        return
+    for path in (folder / FILE, *folder.glob(f"{FILE}-[0-9]*")):
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            # Without a link it was removed meanwhile, and the name may be a new cluster's.
+            if try_lock(file.fileno()) and os.fstat(file.fileno()).st_nlink and _is_ours(path):
+                path.unlink()
+    with suppress(OSError):  # clusters use it
+        folder.rmdir()
+
+
 def read(path: Path) -> dict[str, Any]:
     """Return the content of a kubeconfig; empty if it is no YAML mapping. Raises OSError."""
     import yaml

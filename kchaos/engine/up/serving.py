@@ -6,6 +6,7 @@ import asyncio
 import gc
 import secrets
 import socket
+import threading
 from contextlib import ExitStack, closing, suppress
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -13,6 +14,7 @@ from kchaos.engine.support.signals import cancel_on_signal, handling_signals
 from kchaos.engine.up import kubeconfig, state
 from kchaos.engine.up.application import Application
 from kchaos.engine.up.boot import Booted, boot_api_only, boot_in_memory
+from kchaos.engine.up.leftovers import remove_leftovers
 from kchaos.engine.up.listener import listen, names_of
 from kchaos.engine.up.live import Live, Trust
 from kchaos.engine.up.options import Listener, Ready, UpOptions
@@ -134,6 +136,7 @@ class _Run:
             server = await start(self.live.backend, self._socket, self._pki, self._route)
             try:
                 self._announce(applied)
+                self._tidy_up()
                 gc.freeze()  # what exists by now stays, and need not be looked at again
                 await (saver.run() if saver is not None else asyncio.Event().wait())
             finally:
@@ -178,6 +181,12 @@ class _Run:
         found.keep = self._folder is not None and self._options.kubeconfig is not None
         nodes = tuple(self.live.cluster.node_names()) if self.live.cluster is not None else ()
         self._listener.ready(Ready(self._url, found.path, nodes, self._saved is not None, applied, self._booted.moment))
+
+    def _tidy_up(self) -> None:
+        """Clean up after killed runs, where it delays neither the start nor the clients."""
+        thread = threading.Thread(target=remove_leftovers, args=(self._listener.warn,), name="leftovers")
+        thread.start()
+        self._stack.callback(thread.join)
 
     async def _route(self, method: str, path: str, credential: Any, body: bytes) -> Obj:
         if self._faults is None:

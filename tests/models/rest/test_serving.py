@@ -2,13 +2,16 @@
 
 import pytest
 
+from kchaos.errors import HarnessError
 from kchaos.models.api.request import Identity, Request
 from kchaos.models.api.versions import Constants
 from kchaos.models.controlplane import APISERVER, ControlPlane
 from kchaos.models.etcd_controlplane import EtcdControlPlane
+from kchaos.models.openapi.builtin import builtin_kinds
 from kchaos.models.rest import registry
 from kchaos.models.rest.serving import serve
-from kchaos.models.storage.layout import Codec
+from kchaos.models.storage.connection import TooLarge
+from kchaos.models.storage.layout import Codec, object_at, path_of
 from kchaos.sim.world import World
 from tests.models.rest.api import CONTAINERS, WIDGETS, Api, version
 from tests.on_etcd.fake_etcd import FakeEtcd
@@ -86,3 +89,63 @@ def test_on_etcd_all_servers_serve_all_kinds():
     api.wait(1)
     assert [change for change, _ in watch.seen] == ["ADDED"] * 3 + ["MODIFIED"] * 3 + ["DELETED"] * 3
     assert api.failures == []
+
+
+class LimitedEtcd(FakeEtcd):
+    def commit(self, transaction):
+        if len(transaction.writes) > 128 or sum(len(one or b"") for one in transaction.writes.values()) > 1_500_000:
+            raise TooLarge("etcdserver: request is too large")
+        return super().commit(transaction)
+
+
+def on_limited_etcd():
+    return EtcdControlPlane(LimitedEtcd(0), Codec(), World(1), 3, Constants(), ignore, ignore)
+
+
+def sized(name, size, kind="ConfigMap"):
+    meta = {"name": name, "namespace": "default"}
+    return {"apiVersion": "v1", "kind": kind, "metadata": meta, "data": {"k": "x" * size}}
+
+
+def test_writes_past_the_servers_fit_into_etcd_and_end():
+    control = on_limited_etcd()
+    objects = {("configmaps", f"default/{n}"): sized(str(n), 600_000 if n < 5 else 1) for n in range(300)}
+    control.write({**objects, ("events", "default/e"): sized("e", 1, "Event"), ("secrets", "default/absent"): None})
+    assert len(control.store.table("configmaps")) == 300
+    began = control.world.loop.time()
+    with pytest.raises(HarnessError, match=r"refuses to store /registry/configmaps/default/big .* too large"):
+        control.write({("configmaps", "default/big"): sized("big", 1_600_000)})
+    assert control.world.loop.time() - began < 1
+
+
+def test_every_kind_can_be_restored_into_etcd():
+    for kind in builtin_kinds():
+        if "list" in kind.verbs and kind.table != "componentstatuses":
+            assert object_at(path_of(kind.table, "a")) == (kind.table, "a")
+
+
+def test_a_write_that_is_too_large_for_etcd_is_no_timeout():
+    api = Api(on_limited_etcd())
+    api.define_widgets()
+    body = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a"}, "x": "x" * 1_520_000}
+    refusal = api.refusal("create", WIDGETS, body)
+    assert (refusal.code, refusal.message) == (500, "etcdserver: request is too large")
+    assert api.widget("b")
+
+
+@pytest.mark.parametrize("then", ["list", "watch", "inside", "thaw"])
+def test_a_frozen_cache_that_the_log_has_left_behind_starts_again(api, then):
+    server, watch = api.control.apis["master-0"], api.watch("secrets")
+    server.freeze(True)
+    api.create("configmaps", "a")
+    api.store.compact(api.store.revision)
+    if then == "list":
+        assert len(api("list", "configmaps", query="resourceVersion=0")["items"]) == 1
+    elif then == "watch":
+        assert api.watch("configmaps").seen == [("ADDED", "a")]
+    elif then == "inside":
+        assert server.execute(Request("get", "configmaps", "default", "a", options={"resource_version": "0"}))
+    else:
+        server.freeze(False)
+    api.wait()
+    assert (watch.status["code"], api.failures) == (410, [])

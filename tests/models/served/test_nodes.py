@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from kchaos.models.api.request import Request
+from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.served.pod_status import image_id
 from kchaos.models.topology import spread_over_zones
@@ -15,6 +17,33 @@ def test_a_new_cluster_is_ready_and_describes_its_nodes(served: Harness) -> None
     status = served.store.table("nodes")["node-2"]["status"]
     assert status["addresses"][0] == {"type": "InternalIP", "address": "192.168.0.2"}
     assert status["nodeInfo"]["kubeletVersion"].startswith("v1.34.")
+
+
+def _patch_status(served: Harness, status: Obj) -> Obj:
+    options = {"patch_type": "merge"}
+    served.cluster.execute(Request("patch", "nodes", "", "node-1", "status", {"status": status}, options))
+    served.run(11)
+    return served.store.table("nodes")["node-1"]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        dict.fromkeys(("capacity", "allocatable", "addresses", "nodeInfo", "daemonEndpoints")),
+        {"capacity": {"cpu": "1"}, "allocatable": {"pods": None, "example.com/absent": "1"}},
+    ],
+)
+def test_a_kubelet_describes_its_machine_again(served: Harness, change: Obj) -> None:
+    before = served.store.table("nodes")["node-1"]
+    after = _patch_status(served, change)
+    assert {**after["status"], "conditions": []} == {**before["status"], "conditions": []}
+    served.run(60)
+    assert served.store.table("nodes")["node-1"] is after
+
+
+def test_an_extended_resource_becomes_allocatable(served: Harness) -> None:
+    status = _patch_status(served, {"capacity": {"example.com/dongle": "4"}})["status"]
+    assert status["capacity"]["example.com/dongle"] == status["allocatable"]["example.com/dongle"] == "4"
 
 
 def test_a_pod_is_created_and_then_runs(served: Harness) -> None:
@@ -110,7 +139,7 @@ def test_a_running_simulation_is_completed_in_place() -> None:
     (found,) = served.store.table("pods").values()
     assert found["status"]["containerStatuses"][0]["imageID"]
     assert found["status"]["containerStatuses"][0]["restartCount"] == 0
-    assert served.store.table("nodes")["node-1"]["status"]["nodeInfo"]
+    assert served.store.table("nodes")["node-1"]["status"]["nodeInfo"]["kubeletVersion"]
     assert "ours" in served.get("configmaps", "kube-root-ca.crt")["data"]["ca.crt"]
     cluster.close()
 
