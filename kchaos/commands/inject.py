@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from kchaos.engine.support.output import terminal_safe
-from kchaos.engine.up.remote import connect
+from kchaos.engine.up.remote import TREES, connect
 from kchaos.errors import ExitCode, InvalidScenario
 
 _UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
@@ -63,13 +63,15 @@ def _value(name: str, text: str) -> Any:
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as error:
-        hint = f"""write for example '{name}={{"spec": {{"replicas": 2}}}}'"""
+        hint = f"write for example '{name}={TREES[name]}'" if name in TREES else "write a number or a word"
         raise InvalidScenario(f"the value of {name} is not JSON: {error}", hint=hint) from None
 
 
 def _seconds(text: str) -> float:
     if re.fullmatch(f"(?:{_PART})+", spelled := text + "s" * text[-1:].isdecimal()):
-        return sum(float(number) * _UNITS[unit] for number, unit in re.findall(_PART, spelled))
+        if seconds := sum(float(number) * _UNITS[unit] for number, unit in re.findall(_PART, spelled)):
+            return seconds
+        raise InvalidScenario(f"--for {text}: the fault would be over before it begins", hint="write for example 30s")
     raise InvalidScenario(f"--for {text}: not a time", hint="write for example 30s, 2m or 1h30m")
 
 
@@ -88,9 +90,13 @@ def _injected(fault: dict[str, Any]) -> str:
     if not fault["targets"]:
         return f"{_named(fault)} had no effect: {fault['why']}"
     first = f"{_named(fault)}: {fault['summary']}"
+    if fault["unanswered"]:
+        return f"{first}\nNo API server has answered yet. The request is repeated."
     if not fault["active"]:
         return first
-    ends = f"It ends in {fault['left_s']:g} s, or with" if fault["left_s"] is not None else "It lasts until"
+    ways = [f"in {fault['left_s']:g} s"] if fault["left_s"] is not None else []
+    ways += [f"by itself {fault['ends']}"] if fault["ends"] else []
+    ends = f"It ends {', or '.join(ways)}, or with" if ways else "It lasts until"
     return f"{first}\n{ends} `kchaos inject --undo {fault['number']}`."
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Flag, auto
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Generic, Protocol, TypeVar, runtime_checkable
 
 import msgspec
 
@@ -29,6 +29,17 @@ class Active(Protocol):
 
     def evidence(self) -> Evidence:
         """Return counters of the fault's actual effects. If they are all zero or empty, the fault was inert."""
+
+
+@runtime_checkable
+class SelfEnding(Protocol):
+    """An :class:`Active` that may end before it is undone. Only a served cluster asks."""
+
+    def ends(self) -> str:
+        """Return when it ends by itself, such as "after 30 s"; empty if it is not expected to."""
+
+    def over(self) -> bool:
+        """Return whether it has ended."""
 
 
 class Once:

@@ -70,10 +70,11 @@ def inject(
     \b
       kchaos inject node-power-loss node-2
       kchaos inject network-delay node-1 --for 2m
+      kchaos inject pod-kill deploy/web
       kchaos inject --undo all
 
     \b
-    Exit codes: 0 done, 2 wrong usage, 3 the target matches nothing now, 4 the cluster can't be reached.
+    Exit codes: 0 done, 2 wrong usage or not possible here, 3 no effect now, 4 the cluster can't be reached.
     """
     from kchaos.commands.inject import inject as do
 

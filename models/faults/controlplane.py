@@ -98,20 +98,12 @@ def _server(cluster: Cluster, args: dict[str, Any]) -> str:
     return host
 
 
-class _ApiCrash:
-    """Crashes one API server. Its clients switch to another one or wait until its kubelet restarts it."""
-
-    def __init__(self, cluster: Cluster, host: str) -> None:
-        watches = len(list(cluster.control.apis[host].cache.watchers()))
-        self._crashed = int(cluster.control.exited(host, APISERVER))
-        self._watches = watches if self._crashed else 0
-        cluster.disturbed()
-
-    def undo(self) -> None:
-        """Do nothing: the kubelet restarts the server."""
-
-    def evidence(self) -> Evidence:
-        return {"servers_crashed": self._crashed, "watches_lost": self._watches}
+def _crash_server(cluster: Cluster, host: str) -> Active:
+    """Crash one API server. Its clients switch to another one or wait until its kubelet restarts it."""
+    watches = len(list(cluster.control.apis[host].cache.watchers()))
+    crashed = int(cluster.control.exited(host, APISERVER))
+    cluster.disturbed()
+    return Once({"servers_crashed": crashed, "watches_lost": watches if crashed else 0})
 
 
 class _Stale:
@@ -132,6 +124,13 @@ class _Stale:
 
     def evidence(self) -> Evidence:
         return {"revisions_behind": self._missed}
+
+    def ends(self) -> str:
+        return ""
+
+    def over(self) -> bool:
+        """Return whether the server has started again, with a new cache."""
+        return self._cluster.control.apis[self._host] is not self._api
 
 
 def _kind(name: str, summary: str, target: str, evidence: str, inject: Any, *arguments: Argument) -> Kind[Cluster]:
@@ -175,7 +174,7 @@ KINDS = (
         "an API server crashes and is restarted",
         "master",
         "servers crashed",
-        lambda cluster, args: _ApiCrash(cluster, _server(cluster, args)),
+        lambda cluster, args: _crash_server(cluster, _server(cluster, args)),
     ),
     _kind(
         "stale-apiserver",

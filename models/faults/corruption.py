@@ -320,6 +320,14 @@ class _Corrupted:
                 self._field.resource, self._field.key, with_value(obj, self._field.path, self._before), CORRUPTION
             )
 
+    def ends(self) -> str:
+        """Return when it ends by itself."""
+        return "when the field is written again"
+
+    def over(self) -> bool:
+        """Return whether the wrong value is gone."""
+        return self._field is None or bool(self._overwritten_by)
+
     def evidence(self) -> Evidence:
         """Return which field was corrupted, who overwrote it, and after how long."""
         if self._field is None:

@@ -23,6 +23,7 @@ class _DiskFull:
         self._node = node
         self._evicted = 0
         self._rejected = 0
+        self._freed = False
         self._full = FullDisk(cluster.world, node, free)
         self._uid = self._filler() if filler == POD else ""
         cluster.recorder.listeners.append(self._on_entry)
@@ -54,6 +55,7 @@ class _DiskFull:
                 and entry.data["uid"] == self._uid
             ):
                 self._full.undo()
+                self._freed = True
         elif (
             entry.resource == "pods"
             and entry.actor == "kubelet"
@@ -73,6 +75,14 @@ class _DiskFull:
         """Free the space. The node accepts pods again after the kubelet's transition period."""
         self._full.undo()
         self._cluster.recorder.listeners.remove(self._on_entry)
+
+    def ends(self) -> str:
+        """Return when it ends by itself."""
+        return "when the pod that fills the disk stops" if self._uid else ""
+
+    def over(self) -> bool:
+        """Return whether the space is free again."""
+        return self._freed
 
     def evidence(self) -> Evidence:
         """Return how many pods were evicted and refused."""

@@ -61,6 +61,12 @@ class _Stages:
             self._timer.cancel()
             self._load.recompute()
 
+    def ends(self) -> str:
+        return "after its last stage"
+
+    def over(self) -> bool:
+        return self not in self._load.playing
+
     def evidence(self) -> Evidence:
         return {"rates_changed": self._played}
 

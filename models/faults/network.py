@@ -109,6 +109,12 @@ class _DeadDns:
     def undo(self) -> None:
         self._end()
 
+    def ends(self) -> str:
+        return f"after {READINESS_S:g} s"
+
+    def over(self) -> bool:
+        return self._ended_s is not None
+
     def evidence(self) -> Evidence:
         end = self._ended_s if self._ended_s is not None else self._cluster.world.loop.time()
         return {"replica_dead_s": round(end - self._since_s, 3) if self._has_clients else 0}

@@ -1,8 +1,9 @@
 """API requests that fail before or after their commit: refused, timed out, out of space, unauthorised, no response.
 
-The user's requests never fail, so that the steps of a scenario can still be carried out. Arguments:
+The requests that carry out the steps of a scenario never fail. Arguments:
 
-- ``target``: the client, such as ``deployment-controller`` or ``kubelet``; ``*`` for every component.
+- ``target``: the client, such as ``deployment-controller`` or ``kubelet``; ``*`` for every component. In a served
+  cluster also a user name, or ``user`` for all clients outside.
 - ``code``: 0 (no response), 409, 429, 500, 504 or 507.
 - ``phase``: before or after the commit.
 - ``every``: one in this many matching writes fails.
@@ -15,7 +16,7 @@ from abc import ABC, abstractmethod
 from fnmatch import fnmatchcase
 
 from kchaos.models.api.errors import ApiError, conflict
-from kchaos.models.api.request import Request
+from kchaos.models.api.request import AS_CONNECTED, USER, Request
 from kchaos.models.cluster import Cluster
 from kchaos.nemesis.arguments import Argument
 from kchaos.nemesis.fault import Evidence, Kind
@@ -26,8 +27,21 @@ LOST = 0
 """The code for a response that is never sent: the client times out and does not know the outcome."""
 
 
+def _from_outside(request: Request) -> bool:
+    return "api_version" in request.options and request.credential is not AS_CONNECTED
+
+
+def _named_conflict(request: Request) -> ApiError:
+    """Return a conflict with the group and name that a real server gives. A create has its name in the body."""
+    plural, _, group = request.resource.partition(".")
+    meta = request.body.get("metadata") if isinstance(request.body, dict) else None
+    given = meta.get("name") or meta.get("generateName") if isinstance(meta, dict) else None
+    group = request.options.get("api_version", "").rpartition("/")[0] or group
+    return conflict(group, plural, request.name or (given if isinstance(given, str) else ""))
+
+
 def _error(code: int, request: Request) -> ApiError:
-    if code == 409:
+    if code == 409:  # Events quote this text, so the digests of simulations depend on it
         return conflict("", request.resource, request.name)
     found = {
         LOST: ("Timeout", "the answer is lost"),
@@ -79,16 +93,30 @@ class _Failing(Refusing):
         self._actor, self._code, self._phase = actor, code, phase
         self._every, self._n = every, n
         self._matched = 0
+        self._served = cluster.control.hooks.extend is not None
         super().__init__(cluster)
 
     def _refusal(self, phase: str, request: Request) -> ApiError | None:
-        actor = request.identity.actor
-        if phase != self._phase or actor in ("", "user") or request.verb not in WRITES or request.resource == "leases":
-            return None
-        if not fnmatchcase(actor, self._actor) or (self._n and self._refused >= self._n):
+        if phase != self._phase or request.verb not in WRITES or self.over() or not self._hits(request):
             return None
         self._matched += 1
-        return None if self._matched % self._every else _error(self._code, request)
+        if self._matched % self._every:
+            return None
+        return _named_conflict(request) if self._served and self._code == 409 else _error(self._code, request)
+
+    def _hits(self, request: Request) -> bool:
+        actor, user = request.identity.actor, request.identity.user
+        if _from_outside(request):
+            return fnmatchcase(USER.actor, self._actor) or fnmatchcase(user, self._actor)
+        if actor in ("", USER.actor) or request.resource == "leases":
+            return False
+        return fnmatchcase(actor, self._actor) or (self._served and fnmatchcase(user, self._actor))
+
+    def ends(self) -> str:
+        return f"after {self._n} failed write{'s' * (self._n > 1)}" if self._n else ""
+
+    def over(self) -> bool:
+        return 0 < self._n <= self._refused
 
 
 class _Expired(Refusing):

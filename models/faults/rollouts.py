@@ -54,6 +54,7 @@ class _BadRollout:
         _, space, owner = parse_workload_target(target)
         self._space, self._owner, self._resource = space, owner, plural_of(target)
         self._changed = 0
+        self._after_s = after_s
         self._ended = self._reverted = False
         self._image: str | None = None
         """The original image; set once the patch with the broken image has had a response."""
@@ -109,6 +110,12 @@ class _BadRollout:
 
     def undo(self) -> None:
         self._revert()
+
+    def ends(self) -> str:
+        return f"after {self._after_s:g} s"
+
+    def over(self) -> bool:
+        return self._ended
 
     def evidence(self) -> Evidence:
         return {"templates_changed": self._changed}

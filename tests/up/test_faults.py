@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from kchaos.engine.up.boot import Booted
+from kchaos.engine.up.fault_needs import is_one_shot
 from kchaos.engine.up.faults import Faults
 from kchaos.engine.up.live import Live
 from kchaos.engine.up.remote import PATH
@@ -38,6 +39,8 @@ ARGUMENTS: dict[str, dict[str, Any]] = {
     "taint": {"target": "Node/node-2", "taint": {"key": "x", "effect": "NoExecute"}},
     "scale": {"replicas": 3},
 }
+UNFIT = {"probe-flap", "run-job", "webhook-timeout", "webhook-refused", "corrupt-claim", "load-day", "reapply"}
+"""Faults that need more than a plain Deployment."""
 
 
 class Endpoint:
@@ -86,7 +89,7 @@ def test_mistakes_are_explained(start: Start) -> None:
         ("node-powerloss", {"target": "node-1"}, "did you mean node-power-loss"),
         ("node-power-loss", {"target": "node-9"}, "no node node-9 in this cluster"),
         ("node-power-loss", {}, "needs a target"),
-        ("scale", {"target": "Deployment/default/web"}, "write for example replicas="),
+        ("scale", {"target": "Deployment/default/web"}, "inject scale Deployment/default/web replicas=2"),
         ("patch", {"target": "Node/node-1", "patch": {"spec": {"taints": 5}}}, "spec.taints"),
         ("delete", {"target": "Pod/default/absent"}, "the API server refuses it"),
         ("etcd-kill", {"target": "m1"}, "needs a real etcd"),
@@ -121,7 +124,12 @@ def test_every_fault_can_be_injected_and_undone(start: Start, caplog: pytest.Log
     live.control.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": service})
     _pass(live, 8)
     args = {"target": TARGETS[catalog().get(name).target], **ARGUMENTS.get(name, {})}
-    assert _post(faults, name, **args)["targets"]
+    if name in UNFIT:
+        with pytest.raises(ApiError, match=r"needs|has no|does not apply"):
+            _post(faults, name, **args)
+        return
+    injected = _post(faults, name, **args)
+    assert injected["targets"] and injected["active"] != is_one_shot(catalog().get(name))
     _pass(live, 20)
     faults.answer("DELETE", PATH, ROOT, b"")
     _pass(live, 10)

@@ -54,6 +54,8 @@ def _refused(capsys: pytest.CaptureFixture[str], line: str, words: str) -> None:
         ("inject", "give either a fault"),
         ("inject drain node-1 --list", "give either a fault"),
         ("inject drain node-1 --for soon", "not a time"),
+        ("inject drain node-1 --for 0", "over before it begins"),
+        ("inject taint node-1 taint={", '"effect":"NoSchedule"'),
         ("inject drain node-1 node-2", "only one target"),
         ("inject patch x patch={", "not JSON"),
         ("inject --undo first", "not a number"),

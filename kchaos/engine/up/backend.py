@@ -68,6 +68,11 @@ class ClusterBackend:
         self._rt = world.start(HOST, "clients")
         self._rt.listen(self._receive)
 
+    @property
+    def master(self) -> str:
+        """The master whose API server gets the next request."""
+        return self._servers[self._first].partition("/")[0]
+
     async def request(self, request: Request) -> Obj:
         """Send a request to an API server as a message, and return the answer. Raises ApiError."""
         if self._clock is not None and isinstance(request.body, dict | list):

@@ -22,20 +22,20 @@ import msgspec
 from kchaos.engine.simulation.boot import System
 from kchaos.engine.simulation.scenario_checks import KindOf, check_now, kind_in_memory
 from kchaos.engine.up.boot import Booted
+from kchaos.engine.up.fault_needs import check_needs, check_types, is_one_shot, why_no_effect
+from kchaos.engine.up.fault_words import check_client, check_words, example, spelled
 from kchaos.engine.up.live import Live
 from kchaos.engine.up.remote import PATH
 from kchaos.errors import InvalidScenario
-from kchaos.models.api.decode_quantities import invalid_quantities
 from kchaos.models.api.errors import ApiError
-from kchaos.models.api.schema import schema_errors
-from kchaos.models.api.tree import Obj, merge
+from kchaos.models.api.tree import Obj
 from kchaos.models.cluster import Cluster
 from kchaos.models.faults.catalog import catalog
 from kchaos.models.faults.jobs import rerunnable_jobs
-from kchaos.models.faults.objects import ObjectOperation, parse_object_target
+from kchaos.models.faults.objects import KLASS, ObjectOperation
 from kchaos.models.load.plan import Plan
 from kchaos.models.security.escalation import MASTERS
-from kchaos.nemesis.fault import Catalog, Once, Trait
+from kchaos.nemesis.fault import Active, Catalog, Kind, Once, SelfEnding, had_effect
 from kchaos.nemesis.schedule import Nemesis
 from kchaos.scenario import Step, wrong
 
@@ -46,7 +46,7 @@ _GENERATED = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid"
 class _Order(msgspec.Struct, forbid_unknown_fields=True):
     fault: str
     args: dict[str, Any] = {}
-    for_s: Annotated[float, msgspec.Meta(ge=0, le=1e9)] | None = None
+    for_s: Annotated[float, msgspec.Meta(gt=0, le=1e9)] | None = None
 
 
 @dataclass(slots=True)
@@ -55,6 +55,11 @@ class _Injected:
     index: int
     since_s: float
     until_s: float | None = None
+
+    @property
+    def parts(self) -> tuple[Active, ...]:
+        """What was injected, one for each target."""
+        return self.nemesis.injected(self.index)
 
 
 class Faults:
@@ -110,16 +115,19 @@ class Faults:
         if cluster is None:
             raise InvalidScenario("an API server alone takes no faults", hint="start it without --api-only")
         number, found = self._live.pump.call(partial(self._inject, cluster, order))
-        operations = [one for one in found.nemesis.injected(0) if isinstance(one, ObjectOperation)]
+        operations = [one for one in found.parts if isinstance(one, ObjectOperation)]
         until_s = time.monotonic() + ANSWER_S
         while not all(one.answered for one in operations) and time.monotonic() < until_s:
             await asyncio.sleep(0.005)
         for one in operations:
             if one.refusal:
-                raise InvalidScenario(f"the API server refuses it: {one.refusal}")
+                hint = example(self._catalog.get("taint"), cluster, one.target) if one.what == "taint" else ""
+                raise InvalidScenario(f"the API server refuses it: {one.refusal}", hint=hint)
         return self._described(number, found)
 
     def _act(self, method: str, number: str | None) -> list[Obj]:
+        for ended in [one for one, found in self._active.items() if not self._lasts(found)]:
+            self._undo(ended)
         if method == "GET":
             return [self._described(*one) for one in self._active.items()]
         if number and int(number) not in self._active:
@@ -129,13 +137,11 @@ class Faults:
 
     def _inject(self, cluster: Cluster, order: _Order) -> tuple[int, _Injected]:
         kind = self._kind_of(order.fault)
-        args = {"target": "cluster", **order.args} if kind.target == "cluster" else order.args
-        step = Step(do=order.fault, args=args)
-        check_now(step, self._system(cluster), cluster.control.store, self._kind_of, self._booted.members)
-        if order.for_s is not None and kind.traits & Trait.AT_ONCE:
-            raise InvalidScenario(f"{kind.name} is over at once", hint="leave out --for")
-        _check_types(step, cluster)
+        step = Step(do=order.fault, args=spelled(kind, order.args, self._live))
+        if order.for_s is not None and is_one_shot(kind):
+            raise InvalidScenario(f"{kind.name} happens once, and is not undone", hint="leave out --for")
         cluster.jobs = _jobs(cluster)
+        self._check(cluster, kind, step)
         nemesis = Nemesis(cluster, self._catalog, (step,), self._later, cluster.recorder.mark)
         nemesis.fire(0)
         number, found = next(self._numbers), _Injected(nemesis, 0, self._loop.time())
@@ -145,6 +151,17 @@ class Faults:
                 found.until_s = found.since_s + order.for_s
                 self._later(order.for_s, partial(self._undo, number))
         return number, found
+
+    def _check(self, cluster: Cluster, kind: Kind[Cluster], step: Step) -> None:
+        check_words(kind, step.args, cluster)
+        target, members = step.args["target"], self._booted.members
+        if kind.target != "resource" or self._live.backend.catalog.of_table(target) is None:  # it may be a custom one
+            check_now(step, self._system(cluster), cluster.control.store, self._kind_of, members)
+        if kind.target == "actor":
+            check_client(target, self._live)
+        check_types(step, cluster)
+        for name in self._catalog.resolve(cluster, kind, kind.target, target, "").names:
+            check_needs(kind, kind.complete({**step.args, "target": name}), cluster, len(members))
 
     def _later(self, delay_s: float, callback: Any) -> None:
         self._loop.schedule(self._loop.time() + delay_s, callback, (), None)
@@ -156,8 +173,8 @@ class Faults:
 
     def _lasts(self, found: _Injected) -> bool:
         kind = self._catalog.get(found.nemesis.steps[found.index].do)
-        injected = found.nemesis.injected(found.index)
-        return not kind.traits & Trait.AT_ONCE and not all(isinstance(one, Once) for one in injected)
+        over = (isinstance(one, Once) or (isinstance(one, SelfEnding) and one.over()) for one in found.parts)
+        return not is_one_shot(kind) and not all(over)
 
     def _undo(self, number: int) -> Obj | None:
         found = self._active.pop(number, None)
@@ -171,19 +188,35 @@ class Faults:
     def _described(self, number: int, found: _Injected) -> Obj:
         step, now_s = found.nemesis.steps[found.index], self._loop.time()
         line = found.nemesis.report()[found.index]
-        active = number in self._active
+        kind, active = self._catalog.get(step.do), number in self._active
+        why = line.get("why", "")
+        if not why and not had_effect(line["evidence"]) and not self._lasts(found) and _is_complete(found):
+            why = why_no_effect(kind)
         return {
             "number": number,
             "fault": step.do,
             "args": step.args,
-            "summary": self._catalog.get(step.do).summary,
-            "targets": [] if "why" in line else line.get("targets", [step.args.get("target")]),
-            "why": line.get("why", ""),
+            "summary": _summary(kind, step.args),
+            "targets": [] if why else line.get("targets", [step.args.get("target")]),
+            "why": why,
+            "unanswered": any(isinstance(one, ObjectOperation) and not one.answered for one in found.parts),
+            "ends": next((one.ends() for one in found.parts if active and isinstance(one, SelfEnding)), ""),
             "active": active,
             "age_s": round(now_s - found.since_s, 3),
             "left_s": round(found.until_s - now_s, 3) if active and found.until_s is not None else None,
             "evidence": line["evidence"],
         }
+
+
+def _is_complete(found: _Injected) -> bool:
+    """Return whether the evidence is final. Faults that send requests have none at first."""
+    return all(isinstance(one, Once | SelfEnding) for one in found.parts)
+
+
+def _summary(kind: Kind[Cluster], args: dict[str, Any]) -> str:
+    """Return a fault's summary, which speaks of its default arguments."""
+    tuned = (one for one in kind.arguments if not one.target and not one.required and kind.klass != KLASS)
+    return "by default, " * any(args.get(one.name, one.default) != one.default for one in tuned) + kind.summary
 
 
 def _order(body: bytes) -> _Order:
@@ -195,26 +228,11 @@ def _order(body: bytes) -> _Order:
         raise InvalidScenario(f"not JSON: {error}") from error
 
 
-def _check_types(step: Step, cluster: Cluster) -> None:
-    """Refuse a patch or taint of the wrong shape. The API server does not decode what comes from within the cluster."""
-    if step.do not in ("patch", "taint"):
-        return
-    resource, space, name = parse_object_target(step.args["target"])
-    if step.do == "taint" and resource.kind != "Node":
-        raise InvalidScenario("only a node has taints", hint="write for example Node/node-1")
-    patch = step.args["patch"] if step.do == "patch" else {"spec": {"taints": [step.args["taint"]]}}
-    stored = cluster.control.store.get(resource.plural, f"{space}/{name}".lstrip("/"))
-    if stored is not None:
-        changed = {**merge(stored, patch), "apiVersion": stored["apiVersion"], "kind": stored["kind"]}
-        for one in schema_errors(changed) or invalid_quantities(changed):
-            raise InvalidScenario(one.message, hint=one.hint)
-
-
 def _reworded(text: str) -> str:
     """Turn a message about a scenario's step into one about a command line."""
-    text = text.replace("needs args.target", "needs a target").replace("needs args.", "needs the argument ")
+    text = "there is none yet" if text == "known: " else text.replace("needs args.", "needs the argument ")
     text = text.replace("args.", "").replace("this scenario", "this cluster")
-    return re.sub(r"(write for example \w+): ", r"\1=", text)
+    return text
 
 
 def _jobs(cluster: Cluster) -> dict[str, Obj]:

@@ -22,6 +22,7 @@ from kchaos.sim.loop import Owner
 
 LOG = logging.getLogger("kchaos.up")
 TIDY_S = 1.0
+MAX_CLIENTS = 20_000
 COMPACT_S = 300.0
 """Real seconds between two compactions, each of which keeps this much of the log (--etcd-compaction-interval)."""
 
@@ -57,6 +58,9 @@ class Live:
         security.authenticator.signer = self.signer
         security.authenticator.static.update(trust.tokens)
         control.hooks.on_error.append(_log_request)
+        self.clients: dict[str, str] = {}
+        """The users that have sent requests, with their short names. Faults may name them."""
+        control.hooks.on_request.append(self._note_client)
         self.containers = Containers(
             control.store.table,
             self._kubelet,
@@ -90,6 +94,12 @@ class Live:
     def wall_s(self) -> float:
         """Return what the cluster's clock shows now, also between two turns of its world."""
         return self.clock.cluster_s(time.time())
+
+    def _note_client(self, request: Request) -> None:
+        if request.identity.user not in self.clients:
+            if len(self.clients) >= MAX_CLIENTS:
+                self.clients.clear()
+            self.clients[request.identity.user] = request.identity.actor
 
     def _kubelet(self, node: str) -> Kubelet | None:
         return self.cluster.kubelets[node] if self.cluster is not None and self.cluster.agent_works(node) else None

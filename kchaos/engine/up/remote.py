@@ -21,6 +21,12 @@ from kchaos.errors import HarnessError, InvalidScenario, Location
 
 PATH = "/kchaos/faults"
 TIMEOUT_S = 60.0
+TREES = {
+    "taint": '{"key":"a","effect":"NoSchedule"}',
+    "patch": '{"metadata":{"labels":{"a":"b"}}}',
+    "object": '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"app"}}',
+}
+"""For hints: a value that works for each argument that is a JSON object."""
 _WRITTEN = "give the file that `kchaos up` has written"
 
 
